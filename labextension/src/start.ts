@@ -34,7 +34,7 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
             .then(() => lessons.refresh())
             .then(() => LESSONS_FOLDER);
           Notification.promise(copying, {
-            pending: { message: trans.__('The lessons are copied into the folder %1\u2026', LESSONS_FOLDER) },
+            pending: { message: trans.__('Copying the lessons to the folder %1\u2026', LESSONS_FOLDER) },
             success: { message: () => trans.__('The lessons are in the folder %1.', LESSONS_FOLDER), options: { autoClose: 5000 } },
             error: { message: reason => trans.__('The lessons could not be copied. %1', reason instanceof Error ? reason.message : '') }
           });

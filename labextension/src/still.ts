@@ -103,7 +103,7 @@ class OutputRenderer extends Panel implements IRenderMime.IRenderer {
     if (!savedView || node.hidden) {
       return;
     }
-    const caption = trans.__('This live view has ended with its kernel. Run the cell to see it live again.');
+    const caption = trans.__('This live view stopped with its kernel. Run the cell to see it live again.');
     const svg = savedView.svg?.replace('class="natslab', `class="natslab ${isDarkTheme() ? 'dark' : 'light'}`);
     // Inside an <img> no script can run, so an untrusted notebook is safe.
     const picture = svg ? [h('img', { src: `data:image/svg+xml,${encodeURIComponent(svg)}`, alt: trans.__('The view %1, as it was saved', [savedView.view, ...savedView.of].join(' ')) })] : [];

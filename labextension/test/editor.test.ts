@@ -71,10 +71,10 @@ test('YAML, JSON, nats.conf and script bodies are tokenized', () => {
     formatTokens(object, tokenizeJson(object)),
     'punctuation:{ key:"a" punctuation:: punctuation:[ number:1 punctuation:, atom:true punctuation:] punctuation:, key:"b" punctuation:: string:"c" punctuation:}'
   );
-  const block = 'jetstream { store_dir: "/data", max_mem = 1G } // kept';
+  const block = 'jetstream { store_dir: "/data", max_mem = 1G } // stored';
   assert.equal(
     formatTokens(block, tokenizeConf(block)),
-    'key:jetstream punctuation:{ key:store_dir punctuation:: string:"/data" punctuation:, key:max_mem punctuation:= number:1G punctuation:} comment:// kept'
+    'key:jetstream punctuation:{ key:store_dir punctuation:: string:"/data" punctuation:, key:max_mem punctuation:= number:1G punctuation:} comment:// stored'
   );
   assert.equal(formatTokens('port: 4222', tokenizeConf('port: 4222')), 'key:port punctuation:: number:4222');
   const script = tokenizerFor('script', '');

@@ -42,21 +42,21 @@ test('alarms are grouped by kind, and only lost quorum and slow consumers are se
 
 test('the stale note names only the frozen servers behind the data shown', () => {
   const staleNote = (since: string[], ...servers: string[]) => formatStaleNote({ all: false, since }, servers, trans);
-  assert.equal(staleNote(['n2'], 'n1', 'n2'), 'n2 is frozen: this is what it said last.');
-  assert.equal(staleNote(['n2', 'n3'], 'n2', 'n3'), 'n2 and n3 are frozen: this is what they said last.');
+  assert.equal(staleNote(['n2'], 'n1', 'n2'), 'n2 is frozen. This is its last report.');
+  assert.equal(staleNote(['n2', 'n3'], 'n2', 'n3'), 'n2 and n3 are frozen. These are their last reports.');
   assert.equal(staleNote(['n2', 'n3'], 'n1'), '');
-  assert.equal(formatStaleNote({ all: true, since: ['n2'] }, [], trans), 'No server answers: this is what they said last.');
+  assert.equal(formatStaleNote({ all: true, since: ['n2'] }, [], trans), 'No server is responding. These are their last reports.');
 });
 
 test('a leader that cannot reach a majority is not described as leading', () => {
   const row = { leader: 'n1', domain: '', current: 3, reach: 3, mute: false, replicas: 3 };
-  assert.deepEqual(describeReplication(row, trans), ['R3, n1 leads']);
-  assert.deepEqual(describeReplication({ ...row, current: 2, reach: 2 }, trans), ['R3, n1 leads', '2 of 3 current']);
-  assert.deepEqual(describeReplication({ ...row, reach: 1 }, trans), ['R3, n1 says leader', 'reaches 1 of 3: cannot commit (inferred)']);
+  assert.deepEqual(describeReplication(row, trans), ['R3, leader n1']);
+  assert.deepEqual(describeReplication({ ...row, current: 2, reach: 2 }, trans), ['R3, leader n1', '2 of 3 current']);
+  assert.deepEqual(describeReplication({ ...row, reach: 1 }, trans), ['R3, n1 claims to be leader', 'reaches 1 of 3 replicas: cannot commit (inferred)']);
   assert.equal(describeReplication({ ...row, replicas: 2, reach: 1 }, trans).length, 2);
-  assert.deepEqual(describeReplication({ ...row, mute: true, reach: 1 }, trans), ['R3, no leader answers']);
+  assert.deepEqual(describeReplication({ ...row, mute: true, reach: 1 }, trans), ['R3, no leader responds']);
   assert.deepEqual(describeReplication({ ...row, replicas: 1, current: 1, reach: 1, domain: 'edge1' }, trans), ['domain edge1']);
-  assert.deepEqual(describeReplication({ ...row, replicas: 1, current: 1, reach: 0, mute: true }, trans), ['n1 is silent']);
+  assert.deepEqual(describeReplication({ ...row, replicas: 1, current: 1, reach: 0, mute: true }, trans), ['n1 is not responding']);
 });
 
 test('formatTraffic reports inbound messages of the server as sent by the client', () => {
@@ -78,5 +78,5 @@ test('every phase without a lab has its own problem text and advice', () => {
   assert.equal(new Set(placeholders.map(placeholder => placeholder?.problem)).size, phases.length);
   assert.equal(placeholderFor('live', true, false, trans), null);
   assert.match(placeholderFor('absent', false, true, trans)?.advice ?? '', /busy/);
-  assert.equal(placeholderFor('connecting', false, true, trans)?.problem, 'A cell runs.');
+  assert.equal(placeholderFor('connecting', false, true, trans)?.problem, 'A cell is running.');
 });

@@ -23,7 +23,7 @@ def notebook(*sources: str) -> dict[str, Any]:
 
 
 def test_solution_is_replaced_by_a_placeholder() -> None:
-    assert editions.without_solution(SOLVED) == "x = 1\n    # your lines here\ny = 2"
+    assert editions.without_solution(SOLVED) == "x = 1\n    # your code here\ny = 2"
     assert editions.solution_in(SOLVED).strip() == "%nats pub a b"
 
 

@@ -12,8 +12,8 @@ interface ChatModel extends KernelChannel {
 
 const MAX_MESSAGES = 200;
 const MAX_MESSAGE_LENGTH = 2000;
-const DIRECT_STATUS = 'Connected by a WebSocket of its own.';
-const RELAYED_STATUS = 'Connected through the kernel: this browser cannot reach the server, or does not trust its certificate.';
+const DIRECT_STATUS = 'Connected directly over WebSocket.';
+const RELAYED_STATUS = 'Connected through the kernel, because this browser cannot reach the server or does not trust its certificate.';
 
 /** Show the chat inside `el`, connect to the server, and return a function that disconnects and removes it. */
 function render({ model, el }: { model: ChatModel; el: HTMLElement }): () => void {

@@ -22,7 +22,7 @@ export class CommModel implements Model {
   /** Send a stage's message over the comm; throw if the comm is disposed. */
   send(content: ToKernel): void {
     if (this.comm.isDisposed) {
-      throw new Error('The kernel is gone.');
+      throw new Error('The kernel has stopped.');
     }
     enableSubshell(this.comm);
     this.comm.send(content as unknown as JSONObject);

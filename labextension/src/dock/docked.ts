@@ -191,8 +191,8 @@ export class DockedView extends Widget {
     } catch (error) {
       const { trans } = this.services;
       this.failure = {
-        problem: trans.__('The browser does not run the picture.'),
-        advice: trans.__('A rule of this page may forbid it (Content-Security-Policy: script-src without blob:).')
+        problem: trans.__('The browser did not load the view.'),
+        advice: trans.__('The Content-Security-Policy of this page may block it (script-src without blob:).')
       };
       throw error;
     } finally {
@@ -241,7 +241,7 @@ export class DockedView extends Widget {
     const { trans, links } = this.services;
     if (!this.notebook) {
       return {
-        problem: trans.__('Its notebook is closed.'),
+        problem: trans.__('The notebook of this view is closed.'),
         advice: trans.__('This view shows the lab of %1.', this.docking.path),
         remedy: 'notebook'
       };
@@ -249,7 +249,7 @@ export class DockedView extends Widget {
     const { link } = this;
     return (
       placeholderFor(link?.phase ?? 'no kernel', !!this.docking.attached || hasTarget(link?.state), !!link && links.isBusy(link), trans) ??
-      this.failure ?? { problem: trans.__('The picture is on its way.'), advice: '' }
+      this.failure ?? { problem: trans.__('The view is loading.'), advice: '' }
     );
   }
 
@@ -259,7 +259,7 @@ export class DockedView extends Widget {
     const { notebook, link } = this;
     switch (placeholder.remedy) {
       case 'notebook':
-        return notebook ? null : { label: trans.__('Open it'), run: () => execute('docmanager:open', { path: this.docking.path }) };
+        return notebook ? null : { label: trans.__('Open the notebook'), run: () => execute('docmanager:open', { path: this.docking.path }) };
       case 'load':
         return { label: trans.__('Load natslab'), run: () => runInBackground(runner.loadExtension(notebook)) };
       case 'up':

@@ -65,7 +65,7 @@ export function hoverExtension(linkFor: (view: EditorView) => KernelLink | null,
         const reply = await Promise.race([request, timeout]);
         if (reply === 'slow') {
           request.catch(() => undefined);
-          return tooltipAt(pos, pos, createBox(h('p', {}, trans.__('The kernel is busy and does not answer now.'))));
+          return tooltipAt(pos, pos, createBox(h('p', {}, trans.__('The kernel is busy, so help is not available right now.'))));
         }
         return reply.help ? tooltipAt(line.from + reply.help.from, line.from + reply.help.to, renderHelp(reply.help)) : null;
       } catch {

@@ -13,7 +13,7 @@ import { highlightExtension } from './highlight';
 
 export const editorPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:editor',
-  description: 'Colours, help and checks for the lines of %nats, %js and %natslab.',
+  description: 'Syntax highlighting, help and error checking for %nats, %js and %natslab commands.',
   autoStart: true,
   requires: [IWorkbench],
   optional: [IEditorExtensionRegistry],
@@ -45,7 +45,7 @@ export const editorPlugin: JupyterFrontEndPlugin<void> = {
 
 export const completerPlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:completer',
-  description: 'Completion of the lines of %nats, %js and %natslab.',
+  description: 'Completion for %nats, %js and %natslab commands.',
   autoStart: true,
   requires: [IWorkbench],
   optional: [ICompletionProviderManager],

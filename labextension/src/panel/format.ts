@@ -87,28 +87,28 @@ export function describeReplication(row: Replication & { replicas: number }, tra
   const { domain, leader, mute, replicas, reach, current } = row;
   const domainText = domain ? [trans.__('domain %1', domain)] : [];
   if (replicas === 1) {
-    return mute ? [...domainText, trans.__('%1 is silent', leader)] : domainText;
+    return mute ? [...domainText, trans.__('%1 is not responding', leader)] : domainText;
   }
   if (mute || !leader) {
-    return [...domainText, trans.__('R%1, no leader answers', replicas)];
+    return [...domainText, trans.__('R%1, no leader responds', replicas)];
   }
   if (2 * reach <= replicas) {
     // The leader itself notices this only after a few seconds.
-    const noQuorum = trans.__('reaches %1 of %2: cannot commit (inferred)', reach, replicas);
-    return [...domainText, trans.__('R%1, %2 says leader', replicas, leader), noQuorum];
+    const noQuorum = trans.__('reaches %1 of %2 replicas: cannot commit (inferred)', reach, replicas);
+    return [...domainText, trans.__('R%1, %2 claims to be leader', replicas, leader), noQuorum];
   }
   const lagging = current < replicas ? [trans.__('%1 of %2 current', current, replicas)] : [];
-  return [...domainText, trans.__('R%1, %2 leads', replicas, leader), ...lagging];
+  return [...domainText, trans.__('R%1, leader %2', replicas, leader), ...lagging];
 }
 
 /** Return a warning that the data is stale, if no server reports or any of `servers` is frozen; otherwise "". */
 export function formatStaleNote({ all: allSilent, since }: Snapshot['silent'], servers: string[], trans: Trans): string {
   if (allSilent) {
-    return trans.__('No server answers: this is what they said last.');
+    return trans.__('No server is responding. These are their last reports.');
   }
   const frozen = since.filter(name => servers.includes(name));
   const names = formatNames(frozen, trans);
-  return names && trans._n('%2 is frozen: this is what it said last.', '%2 are frozen: this is what they said last.', frozen.length, names);
+  return names && trans._n('%2 is frozen. This is its last report.', '%2 are frozen. These are their last reports.', frozen.length, names);
 }
 
 /** Return one sentence for each kind of alarm, in the order of `alarms`, which has the worst first. */
@@ -127,7 +127,7 @@ export function formatAlarms(alarms: Alarm[], trans: Trans): { kind: string; tex
       case 'quorum':
         return { kind, text: trans._n('%2 has no quorum', '%2 have no quorum', n, text) };
       case 'slow':
-        return { kind, text: trans._n('%2 has cut off a slow consumer', '%2 have cut off slow consumers', n, text) };
+        return { kind, text: trans._n('%2 has disconnected a slow consumer', '%2 have disconnected slow consumers', n, text) };
       case 'down':
         return { kind, text: trans._n('%2 is down', '%2 are down', n, text) };
       case 'frozen':
@@ -157,10 +157,10 @@ export function formatLabStatus(servers: Truncated<ServerRow>, rate: { in: numbe
 export function formatAttachedStatus(name: string, { troubles: { total }, complete }: Verdict, servers: Truncated<ServerRow>, trans: Trans): string {
   const unreachable = servers.rows.filter(server => server.state !== 'up').length;
   const summary =
-    (total && trans._n('%1 thing needs you', '%1 things need you', total)) ||
-    (unreachable && trans._n('%1 server does not answer', '%1 servers do not answer', unreachable)) ||
-    (complete ? trans.__('nothing needs you') : trans.__('no verdict'));
-  return `NATS ${trans.__('%1, not ours', name)} \u00b7 ${summary}`;
+    (total && trans._n('%1 problem', '%1 problems', total)) ||
+    (unreachable && trans._n('%1 server is not responding', '%1 servers are not responding', unreachable)) ||
+    (complete ? trans.__('no problems') : trans.__('not checked yet'));
+  return `NATS ${trans.__('%1, external', name)} \u00b7 ${summary}`;
 }
 
 /** What is shown in place of a lab or a view: the problem, and what to do about it. */
@@ -177,41 +177,41 @@ export function placeholderFor(phase: Phase | 'no notebook' | 'no kernel', hasLa
     case 'no notebook':
       return {
         problem: trans.__('No notebook is open.'),
-        advice: trans.__('A lab lives in the kernel of a notebook: open a lesson, or a new notebook.'),
+        advice: trans.__('A lab runs in the kernel of a notebook. Open a lesson or a new notebook.'),
         remedy: 'notebook'
       };
     case 'no kernel':
       return {
         problem: trans.__('This notebook has no kernel.'),
-        advice: trans.__('Start one: Kernel, Change Kernel\u2026'),
+        advice: trans.__('To start one, choose Kernel > Change Kernel\u2026'),
         remedy: 'restart'
       };
     case 'connecting':
       return busy
-        ? { problem: trans.__('A cell runs.'), advice: trans.__('The kernel answers when it has ended, and its lab appears here.') }
+        ? { problem: trans.__('A cell is running.'), advice: trans.__('The lab will appear here when the cell has finished.') }
         : {
-            problem: trans.__('The kernel has not answered yet.'),
-            advice: trans.__('It is starting, or a cell runs. Its lab appears here as soon as it answers.')
+            problem: trans.__('The kernel has not responded yet.'),
+            advice: trans.__('It is starting or running a cell. Its lab will appear here as soon as it responds.')
           };
     case 'foreign':
       return {
-        problem: trans.__('The kernel of this notebook is not for Python.'),
-        advice: trans.__('A lab lives in a Python kernel: open a lesson, or a new notebook.'),
+        problem: trans.__('This notebook does not use a Python kernel.'),
+        advice: trans.__('A lab needs a Python kernel. Open a lesson or a new notebook.'),
         remedy: 'notebook'
       };
     case 'mute':
       return {
-        problem: trans.__('This kernel answers cells only.'),
-        advice: trans.__('Perhaps a console or another notebook had it first. In cells, %natslab does all that it does elsewhere.')
+        problem: trans.__('The panel cannot connect to this kernel.'),
+        advice: trans.__('A console or another notebook may have connected to it first. The %natslab commands still work in cells.')
       };
     case 'lost':
       return {
-        problem: trans.__('The kernel is restarting, or out of reach.'),
-        advice: trans.__('A lab ends with its kernel. When the kernel is back, run the cells again.')
+        problem: trans.__('The kernel is restarting or unreachable.'),
+        advice: trans.__('A lab stops with its kernel. When the kernel is back, run the cells again.')
       };
     case 'dead':
       return {
-        problem: trans.__('The kernel has ended, and its servers with it.'),
+        problem: trans.__('The kernel has stopped, and so have its servers.'),
         advice: trans.__('Restart the kernel, then start a lab.'),
         remedy: 'restart'
       };
@@ -219,13 +219,13 @@ export function placeholderFor(phase: Phase | 'no notebook' | 'no kernel', hasLa
       return {
         problem: trans.__('natslab is not loaded in this kernel.'),
         advice: busy
-          ? trans.__('The kernel is busy; it can be loaded when the cell has ended.')
-          : trans.__('Load it to have servers, streams and views here.'),
+          ? trans.__('The kernel is busy. You can load natslab when the cell has finished.')
+          : trans.__('Load it to see servers, streams and views here.'),
         remedy: 'load'
       };
     default:
       return hasLab
         ? null
-        : { problem: trans.__('No lab in this kernel.'), advice: trans.__('Start one: a real nats-server of your own.'), remedy: 'up' };
+        : { problem: trans.__('No lab is running in this kernel.'), advice: trans.__('Start a lab to get your own nats-server.'), remedy: 'up' };
   }
 }

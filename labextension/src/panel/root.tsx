@@ -45,7 +45,7 @@ function PlaceholderView({ placeholder, onAttach }: { placeholder: Placeholder; 
     ),
     lessons: (
       <TextButton strong onClick={() => execute('natslab:open-lessons')}>
-        {trans.__('Open the lessons')}
+        {trans.__('Open the course')}
       </TextButton>
     )
   };
@@ -66,8 +66,8 @@ function TargetSwitch({ state: { lab, places } }: { state: Snapshot }) {
     return null;
   }
   return (
-    <div className="nlp-switch" role="group" aria-label={trans.__('Where lines go')}>
-      <span>{lab ? trans.__('Lines go to') : trans.__('Go on with')}</span>
+    <div className="nlp-switch" role="group" aria-label={trans.__('Target of commands')}>
+      <span>{lab ? trans.__('Commands go to') : trans.__('Continue with')}</span>
       {places.map(({ name, started, foreign }) => {
         const command = selectTargetCommand(foreign ? name : 'lab');
         const isCurrent = started === lab?.started;
@@ -78,7 +78,7 @@ function TargetSwitch({ state: { lab, places } }: { state: Snapshot }) {
             type="button"
             aria-pressed={isCurrent}
             disabled={blocked}
-            title={blocked ? trans.__('Not while a cell runs: its next lines would go there.') : asMagic(command)}
+            title={blocked ? trans.__('Not available while a cell is running, because its remaining commands would go to the new target.') : asMagic(command)}
             onClick={() => runInBackground(runner.run(command))}
           >
             {name}
@@ -98,32 +98,32 @@ function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () =>
       <div className="nlp-title">
         <h1>{state?.lab?.name ?? trans.__('NATS')}</h1>
         {state?.lab?.foreign && (
-          <span className="nlp-chip nlp-badge" title={trans.__('This NATS is attached: no click changes it, and a line that does needs -f.')}>
+          <span className="nlp-chip nlp-badge" title={trans.__('This is an external system. Buttons never change it, and commands that do need -f.')}>
             <Icon name="lock" />
-            {trans.__('not ours')}
+            {trans.__('external')}
           </span>
         )}
         {links.busy && <span className="nlp-chip">{trans.__('kernel busy')}</span>}
         {state?.lab && state.lab.mode !== 'live' && (
-          <span className="nlp-chip" title={trans.__('The views show the past; the servers go on.')}>
-            {state.lab.mode === 'paused' ? trans.__('views paused') : trans.__('views replay')}
+          <span className="nlp-chip" title={trans.__('The views show an earlier moment. The servers keep running.')}>
+            {state.lab.mode === 'paused' ? trans.__('views paused') : trans.__('views replaying')}
           </span>
         )}
         {state?.lab && (
           <span className="nlp-tools" key={state.lab.started}>
-            {!hasTarget(state) && <IconButton icon="start" label={trans.__('Start a lab beside it')} command={UP} onClick={() => runInBackground(runner.run(UP))} />}
+            {!hasTarget(state) && <IconButton icon="start" label={trans.__('Start a lab as well')} command={UP} onClick={() => runInBackground(runner.run(UP))} />}
             {state.lab.foreign ? (
               <CommandButton icon="detach" label={trans.__('Detach')} command={DETACH} />
             ) : (
               <CommandButton icon="stop" label={trans.__('Stop the lab')} command={DOWN} />
             )}
             {/* Comes last, so that a double click on Detach does not stop the lab. */}
-            {onAttach && <IconButton icon="attach" label={trans.__('Attach a NATS beside the lab')} onClick={onAttach} />}
+            {onAttach && <IconButton icon="attach" label={trans.__('Attach an external NATS system')} onClick={onAttach} />}
           </span>
         )}
       </div>
       {name && <p className="nlp-of">{state?.lab ? trans.__('in %1', name) : name}</p>}
-      {state?.every && <p className="nlp-of">{trans.__('reports every %1 s', state.every)}</p>}
+      {state?.every && <p className="nlp-of">{trans.__('polled every %1 s', state.every)}</p>}
       {state && <TargetSwitch state={state} />}
       {state && state.alarms.length > 0 && (
         <div className="nlp-alarms" role="alert">

@@ -63,7 +63,7 @@ export class CommandRunner {
       return this.finishEntry(entry, output, '', false);
     } catch (e) {
       const error = e instanceof RequestError ? e : new RequestError(String(e));
-      return this.finishEntry(entry, error.message || this.trans.__('The kernel has gone away.'), error.hint, true);
+      return this.finishEntry(entry, error.message || this.trans.__('The kernel has stopped.'), error.hint, true);
     }
   }
 
@@ -78,10 +78,10 @@ export class CommandRunner {
       const reply = (await kernel.requestExecute({ code: LOAD, store_history: false }).done).content;
       const failed = reply.status !== 'ok';
       const errorText = failed && 'ename' in reply ? `${reply.ename}: ${reply.evalue}` : '';
-      const hint = failed ? this.trans.__('natslab is to be installed where the kernel runs: %1', 'pip install natslab') : '';
+      const hint = failed ? this.trans.__('Install natslab in the environment of the kernel: %1', 'pip install natslab') : '';
       return this.finishEntry(entry, errorText, hint, failed);
     } catch {
-      return this.finishEntry(entry, this.trans.__('The kernel has gone away.'), '', true);
+      return this.finishEntry(entry, this.trans.__('The kernel has stopped.'), '', true);
     }
   }
 

@@ -30,7 +30,7 @@ export class Header {
   );
   readonly fullscreen = h(
     'button',
-    { type: 'button', class: 'nl-dock nl-screen', 'aria-label': 'Fill the screen', 'aria-pressed': 'false', title: 'Fill the screen (P)' },
+    { type: 'button', class: 'nl-dock nl-screen', 'aria-label': 'Full screen', 'aria-pressed': 'false', title: 'Full screen (P)' },
     createIcon('M2.5 6V2.5H6M10 2.5h3.5V6M13.5 10v3.5H10M6 13.5H2.5V10', 16)
   );
   private marks: Layer;
@@ -80,7 +80,7 @@ export class RewindBanner {
     }
     if (shows && mode === 'replay') {
       setText(this.headline, `${capitalize(printable(shows))}, ${speed < 1 ? `${Math.round(1 / speed)} times slower` : 'once more'}.`);
-      setText(this.detail, ' Then all views are back at now.');
+      setText(this.detail, ' Afterwards, all views return to the present.');
       setText(this.buttonLabel, 'Back to now');
       return;
     }
@@ -189,7 +189,7 @@ export class Controls {
     controls.forEach(({ line }, i) => {
       const button = this.el.children[i] as HTMLButtonElement;
       button.disabled = !live;
-      button.title = live ? printable(line) : 'only while live';
+      button.title = live ? printable(line) : 'only in live mode';
     });
   }
 }

@@ -101,7 +101,7 @@ export class Inspector {
     this.actions.hidden = !actions.length;
     for (const button of this.actions.querySelectorAll<HTMLButtonElement>('[data-act]')) {
       button.disabled = !live;
-      button.title = live ? '' : 'only while live';
+      button.title = live ? '' : 'only in live mode';
     }
     this.el.hidden = false;
   }

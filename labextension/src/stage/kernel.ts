@@ -49,7 +49,7 @@ export class KernelConnection {
     this.requestScene();
     const timer = setTimeout(() => {
       if (this.seq < 0) {
-        this.listener.onUnavailable('No picture has come from the kernel yet. Run the cell that shows this view.');
+        this.listener.onUnavailable('The kernel has not sent a picture yet. Run the cell that shows this view.');
       }
     }, FIRST_SCENE_TIMEOUT_MS);
     window.addEventListener('pagehide', this.sendBye, { signal });
@@ -104,7 +104,7 @@ export class KernelConnection {
 
   /** Have the listener show that the kernel is gone. */
   private reportGone(): void {
-    this.listener.onUnavailable('The kernel of this view is gone. Run the cell again to connect it.');
+    this.listener.onUnavailable('The kernel of this view has stopped. Run the cell again to reconnect.');
   }
 
   /** Pass a kernel message to the listener. After a gap in the deltas, request a complete scene instead. */

@@ -125,9 +125,9 @@ export class KeyHints {
 
   constructor() {
     const rows: [keys: string[], does: string, held?: string][] = [
-      [['Space'], 'pause', 'go on'],
+      [['Space'], 'pause', 'resume'],
       [['←', '→'], 'step'],
-      [['⇧ ←', '⇧ →'], 'far step'],
+      [['⇧ ←', '⇧ →'], 'long step'],
       [['[', ']'], 'speed'],
       [['B'], 'slow motion'],
       [['L'], 'live'],
@@ -136,7 +136,7 @@ export class KeyHints {
       [['↑', '↓'], 'walk'],
       [['Enter'], 'inspect'],
       [['+', '−', '0'], 'zoom'],
-      [['P'], 'whole screen'],
+      [['P'], 'full screen'],
       [['Esc'], 'leave']
     ];
     const hints = rows.map(([keys, label, pausedLabel]) =>
@@ -154,6 +154,6 @@ export class KeyHints {
   /** Show the hint for the cross gesture with its action's label; hide it if `label` is ''. */
   setCrossHint(label: string): void {
     this.dragHint.hidden = !label;
-    setText(this.dragLabel, printable(`${label.toLowerCase()} what the line crosses`));
+    setText(this.dragLabel, printable(`${label.toLowerCase()} the links that the line crosses`));
   }
 }

@@ -50,7 +50,7 @@ export class Menu {
       const root = this.el.getRootNode() as Document | ShadowRoot;
       const focusedIndex = this.buttons.indexOf(root.activeElement as HTMLButtonElement);
       this.rebuilding = true;
-      this.el.replaceChildren(this.tip, ...rows, this.createRow({ line: '', label: 'Look closer', key: 'I', sign: '' }, -1, true));
+      this.el.replaceChildren(this.tip, ...rows, this.createRow({ line: '', label: 'Show details', key: 'I', sign: '' }, -1, true));
       if (focusedIndex >= 0) {
         (this.buttons[focusedIndex] ?? this.el).focus({ preventScroll: true });
       }
@@ -147,7 +147,7 @@ export class Menu {
     const attrs = { type: 'button', class: 'nl-row', role: 'menuitem', 'data-act': i, disabled: !live };
     return h(
       'button',
-      { ...attrs, title: live ? printable(action.line) : 'only while live' },
+      { ...attrs, title: live ? printable(action.line) : 'only in live mode' },
       h('span', { class: 'nl-menu-sign' }, sign),
       h('span', { class: 'nl-menu-word' }, printable(action.label)),
       h('span', { class: 'nl-menu-key' }, printable(action.key ?? ''))

@@ -159,7 +159,7 @@ export class Scrubber {
       this.playButton.dataset.does = String(playing);
       const style = playing ? { 'stroke-width': 2.5 } : { class: 'nl-solid' };
       this.playButton.replaceChildren(createIcon(playing ? PAUSE_ICON : PLAY_ICON, 16, style));
-      this.playButton.setAttribute('aria-label', playing ? 'pause' : 'go on');
+      this.playButton.setAttribute('aria-label', playing ? 'pause' : 'resume');
     }
     const liveState = cursor.recorded ? 'recorded' : cursor.over ? 'ended' : 'live';
     const state: PillState = mode === 'live' ? liveState : mode;
@@ -172,7 +172,7 @@ export class Scrubber {
         ...(mode === 'replay' ? [createIcon(REWIND_ICON, 12, { class: 'nl-solid' })] : [])
       );
       const endTitle = {
-        live: 'The newest state',
+        live: 'The latest state',
         ended: cursor.foreign ? 'This NATS is detached' : 'The lab of this view has ended',
         recorded: 'The end of a recording'
       }[state as string];
@@ -327,7 +327,7 @@ function describePosition(timeline: Timeline, t: number, x: number, overBands: b
   }
   const gap = timeline.gapAt(x);
   if (gap) {
-    return `nothing for ${formatDuration(gap.t1 - gap.t0)}; click to see it to scale`;
+    return `no events for ${formatDuration(gap.t1 - gap.t0)}; click to show this gap to scale`;
   }
   const sign = signs.find(candidate => Math.abs(timeline.xAt(candidate.t) - x) < 6);
   if (sign) {

@@ -332,7 +332,7 @@ export class Stage {
     },
     toggleGhosts: () => {
       const hidden = this.el.classList.toggle('nl-ghostless');
-      this.announcer.announce(hidden ? 'Without what was removed or predicted.' : 'With what was removed or predicted.');
+      this.announcer.announce(hidden ? 'Removed and predicted items are hidden.' : 'Removed and predicted items are shown.');
     },
     dismiss: () => {
       if (this.output.isOpen) {
@@ -376,7 +376,7 @@ export class Stage {
   /** Enter or leave full screen; a refusal is announced to screen readers. */
   private toggleFullscreen(): void {
     const request = this.isFullscreen ? document.exitFullscreen() : this.el.requestFullscreen();
-    request.catch(() => this.announcer.announce('This page may not fill the screen.'));
+    request.catch(() => this.announcer.announce('This page is not allowed to use full-screen mode.'));
   }
 
   /** If live, have the kernel run action `i` of the mark `key` (of the view's controls for ''), and show its progress. */

@@ -198,7 +198,7 @@ def test_actions_are_disabled_unless_live(open_stage):
     assert stage.sent("act") == [{"op": "act", "key": "", "i": 1}]
     stage.emit(update(2, cursor("paused", n=50)))
     assert kill.is_disabled()
-    assert kill.get_attribute("title") == "only while live"
+    assert kill.get_attribute("title") == "only in live mode"
     stage.mark("msg/1@w1").click()
     assert stage.page.get_by_role("dialog").get_by_role("button", name="Ack it").is_disabled()
 

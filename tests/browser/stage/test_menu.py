@@ -62,7 +62,9 @@ def test_click_opens_menu_and_item_runs_its_action(open_stage):
     menu = stage.page.locator(".nl-menu")
     assert menu.is_hidden()
     stage.mark("srv/n1").click()
-    assert [row.split("\n")[0] for row in menu.get_by_role("menuitem").all_inner_texts()][-1] == "Look closer"
+    assert [row.split("\n")[0] for row in menu.get_by_role("menuitem").all_inner_texts()][
+        -1
+    ] == "Show details"
     assert menu.get_by_role("menuitem", name="Cut off").get_attribute("title") == "natslab cut --isolate n1"
     assert stage.sent("act") == []
     menu.get_by_role("menuitem", name="Freeze").click()
@@ -114,7 +116,7 @@ def test_menu_actions_are_disabled_while_paused(open_stage):
     stage.mark("srv/n1").click()
     kill = stage.page.locator(".nl-menu [data-act='0']")
     assert kill.is_disabled()
-    assert kill.get_attribute("title") == "only while live"
+    assert kill.get_attribute("title") == "only in live mode"
     stage.page.keyboard.press("k")
     assert stage.sent("act") == []
     assert stage.page.locator(".nl-menu [data-act='-1']").is_enabled()

@@ -68,7 +68,7 @@ def test_no_serious_axe_violations_in_any_theme(bench: Callable[..., Bench]) -> 
             assert found == [], theme
     finally:
         b.nb.theme("JupyterLab Light")
-    b.button("Let n1 go on").click()
+    b.button("Thaw n1").click()
 
 
 @pytest.mark.usefixtures("own_page")
@@ -111,7 +111,7 @@ def test_panel_is_keyboard_operable_and_scales(bench: Callable[..., Bench]) -> N
     b.button("Freeze n1").focus()
     page.keyboard.press("Space")
     expect(b.row("server-n1")).to_contain_text("frozen")
-    b.button("Let n1 go on").press("Enter")
+    b.button("Thaw n1").press("Enter")
     expect(b.row("server-n1")).not_to_contain_text("frozen")
 
     # Nothing overflows at projector scale, and forced-colours mode works.

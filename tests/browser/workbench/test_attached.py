@@ -38,15 +38,15 @@ def test_panel_attaches_inspects_and_detaches(bench: Callable[..., Bench], tmp_p
         expect(b.done).to_contain_text("--password=****")
         assert PASSWORD not in b.page.content()
         expect(b.row("server-e1").get_by_role("button")).to_have_count(0)
-        expect(b.page.locator(".natslab-status")).to_contain_text("not ours · 1 thing needs you")
+        expect(b.page.locator(".natslab-status")).to_contain_text("not ours · 1 problem")
 
         b.button("Show the overview beside the notebook").click()
-        b.button("Start a lab beside it").click()
+        b.button("Start a lab as well").click()
         b.row("server-n1").wait_for()
         b.nb.run(1)
         docked = b.page.locator(".natslab-docked .nl")
         expect(docked).to_have_count(2)
-        theirs = docked.filter(has_text="not ours")
+        theirs = docked.filter(has_text="external")
         theirs.locator(".nl-world .button").click()  # while commands target the lab
         expect(theirs.locator(".nl-output")).to_contain_text("shop.exports")
         b.page.keyboard.press("Escape")
@@ -58,5 +58,5 @@ def test_panel_attaches_inspects_and_detaches(bench: Callable[..., Bench], tmp_p
         b.page.locator(".jp-Stdin-input").press("Enter")
         b.button("127.0.0.1").click()
         b.button("Detach").click()
-        expect(b.button("Attach a NATS beside the lab")).to_be_visible()
+        expect(b.button("Attach an external NATS system")).to_be_visible()
         assert not b.nb.faults

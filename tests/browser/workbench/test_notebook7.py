@@ -26,7 +26,7 @@ def test_the_workbench_in_notebook_7(browser: Browser, tmp_path_factory: pytest.
         expect(nb.cell(1).locator(".cm-nats-wrong").first).to_be_visible()
         b.button("Freeze n1").click()
         expect(b.row("server-n1")).to_contain_text("frozen")
-        b.button("Let n1 go on").click()
+        b.button("Thaw n1").click()
         nb.run(2)
         docked = b.page.locator(".natslab-docked")
         expect(docked.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)

@@ -49,7 +49,7 @@ def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_p
     expect(stream).to_contain_text("5 messages")
     expect(stream).to_contain_text("orders.>")
     expect(b.row("consumer-billing")).to_contain_text("5 pending")
-    expect(b.row("bucket-CFG")).to_contain_text("1 kept")
+    expect(b.row("bucket-CFG")).to_contain_text("1 stored")
     expect(b.row("client-audit")).to_contain_text("1 subscription")
     expect(b.row("job-1")).to_contain_text("foo.>")
     stream.get_by_role("button", name="ORDERS", exact=True).click()
@@ -62,7 +62,7 @@ def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_p
     expect(b.row("server-n1")).to_contain_text("frozen")
     expect(b.panel.get_by_role("alert")).to_contain_text("n1 is frozen")
     expect(status).to_contain_text("n1 is frozen")
-    b.button("Let n1 go on").click()
+    b.button("Thaw n1").click()
     expect(b.row("server-n1")).not_to_contain_text("frozen")
     b.button("Kill n1").click()
     expect(b.row("server-n1")).to_contain_text("down")
@@ -140,7 +140,7 @@ def test_panel_shows_the_active_notebooks_lab(bench: Callable[..., Bench], jupyt
     twin.get_by_role("button", name="Freeze n1").click()
     for page in (twin, b.page):
         expect(page.locator("[data-testid='server-n1']")).to_contain_text("frozen")
-    b.button("Let n1 go on").click()
+    b.button("Thaw n1").click()
     for page in (twin, b.page):
         expect(page.locator("[data-testid='server-n1']")).not_to_contain_text("frozen")
     twin.close()
@@ -162,12 +162,12 @@ def test_view_action_is_logged_and_marked_with_its_lab(
     stage.locator(".nl-menu").get_by_role("menuitem", name="Kill").click()
     expect(b.done.locator("code")).to_have_text("%natslab kill n1")
     expect(b.done).to_contain_text("n1 is dead")
-    expect(b.done).not_to_contain_text("of an earlier lab")
+    expect(b.done).not_to_contain_text("in an earlier lab")
     b.nb.run(1)
-    expect(b.done).to_contain_text("of an earlier lab")
+    expect(b.done).to_contain_text("in an earlier lab")
     b.button("Freeze n1").click()
     expect(b.done.locator("code")).to_have_text("%natslab freeze n1")
-    expect(b.done).not_to_contain_text("of an earlier lab")
+    expect(b.done).not_to_contain_text("in an earlier lab")
 
 
 def test_progress_counts_failing_cells_but_not_added_ones(

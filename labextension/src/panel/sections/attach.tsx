@@ -51,15 +51,15 @@ export function AttachForm({ onClose }: { onClose: () => void }) {
   return (
     <form
       className="nlp-sorry nlp-form"
-      aria-label={trans.__('Attach a NATS')}
+      aria-label={trans.__('Attach to a NATS system')}
       onKeyDown={({ key }) => key === 'Escape' && onClose()}
       onSubmit={event => {
         event.preventDefault();
         runInBackground(submit(event.currentTarget));
       }}
     >
-      <p className="nlp-what">{trans.__('Attach a NATS')}</p>
-      <p>{trans.__('natslab reads its reports and changes nothing. For a token, an nkey or certificates, use a context.')}</p>
+      <p className="nlp-what">{trans.__('Attach to a NATS system')}</p>
+      <p>{trans.__('natslab reads its monitoring data and changes nothing. To use a token, an nkey or certificates, give a context.')}</p>
       <Field name="target" label={trans.__('URL or context')} placeholder="nats://HOST:4222" list={listId} pattern=".*\S.*" required autoFocus />
       <Field name="user" label={trans.__('User')} />
       <Field name="password" label={trans.__('Password')} type="password" />
@@ -68,7 +68,7 @@ export function AttachForm({ onClose }: { onClose: () => void }) {
         <summary>{trans.__('System account (optional)')}</summary>
         <Field name="system-user" label={trans.__('System user')} />
         <Field name="system-password" label={trans.__('System password')} type="password" />
-        <Field name="system" label={trans.__('Or its context')} list={listId} />
+        <Field name="system" label={trans.__('Or a system context')} list={listId} />
       </details>
       <datalist id={listId}>
         {contexts.map(name => (
@@ -80,7 +80,7 @@ export function AttachForm({ onClose }: { onClose: () => void }) {
         {running ? trans.__('Attaching\u2026') : trans.__('Attach')}
       </button>{' '}
       <TextButton onClick={onClose}>{trans.__('Cancel')}</TextButton>
-      {links.busy && <p>{trans.__('Not while a cell runs: its next lines would go there.')}</p>}
+      {links.busy && <p>{trans.__('Not available while a cell is running, because its remaining commands would go to the new target.')}</p>}
     </form>
   );
 }

@@ -18,7 +18,7 @@ function Bucket({ row }: { row: BucketRow }) {
     <Row
       testid={`bucket-${row.name}`}
       name={row.name}
-      right={isKv ? trans.__('%1 kept', formatCount(row.revisions)) : formatBytes(row.bytes)}
+      right={isKv ? trans.__('%1 stored', formatCount(row.revisions)) : formatBytes(row.bytes)}
       details={
         <InlineList
           items={[
@@ -63,9 +63,9 @@ export function Buckets({ state }: { state: Snapshot }) {
       {buckets.total === 0 ? (
         <EmptySection
           state={state}
-          reason={trans.__('No bucket yet: a key-value bucket is a stream that remembers the last values of each key.')}
+          reason={trans.__('There are no buckets yet. A key-value bucket is a stream that keeps the latest values of each key.')}
           command="%js kv add CONFIG --history 5"
-          linkText={trans.__('Insert a line that makes one')}
+          linkText={trans.__('Insert a command that creates one')}
         />
       ) : (
         <StaleNote state={state} servers={buckets.rows.map(({ leader }) => leader)} />

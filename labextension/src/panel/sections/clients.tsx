@@ -18,9 +18,9 @@ export function Clients({ state }: { state: Snapshot }) {
         <EmptySection
           state={state}
           report="connections"
-          reason={trans.__('Nobody is connected: the first line that publishes or subscribes brings a client.')}
+          reason={trans.__('No clients are connected. The first command that publishes or subscribes opens a connection.')}
           command="inbox = %nats sub 'orders.>' --as billing"
-          linkText={trans.__('Insert a line that subscribes')}
+          linkText={trans.__('Insert a command that subscribes')}
         />
       ) : (
         <StaleNote state={state} servers={clients.rows.map(({ server }) => server)} />
@@ -35,22 +35,22 @@ export function Clients({ state }: { state: Snapshot }) {
             details={
               <InlineList
                 items={[
-                  row.own ? trans.__('of this lab') : row.lang || trans.__('from outside'),
+                  row.own ? trans.__('lab client') : row.lang || trans.__('external'),
                   servers.total > 1 && trans.__('on %1', row.server),
                   trans._n('%1 subscription', '%1 subscriptions', row.subscriptions),
                   !!row.reconnected && trans.__('counted since reconnect'),
-                  row.waiting > 0 && trans.__('%1 wait for it', formatBytes(row.waiting))
+                  row.waiting > 0 && trans.__('%1 pending', formatBytes(row.waiting))
                 ]}
               />
             }
-            actions={row.own && <CommandButton icon="kill" label={trans.__('Cut the connection of %1', row.name)} command={killCommand(row.name)} />}
+            actions={row.own && <CommandButton icon="kill" label={trans.__('Disconnect %1', row.name)} command={killCommand(row.name)} />}
           />
         ))}
       </ul>
       <Footnote text={formatOmitted(clients, trans)} />
       {jobs.total > 0 && (
         <>
-          <h3>{trans.__('In the background')}</h3>
+          <h3>{trans.__('Background jobs')}</h3>
           <ul className="nlp-list">
             {jobs.rows.map(job => (
               <Row

@@ -29,7 +29,7 @@ export function Details({ kind, name, stream = '' }: DetailsProps) {
     return null;
   }
   if (!fields.length) {
-    return <p className="nlp-rest">{trans.__('It is not there any more.')}</p>;
+    return <p className="nlp-rest">{trans.__('It no longer exists.')}</p>;
   }
   return (
     <dl className="nlp-details">

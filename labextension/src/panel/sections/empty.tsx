@@ -21,13 +21,13 @@ interface EmptyProps {
 export function EmptySection({ state: { lab, silent, verdict }, report = 'streams', reason, command, linkText }: EmptyProps) {
   const { trans, runner } = usePanel();
   if (verdict) {
-    return <EmptyNote>{verdict.seen.includes(report) ? trans.__('The reports name none.') : trans.__('There is no report of them.')}</EmptyNote>;
+    return <EmptyNote>{verdict.seen.includes(report) ? trans.__('The servers report none.') : trans.__('No monitoring data is available.')}</EmptyNote>;
   }
   if (lab?.watched === false) {
-    return <EmptyNote>{trans.__('This lab runs without sources (--no-watch), so nobody has looked.')}</EmptyNote>;
+    return <EmptyNote>{trans.__('This lab was started with --no-watch, so it is not monitored.')}</EmptyNote>;
   }
   if (silent.all) {
-    return <EmptyNote>{trans.__('No server answers, so nobody can say. Start one above.')}</EmptyNote>;
+    return <EmptyNote>{trans.__('No server is responding, so there is no data. Start a server above.')}</EmptyNote>;
   }
   return (
     <EmptyNote>

@@ -31,8 +31,8 @@ function HistoryItem({ entry, labStart }: { entry: HistoryEntry; labStart: numbe
         />
       </div>
       {targetName && entry.lab !== labStart && <p>{trans.__('on %1', targetName)}</p>}
-      {!targetName && isFromEarlierLab(entry, labStart) && <p>{trans.__('of an earlier lab')}</p>}
-      {entry.running && <p>{trans.__('runs\u2026')}</p>}
+      {!targetName && isFromEarlierLab(entry, labStart) && <p>{trans.__('in an earlier lab')}</p>}
+      {entry.running && <p>{trans.__('running\u2026')}</p>}
       {entry.output && <p>{entry.output}</p>}
       {entry.hint && <p className="nlp-hint">{entry.hint}</p>}
     </div>
@@ -47,16 +47,16 @@ export function HistoryFooter() {
   const labStart = links.active?.state?.lab?.started ?? 0;
   const visible = expanded ? entries : entries.slice(0, 1);
   return (
-    <section className="nlp-footer" aria-label={trans.__('What you clicked, as lines')}>
+    <section className="nlp-footer" aria-label={trans.__('Commands run by your clicks')}>
       {entries.length === 0 ? (
-        <p className="nlp-rest">{trans.__('What you click appears here as the line that does the same.')}</p>
+        <p className="nlp-rest">{trans.__('When you click a button, the equivalent command appears here.')}</p>
       ) : (
         <>
           <div className="nlp-footer-head">
-            <span>{trans.__('The same as a line')}</span>
+            <span>{trans.__('Equivalent command')}</span>
             {entries.length > 1 && (
               <button type="button" className="nlp-link" aria-expanded={expanded} onClick={() => setExpanded(!expanded)}>
-                {expanded ? trans.__('only the last') : trans._n('%1 earlier', '%1 earlier', entries.length - 1)}
+                {expanded ? trans.__('latest only') : trans._n('%1 earlier', '%1 earlier', entries.length - 1)}
               </button>
             )}
           </div>

@@ -19,7 +19,7 @@ function Server({ row }: { row: ServerRow }) {
       testid={`server-${name}`}
       icon={<StatusIcon tone={serverTone(row.state)} title={formatServerState(row.state, trans)} />}
       name={name}
-      right={running ? undefined : managed ? formatServerState(row.state, trans) : trans.__('does not answer')}
+      right={running ? undefined : managed ? formatServerState(row.state, trans) : trans.__('not responding')}
       details={
         <>
           <InlineList
@@ -34,9 +34,9 @@ function Server({ row }: { row: ServerRow }) {
           {row.meta && (
             <abbr
               className="nlp-chip"
-              title={trans.__('It leads the meta group, in which the servers agree which streams and consumers there are, and where. A stream with replicas has a leader of its own.')}
+              title={trans.__('This server leads the meta group, which decides which streams and consumers exist and where they are placed. Each replicated stream has its own leader.')}
             >
-              {trans.__('leads meta')}
+              {trans.__('meta leader')}
             </abbr>
           )}
         </>
@@ -45,7 +45,7 @@ function Server({ row }: { row: ServerRow }) {
         managed && (
           <>
             {running && <CommandButton icon="freeze" label={trans.__('Freeze %1', name)} command={serverCommands.freeze(name)} />}
-            {frozen && <CommandButton icon="thaw" label={trans.__('Let %1 go on', name)} command={serverCommands.thaw(name)} />}
+            {frozen && <CommandButton icon="thaw" label={trans.__('Thaw %1', name)} command={serverCommands.thaw(name)} />}
             {(running || frozen) && <CommandButton icon="kill" label={trans.__('Kill %1', name)} command={serverCommands.kill(name)} />}
             {running && <CommandButton icon="restart" label={trans.__('Restart %1', name)} command={serverCommands.restart(name)} />}
             {row.state === 'down' && <CommandButton icon="start" label={trans.__('Start %1', name)} command={serverCommands.start(name)} />}
@@ -83,12 +83,12 @@ function ServerLink({ row }: { row: LinkRow }) {
       right={row.state === 'open' && row.connected ? undefined : (labels[row.state] ?? row.state)}
       actions={
         <>
-          {passing && <CommandButton icon="cut" label={trans.__('Cut the wire between %1 and %2', a, b)} command={linkCommands.cut(a, b)} />}
+          {passing && <CommandButton icon="cut" label={trans.__('Cut the link between %1 and %2', a, b)} command={linkCommands.cut(a, b)} />}
           {row.state === 'open' && (
-            <CommandButton icon="freeze" label={trans.__('Hold what travels between %1 and %2', a, b)} command={linkCommands.hold(a, b)} />
+            <CommandButton icon="freeze" label={trans.__('Hold the traffic between %1 and %2', a, b)} command={linkCommands.hold(a, b)} />
           )}
           {row.state !== 'open' && (
-            <CommandButton icon="heal" label={trans.__('Heal the wire between %1 and %2', a, b)} command={linkCommands.heal(a, b)} />
+            <CommandButton icon="heal" label={trans.__('Heal the link between %1 and %2', a, b)} command={linkCommands.heal(a, b)} />
           )}
         </>
       }
@@ -107,10 +107,10 @@ export function Servers({ state: { servers, links, verdict } }: { state: Snapsho
         ))}
       </ul>
       <Footnote text={formatOmitted(servers, trans)} />
-      {verdict?.complete && !verdict.all_servers && <Footnote text={trans.__('Without the system account, servers may be missing.')} />}
+      {verdict?.complete && !verdict.all_servers && <Footnote text={trans.__('Without access to the system account, some servers may be missing from this list.')} />}
       {links.total > 0 && (
         <>
-          <h3>{trans.__('Wires')}</h3>
+          <h3>{trans.__('Links')}</h3>
           <ul className="nlp-list">
             {links.rows.map(row => (
               <ServerLink key={`${row.a} ${row.b}`} row={row} />

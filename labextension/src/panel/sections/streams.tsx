@@ -24,11 +24,11 @@ function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
         <InlineList
           items={[
             row.push ? trans.__('push') : trans.__('pull'),
-            row.ack_pending > 0 && trans.__('%1 not acked', formatCount(row.ack_pending)),
-            row.redelivered > 0 && trans.__('%1 again', formatCount(row.redelivered)),
+            row.ack_pending > 0 && trans.__('%1 ack pending', formatCount(row.ack_pending)),
+            row.redelivered > 0 && trans.__('%1 redelivered', formatCount(row.redelivered)),
             row.waiting > 0 && trans._n('%1 waiting pull', '%1 waiting pulls', row.waiting),
             row.paused && trans.__('paused'),
-            row.mute && trans.__('%1 is silent', row.leader)
+            row.mute && trans.__('%1 is not responding', row.leader)
           ]}
         />
       }
@@ -38,7 +38,7 @@ function Consumer({ row, stream }: { row: ConsumerRow; stream: StreamRow }) {
             {managed && !row.push && (
               <CommandButton
                 icon="next"
-                label={trans.__('Take the next message for %1 and hold it', row.name)}
+                label={trans.__('Fetch the next message of %1 without acknowledging it', row.name)}
                 command={consumerCommands.next(stream, row.name)}
               />
             )}
@@ -135,9 +135,9 @@ export function Streams({ state }: { state: Snapshot }) {
       {streams.total === 0 ? (
         <EmptySection
           state={state}
-          reason={trans.__('Nothing is stored yet: a stream keeps what is published to its subjects.')}
+          reason={trans.__('There are no streams yet. A stream stores the messages that are published to its subjects.')}
           command="%js stream add ORDERS --subjects 'orders.>' --defaults"
-          linkText={trans.__('Insert a line that makes one')}
+          linkText={trans.__('Insert a command that creates one')}
         />
       ) : (
         <StaleNote state={state} servers={streams.rows.flatMap(({ leader, consumers }) => [leader, ...consumers.rows.map(consumer => consumer.leader)])} />

@@ -13,7 +13,7 @@ export function Findings({ verdict: { sentence, troubles: problems, gaps } }: { 
   return (
     <Section
       id="verdict"
-      title={trans.__('Verdict')}
+      title={trans.__('Diagnosis')}
       actions={
         canDock && (
           <IconButton

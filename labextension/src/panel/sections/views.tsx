@@ -73,7 +73,7 @@ export function Views({ state: { views, views_there: available } }: { state: Sna
     >
       {views.total === 0 && !showAll && (
         <EmptyNote>
-          {trans.__('No view is open: a view draws what the servers do, as they do it.')}{' '}
+          {trans.__('No view is open. A view shows what the servers are doing in real time.')}{' '}
           <button type="button" className="nlp-link" onClick={() => setShowAll(true)}>
             {trans.__('Choose one')}
           </button>
