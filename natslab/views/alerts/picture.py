@@ -14,17 +14,23 @@ TITLE = "Alerts"
 SOURCES = "from the servers' monitoring data"
 
 HEAD, ROW, GAP = 136, 30, 10
+PEAK = 140  # px from the right edge to the end of the peak column
 LIMIT = 15  # px from a row's baseline up to its threshold line
 
 
 class _Axis:
-    """The time axis from the first to the last evaluation, drawn between the x values `left` and `right`."""
+    """The time axis up to the last evaluation, drawn between the x values `left` and `right`.
+
+    It starts shortly before the first incident of the rules shown, or at the first evaluation without one.
+    """
 
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
-        self.left, self.right = (212, 730) if self.wide else (168, 350)
+        self.left, self.right = (212, 664) if self.wide else (168, 350)
         self.edge = state.width - 24
-        self.first, self.last = state.first, state.last
+        starts = [episode.cause or episode.began for row in state.rows.values() for episode in row.episodes]
+        start = min(starts, default=state.first)
+        self.first, self.last = max(state.first, start - (state.last - start) / 5), state.last
 
     def x(self, t: float | None) -> float:
         """Return the x of tape time `t`, clamped to the axis; None means now, the right end."""
@@ -72,6 +78,7 @@ def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     pen.label("rule", 24, HEAD, "rule", "t11 ink3")
     pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t11 ink3 end")
     if axis.wide:
+        pen.label("peak", axis.edge - PEAK, HEAD, "peak", "t11 ink3 end")
         pen.label("above", axis.left - 12, HEAD, "threshold", "t11 ink3 end")
         pen.label("for", axis.edge, HEAD, "lasted", "t11 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
@@ -85,6 +92,8 @@ def _draw_faults(state: State, axis: _Axis, bottom: float) -> list[Mark]:
     marks: list[Mark] = []
     starts = [*(axis.x(fault.began) for fault in state.faults), axis.right + 24]
     for i, fault in enumerate(state.faults):
+        if fault.ended is not None and fault.ended < axis.first:
+            continue
         pen, x = Pen(f"fault/{i}"), starts[i]
         pen.rect("band", x, HEAD + 10, max(0, axis.x(fault.ended) - x), bottom - HEAD - 10, "fill panel")
         pen.path("line", f"M{x} {HEAD + 10}V{bottom}", "edge ink2", 1.5)
@@ -105,9 +114,8 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     if axis.wide:
         pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", max_width=50)
     pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", "edge line dots")
-    curve = "L".join(
-        f"{axis.x(t)} {-LIMIT * min(1.2, v / (rule.threshold or 0.5)):.1f}" for t, v in row.points
-    )
+    points = row.points[max(0, sum(t <= axis.first for t, _ in row.points) - 1) :]
+    curve = "L".join(f"{axis.x(t)} {-LIMIT * min(1.2, v / (rule.threshold or 0.5)):.1f}" for t, v in points)
     pen.path("value", f"M{curve}H{axis.right}", "edge ink3")
     for i, episode in enumerate(row.episodes):
         began, fired, ended = map(axis.x, (episode.began, episode.fired, episode.ended))
@@ -127,10 +135,14 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
 
 
 def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
-    """Draw the numbers right of a rule's row: time to fire and duration, else time pending, else peak."""
+    """Draw the numbers right of a rule's row: its peak, and its time to fire and duration or time pending.
+
+    A narrow picture has no column for the peak.
+    """
+    if axis.wide:
+        peak, end = summary.format_value(row.reading, row.peak), axis.edge - PEAK
+        pen.label("peak", end, -4, peak, "t12 ink2 num end", max_width=end - axis.right - 10)
     if not row.episodes:
-        peak = f"peak {summary.format_value(row.reading, row.peak)}"
-        pen.label("peak", axis.edge, -4, peak, "t12 ink3 num end", max_width=axis.edge - axis.right - 10)
         return
     episode = (row.alerts or row.episodes)[-1]
     end = episode.ended or axis.last
