@@ -14,7 +14,8 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.learning import editions
+from natslab.learning import editions, outline
+from natslab.learning.sections import sections
 
 LESSONS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
 
@@ -82,7 +83,24 @@ def test_lesson_has_predictions_and_checks(path: Path) -> None:
 
 def test_every_lesson_links_to_the_next() -> None:
     for this, then in pairwise(LESSONS):
-        assert f"({then.name})" in this.read_text(encoding="utf-8"), f"{this.name} has no link to {then.name}"
+        link = f"[{then.name[:2]} {outline.title_of(then.name, read(then))}]({then.name})"
+        assert any(link in cell.source for cell in read(this).cells), f"{this.name} has no link {link}"
+
+
+@pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
+def test_lesson_ends_with_key_terms_and_official_links(path: Path) -> None:
+    (lesson,) = outline.build_outline(path.parent, {path.name: read(path)}).lessons
+    assert lesson.sections[-1] == "Key terms" and len(lesson.terms) >= 4
+    assert any("](https://docs.nats.io/" in cell.source for cell in read(path).cells[-3:])
+
+
+@pytest.mark.parametrize("path", [p for p in LESSONS if p.name < "23"], ids=lambda p: p.stem)
+def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
+    cells = read(path).cells
+    (section,) = (part for part in sections(read(path)) if part.title == "In your application")
+    code = "\n".join(cells[i].source for i in section.code if "check" not in editions.tags_of(cells[i]))
+    assert "nats.connect(" in code and not re.search(r"%nats|%js|\blab\.(?!url\b)", code)
+    assert any("await " in editions.solution_in(cell.source) for cell in cells)
 
 
 def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
