@@ -80,15 +80,17 @@ def read(token: str) -> Claims:
         header, _, payload = content.partition(".")
         claims = load_json(_b64decode(payload))
         if load_json(_b64decode(header))["alg"] == "ed25519":
-            raise OldVersion("That JWT has version 1, which natslab does not read.", "Run: nsc upgrade-jwt")
+            raise OldVersion("This is a version 1 JWT, which natslab cannot read.", "Run: nsc upgrade-jwt")
         issuer = claims["iss"]
         valid = bool(keys.kind_of(issuer)) and keys.verify(issuer, content.encode(), _b64decode(signature))
     except LimitError as error:
-        raise CommandError(f"That JWT cannot be read: {error}.", "Get a fresh copy of it.") from None
+        raise CommandError(f"The JWT cannot be read: {error}.", "Get a fresh copy of it.") from None
     except (ValueError, KeyError, TypeError):
         valid = False
     if not valid:
-        raise CommandError("That is no NATS JWT, or it was changed after it was signed.", "Take it anew.")
+        raise CommandError(
+            "This is not a valid NATS JWT, or it was modified after it was signed.", "Get a fresh copy of it."
+        )
     result: Claims = claims
     return result
 

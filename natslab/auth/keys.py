@@ -65,14 +65,18 @@ def find_key(text: str, source: str) -> str:
     for candidate in _KEY_PATTERN.findall(text):
         if kind_of(candidate):
             return str(candidate)
-    raise CommandError(f"{source} holds no nkey.", "Make one: %nats auth nkey gen user --output user.nk")
+    raise CommandError(
+        f"{source} does not contain an nkey.", "Create one: %nats auth nkey gen user --output user.nk"
+    )
 
 
 def sign(seed: str, data: bytes) -> bytes:
     """Return the ed25519 signature of `data`. Raises CommandError for a curve key or an invalid seed."""
     kind, raw = _parse_seed(seed)
     if kind == "curve":
-        raise CommandError("A curve key encrypts and cannot sign.", "Use another kind of key.")
+        raise CommandError(
+            "A curve key is for encryption and cannot be used for signing.", "Use another kind of key."
+        )
     return SigningKey(raw).sign(data).signature
 
 
@@ -101,13 +105,15 @@ def seal(seed: str, data: bytes, recipient: str) -> bytes:
 def unseal(seed: str, data: bytes, sender: str) -> bytes:
     """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
     if not data.startswith(_SEALED_PREFIX):
-        raise CommandError("That is not sealed with nkeys.", "Was it written with --no-b64? Say so here too.")
+        raise CommandError(
+            "The data was not sealed with nkeys.", "If it was written with --no-b64, pass that flag here too."
+        )
     start = len(_SEALED_PREFIX) + _NONCE_SIZE
     try:
         return _make_box(seed, sender).decrypt(data[start:], data[len(_SEALED_PREFIX) : start])
     except (CryptoError, ValueError):
         raise CommandError(
-            "It cannot be opened with these keys.",
+            "The data cannot be decrypted with these keys.",
             "Use the seed of the recipient and the public key of the sender.",
         ) from None
 
@@ -117,8 +123,8 @@ def _make_box(seed: str, peer: str) -> Box:
     kind, raw = _parse_seed(seed)
     if kind != "curve" or kind_of(peer) != "curve" or is_seed(peer):
         raise CommandError(
-            "Encrypting takes curve keys: a seed (SX…) and the public key of the other side (X…).",
-            "Make one: %nats auth nkey gen curve --public",
+            "Encryption requires curve keys: your seed (SX…) and the other party's public key (X…).",
+            "Create one: %nats auth nkey gen curve --public",
         )
     return Box(PrivateKey(raw), PublicKey(_decode(peer)[1:]))
 
@@ -126,7 +132,9 @@ def _make_box(seed: str, peer: str) -> Box:
 def _parse_seed(seed: str) -> tuple[str, bytes]:
     """Return a seed's (kind, 32 raw bytes). Raises CommandError if it is not a seed."""
     if not is_seed(seed):
-        raise CommandError("That is no nkey seed.", "A seed has 58 letters and begins with S.")
+        raise CommandError(
+            "This is not a valid nkey seed.", "A seed is 58 characters long and starts with S."
+        )
     return kind_of(seed), _decode(seed)[2:]
 
 
@@ -143,5 +151,5 @@ def _decode(key: str) -> bytes:
     except (binascii.Error, ValueError):
         raw = b""
     if len(raw) < 35 or binascii.crc_hqx(raw[:-2], 0).to_bytes(2, "little") != raw[-2:]:
-        raise CommandError("That is no nkey.", "Copy it again, whole.")
+        raise CommandError("This is not a valid nkey.", "Check that you copied the whole key.")
     return raw[:-2]

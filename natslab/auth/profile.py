@@ -32,7 +32,7 @@ def credentials(uri: str) -> str:
     with _as_client_error(uri):
         names, options = _parse(uri)
         if len(names) != 3 or not all(names):
-            raise CommandError("It does not name a user.", "Write nsc://OPERATOR/ACCOUNT/USER")
+            raise CommandError("It does not specify a user.", "Use the form nsc://OPERATOR/ACCOUNT/USER")
         operator = _find_operator(uri)
         account = _find(operator.accounts(), names[1], "account")
         user = _find(account.users(), names[2], "user")

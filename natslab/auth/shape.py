@@ -53,7 +53,7 @@ def find_problem(claims: dict[str, Any], kind: str) -> str:
     if path := _find_mismatch(claims, _SHAPES[kind], "claims"):
         return f"{path.removeprefix('claims.')[:200]!r} is missing or has the wrong type"
     if not keys.is_public(claims["sub"], kind):
-        return f"its subject is no {kind} key"
+        return f"its subject is not a valid {kind} key"
     return ""
 
 

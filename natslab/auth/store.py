@@ -39,7 +39,7 @@ def read_seed(public: str, keystore: Path) -> str:
     """Return the seed of a public key from an nsc keystore. Raises CommandError if missing or damaged."""
     path = keystore / _key_path(public)
     if not os.path.exists(path):
-        raise CommandError(f"The seed of {public} is not on this machine.", f"It would lie in {path}.")
+        raise CommandError(f"The seed for {public} is not on this machine.", f"It was expected at {path}.")
     try:
         content = keys.find_key(decode_text(read_bytes(path, MB)), "")
         if keys.public_key(content) == public:
@@ -47,7 +47,7 @@ def read_seed(public: str, keystore: Path) -> str:
     except (OSError, ValueError, CommandError):
         pass
     raise CommandError(
-        f"{path} is unreadable, or does not hold the seed of that key.", "Restore it from a backup."
+        f"{path} is unreadable or does not contain the seed for that key.", "Restore it from a backup."
     )
 
 
@@ -144,7 +144,9 @@ class Entity:
             return decode_text(read_bytes(self.path, MAX_JWT_SIZE)).strip()
         except (OSError, ValueError) as error:
             reason = (
-                "it is not text" if isinstance(error, UnicodeError) else getattr(error, "strerror", error)
+                "it is not a text file"
+                if isinstance(error, UnicodeError)
+                else getattr(error, "strerror", error)
             )
             raise CommandError(
                 f"{self.path} cannot be read: {reason}.", "Restore it from a backup."
@@ -192,7 +194,7 @@ class Entity:
                 errors.append(error)
                 continue
             if self.claims.get("iss", public) != public:
-                reason = errors[0].what if errors else "Servers do not trust its former signer."
+                reason = errors[0].what if errors else "Servers do not trust the key that signed it before."
                 notices.warn(f"the {self.kind} {self.name} is now signed by {public}. {reason}")
             return chosen
         raise CommandError(f"The {self.kind} {self.name} cannot be signed. {errors[0].what}", errors[0].hint)
@@ -215,7 +217,7 @@ class Entity:
                 "Nothing was signed or changed. Correct the command, or first remove what conflicts with it.",
             )
         notices.warn(
-            f"the {self.kind} {self.name} was not valid and still is not: {next(iter(problems))[:400]}."
+            f"the {self.kind} {self.name} was already invalid and still is: {next(iter(problems))[:400]}."
         )
 
     def _sign(self, issued: int | None = None) -> str:
@@ -226,7 +228,9 @@ class Entity:
         self._validate()
         token = claims.sign(self.claims, self._signing_seed(), issued)
         if len(token) > MAX_JWT_SIZE:
-            raise CommandError(f"The JWT of {self.name} would be larger than 1 MB.", "Put less into it.")
+            raise CommandError(
+                f"The JWT for {self.name} would be larger than 1 MB.", "Remove some of its claims."
+            )
         return token
 
     def save(self, issued: int | None = None) -> None:
@@ -266,7 +270,10 @@ def check_name(name: str, kind: str) -> str:
         or len(name) > 100
         or len(name.encode()) > 250
     ):
-        raise CommandError(f"{name[:60]!r} cannot be the name of {kind}.", "Use a short word.")
+        raise CommandError(
+            f"{name[:60]!r} is not a valid name for {kind}.",
+            "Use a short name without slashes or a leading dot.",
+        )
     return name
 
 
@@ -365,7 +372,7 @@ class Operator(Entity):
         """
         path = self.path.parent / "accounts" / check_name(name, "an account") / f"{name}.jwt"
         if os.path.exists(path):
-            raise CommandError(f"There is an account {name} already.", "Take another name.")
+            raise CommandError(f"Account {name} already exists.", "Choose another name.")
         if key and key not in self.trusted_keys:
             raise CommandError(
                 f"The operator {self.name} has no signing key {key[:60]!r}.",
@@ -409,7 +416,7 @@ class Account(Entity):
             return [self._required_signer]
         if not self.operator.trusted_keys:
             raise CommandError(
-                f"The operator {self.operator.name} requires signing keys, and has none.",
+                f"The operator {self.operator.name} requires signing keys but has none.",
                 f"Add one: {command('%nats auth operator keys add', self.operator.name)}",
             )
         return sorted(self.operator.trusted_keys, key=lambda key: key != self.claims.get("iss"))
@@ -458,10 +465,11 @@ class Account(Entity):
         """
         path = self.path.parent / "users" / f"{check_name(name, 'a user')}.jwt"
         if os.path.exists(path):
-            raise CommandError(f"There is a user {name} already.", "Take another name.")
+            raise CommandError(f"User {name} already exists.", "Choose another name.")
         if role == self.subject and self.operator.strict:
             raise CommandError(
-                f"The operator {self.operator.name} requires signing keys; that is the account's own key.",
+                f"The operator {self.operator.name} requires signing keys, but that is the account's "
+                "identity key.",
                 f"See: {command('%nats auth account keys ls', self.name)}",
             )
         scoped = bool(role) and role not in (self.subject, *self.plain_keys)
@@ -503,13 +511,16 @@ class User(Entity):
             return [self.issuer()]
         if issuer not in (None, account.subject, *account.plain_keys):
             # Another key would let the user in again, and without the limits of its former role.
-            notices.warn(f"servers refuse {self.name}: its signing key is no longer one of {account.name}.")
+            notices.warn(
+                f"servers will reject {self.name} because its signing key no longer belongs to account "
+                f"{account.name}."
+            )
             return [self.issuer()]
         unscoped = [*([] if account.operator.strict else [account.subject]), *account.plain_keys]
         if not unscoped:
             raise CommandError(
-                f"The operator {account.operator.name} requires signing keys, and the account {account.name} "
-                "has none without a role.",
+                f"The operator {account.operator.name} requires signing keys, but the account "
+                f"{account.name} has no signing key without a role.",
                 f"Sign with a role (--key ROLE): {command('%nats auth account keys ls', account.name)}",
             )
         return sorted(unscoped, key=lambda key: key != issuer)
@@ -525,7 +536,7 @@ class User(Entity):
             self.claims.get("iat") or 1 << 62
         ):
             notices.warn(
-                f"{self.name} was revoked; a revocation does not cover a JWT that is signed after it."
+                f"{self.name} was revoked, but the revocation does not apply to a JWT that is signed later."
             )
         return super()._sign(issued)
 
@@ -556,7 +567,8 @@ def _new_operator_folder(name: str, home: Path | None) -> Path:
     folder = (home or default_home()) / "stores" / check_name(name, "an operator")
     if os.path.exists(folder) and (not folder.is_dir() or any(folder.iterdir())):
         raise CommandError(
-            f"There is an operator {name} already.", "Take another name, or remove its folder."
+            f"Operator {name} already exists.",
+            "Choose another name, or remove the existing operator's folder.",
         )
     return folder
 

@@ -49,7 +49,7 @@ def _operator_problems(operator: Claims) -> Problems:
         if scheme not in ("nats", "tls", "ws", "wss"):
             yield f"the service URL {url!r} does not begin with nats://, tls://, ws:// or wss://"
         elif extra:
-            yield f"the service URL {url!r} has credentials or a path"
+            yield f"the service URL {url!r} contains credentials or a path"
     yield from _key_problems(operator.get("signing_keys") or [], "operator")
     yield from _key_problems(filter(None, [operator.get("system_account")]), "account")
     if (version := operator.get("assert_server_version")) and not re.fullmatch(r"\d+\.\d+\.\d+", version):
@@ -121,9 +121,9 @@ def _permission_problems(permissions: Claims) -> Problems:
 def _subject_problems(subject: str, *, wildcards: bool = True) -> Problems:
     """Yield a clause if a subject has a space or empty token, and one if it has forbidden wildcards."""
     if " " in subject or "" in subject.split("."):
-        yield f"the subject {subject!r} has a space or an empty token"
+        yield f"the subject {subject!r} contains a space or an empty token"
     if not wildcards and _has_wildcards(subject):
-        yield f"the subject {subject!r} may not have wildcards there"
+        yield f"the subject {subject!r} must not contain wildcards"
 
 
 def _has_wildcards(subject: str) -> bool:
@@ -160,7 +160,7 @@ def _account_problems(account: Claims, public_key: str) -> Problems:
         yield from _export_problems(export)
     for kind in ("service", "stream"):
         for outer, inner in _overlaps([entry["subject"] for entry in exports if entry["type"] == kind]):
-            yield f"the {kind} export {inner!r} lies within the export {outer!r}"
+            yield f"the {kind} export {inner!r} is already covered by the export {outer!r}"
     services: dict[str, list[str]] = {}
     for entry in imports:
         yield from _import_problems(entry, public_key)
@@ -169,7 +169,10 @@ def _account_problems(account: Claims, public_key: str) -> Problems:
             services.setdefault(entry["account"], []).append(local or entry["subject"])
     for subjects in services.values():
         for outer, inner in _overlaps(subjects):
-            yield f"the service import {inner!r} lies within the import {outer!r} from the same account"
+            yield (
+                f"the service import {inner!r} is already covered by the import {outer!r} from the "
+                "same account"
+            )
     yield from _limit_problems(account.get("limits") or {}, exports, imports)
     yield from _permission_problems(account.get("default_permissions") or {})
     yield from _mapping_problems(account.get("mappings") or {})
@@ -177,12 +180,12 @@ def _account_problems(account: Claims, public_key: str) -> Problems:
     if (trace := account.get("trace")) is not None:
         yield from _subject_problems(trace.get("dest") or "", wildcards=False)
         if not 0 <= (trace.get("sampling") or 0) <= 100:
-            yield "the sampling of traces is not between 1 and 100"
+            yield "the trace sampling rate is not between 1 and 100"
     signing = account.get("signing_keys") or []
     yield from _key_problems((key if isinstance(key, str) else key["key"] for key in signing), "account")
     yield from _info_problems(account)
     if account.get("cluster_traffic") not in (None, "", "system", "owner"):
-        yield "its cluster traffic is neither system nor owner"
+        yield "its cluster traffic setting is neither system nor owner"
 
 
 def _limit_problems(limits: Claims, exports: list[Claims], imports: list[Claims]) -> Problems:
@@ -220,10 +223,10 @@ def _export_problems(export: Claims) -> Problems:
     if (latency := export.get("service_latency")) is not None:
         yield from _subject_problems(latency.get("results") or "", wildcards=False)
         if str(latency.get("sampling") or 0).lower() not in ("headers", *map(str, range(101))):
-            yield f"the latency sampling of {subject!r} is not between 1 and 100"
+            yield f"the latency sampling rate of {subject!r} is not between 1 and 100"
     position = export.get("account_token_position")
     if position and subject.split(".")[position - 1 : position] != ["*"]:
-        yield f"token {position} of the export {subject!r} is not a *, as an account token has to be"
+        yield f"token {position} of the export {subject!r} must be a * because it is the account token"
 
 
 def _import_problems(entry: Claims, public_key: str) -> Problems:
@@ -233,17 +236,19 @@ def _import_problems(entry: Claims, public_key: str) -> Problems:
     if kind not in ("stream", "service"):
         yield f"the import {subject!r} is neither a stream nor a service"
     if not entry["account"]:
-        yield f"the import {subject!r} names no account"
+        yield f"the import {subject!r} does not specify an account"
     if entry.get("allow_trace") and kind == "service":
-        yield f"the service import {subject!r} is traceable, which only a stream import can be"
+        yield f"the service import {subject!r} allows tracing, which only a stream import can do"
     if entry.get("share") and kind != "service":
-        yield f"the stream import {subject!r} shares connection information, which only a service can"
+        yield (
+            f"the stream import {subject!r} shares connection information, which only a service import can do"
+        )
     if local := entry.get("local_subject"):
         yield from _local_subject_problems(subject, local)
         if entry.get("to"):
             yield f"the import {subject!r} has both a local subject and the older field `to`"
     if entry.get("token") and not _is_activated(entry, public_key):
-        yield f"the activation token of the import {subject!r} does not fit it"
+        yield f"the activation token does not match the import {subject!r}"
 
 
 def _without_references(subject: str) -> str:
@@ -258,7 +263,7 @@ def _local_subject_problems(subject: str, local: str) -> Problems:
     stars = remote_tokens.count("*")
     references = [int(match[1]) for token in tokens if (match := _REFERENCE.fullmatch(token))]
     if (tokens[-1] == ">") != (remote_tokens[-1] == ">"):
-        yield f"only one of {subject!r} and its local subject {local!r} ends in >"
+        yield f"{subject!r} and its local subject {local!r} must both end in > if either does"
     if tokens.count("*") + len(references) != stars or max(references, default=0) > stars:
         yield f"the local subject {local!r} needs one * or $N for each * in {subject!r}"
 
@@ -296,8 +301,8 @@ def _mapping_problems(mappings: Claims) -> Problems:
             if (target.get("weight") or 0) < 0:
                 yield f"the mapping of {source!r} has a negative weight"
         for cluster in (cluster for cluster, total in totals.items() if total > 100):
-            where = f"in the cluster {cluster!r}" if cluster else "in all"
-            yield f"the mapping of {source!r} leads to more than 100 % {where}"
+            where = f"in the cluster {cluster!r}" if cluster else "in total"
+            yield f"the weights of the mapping for {source!r} add up to more than 100% {where}"
 
 
 def _callout_problems(callout: Claims) -> Problems:
@@ -314,6 +319,6 @@ def _info_problems(info: Claims) -> Problems:
     """Yield a clause if a description or info URL is too long, or the URL lacks a scheme or host."""
     for field in ("description", "info_url"):
         if len((info.get(field) or "").encode(errors="replace")) > _MAX_INFO:
-            yield f"a {field} is longer than {_MAX_INFO:,} bytes"
+            yield f"the {field} is longer than {_MAX_INFO:,} bytes"
     if (url := info.get("info_url")) and not all(_parse_url(url)[:2]):
         yield f"{url[:100]!r} is not a URL with a scheme and a host"

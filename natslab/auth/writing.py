@@ -81,5 +81,5 @@ def create_folder(folder: Path, files: Files, seeds: Files) -> None:
 def _write_error(path: Path, error: OSError) -> CommandError:
     """Return the CommandError for a failed write to `path`."""
     return CommandError(
-        f"{path} cannot be written: {error.strerror}.", "Check the free space and who may write there."
+        f"{path} cannot be written: {error.strerror}.", "Check the free disk space and the write permissions."
     )

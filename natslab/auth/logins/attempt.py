@@ -74,8 +74,10 @@ class Attempt:
             return None
         return Reason(
             "connection type",
-            f"it may connect only as {' or '.join(types)}, and this connection is {self.connection_type}",
-            f"Connect that way, or add {self.connection_type} to its allowed_connection_types.",
+            f"the user may only connect as {' or '.join(types)}, but this connection is "
+            f"{self.connection_type}",
+            f"Use an allowed connection type, or add {self.connection_type} to the user's "
+            "allowed_connection_types.",
         )
 
 

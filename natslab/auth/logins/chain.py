@@ -25,8 +25,10 @@ _LIMIT_FIELDS = (
     "bearer_token",
     "allowed_connection_types",
 )
-_REISSUE_HINT = "Write new ones: %nats auth user credential FILE USER ACCOUNT"
-_FORGED = Reason("bad signature", "its JWT is none, or was changed after it was signed", _REISSUE_HINT)
+_REISSUE_HINT = "Generate new credentials: %nats auth user credential FILE USER ACCOUNT"
+_FORGED = Reason(
+    "bad signature", "the user JWT is invalid or was modified after it was signed", _REISSUE_HINT
+)
 
 
 class TrustChain:
@@ -57,18 +59,24 @@ class TrustChain:
         """Return why the server rejects an account (unknown, wrong issuer, not pushed, expired), or None."""
         account, trusted = self.account(key), self.operator["name"]
         if account is None:
-            why = f"it is signed by an account that neither the server nor the operator {trusted} knows"
-            return Reason(UNKNOWN_ACCOUNT, why, f"Are these credentials of another lab? {_REISSUE_HINT}")
+            why = (
+                f"the user is signed by an account that is unknown to both the server and operator {trusted}"
+            )
+            return Reason(
+                UNKNOWN_ACCOUNT, why, f"These credentials may belong to another lab. {_REISSUE_HINT}"
+            )
         name = account.get("name", "")
         if account["iss"] not in _signers(self.operator):
-            why = f"its account {name} is signed by a key that the server does not trust"
+            why = f"account {name} is signed by a key that the server does not trust"
             add = command("%nats auth account add", name, flags=f"--operator {quoted(trusted)}")
-            return Reason("wrong issuer", why, f"Let the operator {trusted} sign it: {add}")
+            return Reason("wrong issuer", why, f"Have operator {trusted} sign the account: {add}")
         if self.pushed_account(key) is None:
-            return Reason(NOT_PUSHED, f"its account {name} is signed but was never pushed", _push_hint(name))
+            return Reason(NOT_PUSHED, f"account {name} is signed but was never pushed", _push_hint(name))
         if 0 < account.get("exp", 0) <= time.time():
             edit = command("%nats auth account edit", name, flags="--expiry 1y")
-            return Reason("expired", f"its account {name} has expired", f"Renew it, then push: {edit}")
+            return Reason(
+                "expired", f"account {name} has expired", f"Renew the account, then push it: {edit}"
+            )
         return None
 
     def user_fault(self, user: Claims) -> Reason | None:
@@ -89,21 +97,29 @@ class TrustChain:
         name, newest = account.get("name", ""), self.signed.get(account["sub"])
         if user["iss"] not in _signers(account):
             if newest and user["iss"] in _signers(newest.claims):
-                why = f"its signing key was added to {name} after the last push"
+                why = f"the user's signing key was added to account {name} after the last push"
                 yield Reason("key not pushed", why, _push_hint(name))
-            why = f"it is signed by a key that is not, or no longer, one of {name}"
+            why = f"the user is signed by a key that does not currently belong to account {name}"
             yield Reason("wrong issuer", why, _new_user_hint(name))
         revoked = account["nats"].get("revocations", {})
         if any(revoked.get(key, -1) >= user.get("iat", 0) for key in (user["sub"], "*")):
-            yield Reason("revoked", f"its account {name} has revoked it", _new_user_hint(name))
+            yield Reason("revoked", f"account {name} has revoked the user", _new_user_hint(name))
         if find_role(user, account) and any(user["nats"].get(field) for field in _LIMIT_FIELDS):
-            why = "it is signed by a scoped signing key, and has limits or permissions of its own"
-            yield Reason("out of scope", why, "Sign it without them: its role says what it may do.")
+            why = "the user is signed by a scoped signing key but has its own limits or permissions"
+            yield Reason(
+                "out of scope",
+                why,
+                "Sign the user without them, because the role defines its limits and permissions.",
+            )
         no_bearer = account["nats"].get("limits", {}).get("disallow_bearer")
         if no_bearer and _effective_limits(user, account).get("bearer_token"):
             edit = command("%nats auth account edit", name, flags="--bearer")
-            why = f"it is a bearer token, and its account {name} allows none"
-            yield Reason("bearer", why, f"Sign the user without --bearer; or allow them, then push: {edit}")
+            why = f"the user JWT is a bearer token, which account {name} does not allow"
+            yield Reason(
+                "bearer",
+                why,
+                f"Sign the user without --bearer, or allow bearer tokens and then push the account: {edit}",
+            )
 
 
 def judge(attempt: Attempt, chain: TrustChain | None) -> Verdict:
@@ -113,7 +129,7 @@ def judge(attempt: Attempt, chain: TrustChain | None) -> Verdict:
     """
     if attempt.method != "JWT":
         label = "no login" if attempt.method == "none" else "wrong method"
-        why = "no JWT was sent, and a server in operator mode takes nothing else"
+        why = "no JWT was sent, and a server in operator mode accepts only JWTs"
         fix = "Log in with a credentials file: --creds FILE, or user_credentials= in Python."
         return Verdict(attempt.sent.get("user", ""), "", Reason(label, why, fix))
     if (user := read_user_claims(attempt)) is None:
@@ -163,12 +179,12 @@ def _signers(entity: Claims) -> list[str]:
 
 def _push_hint(account: str) -> str:
     """Return the hint to push an account."""
-    return f"Push it: {command('%nats auth account push', account)}"
+    return f"Push the account: {command('%nats auth account push', account)}"
 
 
 def _new_user_hint(account: str) -> str:
     """Return the hint to create a new user in an account."""
-    return f"Make a new user: {command('%nats auth user add NAME', account, flags='--credential FILE')}"
+    return f"Create a new user: {command('%nats auth user add NAME', account, flags='--credential FILE')}"
 
 
 def _find_validity_fault(user: Claims) -> Reason | None:
@@ -178,21 +194,22 @@ def _find_validity_fault(user: Claims) -> Reason | None:
         return Reason("expired", "these credentials have expired", _REISSUE_HINT)
     if user.get("nbf", 0) <= now:
         return None
-    why = f"these credentials are valid only in about {max(1, round((user['nbf'] - now) / 60))} min"
+    why = f"these credentials will not be valid for about {max(1, round((user['nbf'] - now) / 60))} min"
     if user.get("iat", 0) > now:
         fix = (
-            "They were issued in the future: set the clock of the signer or the server right, and sign anew."
+            "Their issue time is in the future. Correct the clock of the signer or the server, then "
+            "sign them again."
         )
         return Reason("not yet valid", why, fix)
-    return Reason("not yet valid", why, "Wait, or sign them with an earlier start (nbf).")
+    return Reason("not yet valid", why, "Wait, or sign them with an earlier start time (nbf).")
 
 
 def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Iterator[Reason]:
     """Yield each reason why a valid user may not connect: signature, connection type, network or time."""
     limits = _effective_limits(user, account)
     if not limits.get("bearer_token") and not attempt.is_signed_by(user["sub"]):
-        why = "the nonce was not signed with this user's seed, and its JWT is no bearer token"
-        yield Reason("wrong seed", why, "Use the JWT and the seed of one credentials file.")
+        why = "the nonce was not signed with this user's seed, and the JWT is not a bearer token"
+        yield Reason("wrong seed", why, "Use the JWT and the seed from the same credentials file.")
     if fault := attempt.find_type_fault(limits.get("allowed_connection_types")):
         yield fault
     networks, client_ip = limits.get("src") or [], attempt.info.get("client_ip")
@@ -200,16 +217,26 @@ def _connection_faults(attempt: Attempt, user: Claims, account: Claims) -> Itera
     if networks and client_ip:
         address = ipaddress.ip_address(client_ip)
         if not any(address in ipaddress.ip_network(cidr.strip(), strict=False) for cidr in networks):
-            why = f"it may connect only from {', '.join(networks)}, and the server sees it at {client_ip}"
-            fix = f"Add {client_ip}/{address.max_prefixlen} to its source networks (src), and sign it anew."
+            why = (
+                f"the user may only connect from {', '.join(networks)}, but the connection comes from "
+                f"{client_ip}"
+            )
+            fix = (
+                f"Add {client_ip}/{address.max_prefixlen} to the user's source networks (src), then "
+                "sign the user again."
+            )
             yield Reason("source network", why, fix)
     if times := limits.get("times"):
         zone = limits.get("times_location")
         clock = f"{datetime.now(ZoneInfo(zone) if zone else None):%H:%M:%S}"
         if not any(_is_between(span["start"], clock, span["end"]) for span in times):
             hours = ", ".join(f"from {span['start']} to {span['end']}" for span in times)
-            why = f"it may connect only {hours} ({zone or 'local time of the server'})"
-            yield Reason("time of day", why, "Connect then, or widen its times and sign it anew.")
+            why = f"the user may only connect {hours} ({zone or 'server local time'})"
+            yield Reason(
+                "time of day",
+                why,
+                "Connect during those hours, or extend the allowed times and sign the user again.",
+            )
 
 
 def _is_between(start: str, clock: str, end: str) -> bool:

@@ -11,7 +11,9 @@ from natslab.auth.logins.attempt import Attempt, Reason, Verdict
 Settings = dict[str, Any]
 GLOBAL = "$G"  # the account of users that are in no other
 HAS_AN_NKEY = Reason(
-    "wrong method", "it has an nkey, and no password", "Leave out the password: the lab signs with its seed."
+    "wrong method",
+    "the user authenticates with an nkey and has no password",
+    "Omit the password, and the lab will sign with the user's seed.",
 )
 
 
@@ -73,8 +75,8 @@ def _find_token_fault(attempt: Attempt, token: str) -> Reason | None:
         return _find_secret_fault("token", attempt.sent["auth_token"], token)
     return Reason(
         "no login" if attempt.method == "none" else "wrong method",
-        "no token was sent, and this server takes nothing else",
-        "Send its token: --token, or token= in Python.",
+        "no token was sent, and this server accepts only token authentication",
+        "Pass the token with --token, or token= in Python.",
     )
 
 
@@ -86,30 +88,41 @@ def _find_secret_fault(kind: str, sent: str, stored: str) -> Reason | None:
     """
     label = f"wrong {kind}"
     if sent == stored and _is_bcrypt(stored):
-        return Reason(label, "the bcrypt hash was sent", f"Send the {kind} itself; the hash is the server's.")
+        return Reason(
+            label,
+            "the bcrypt hash was sent",
+            f"Send the {kind} itself. The hash belongs only in the server's configuration.",
+        )
     if sent == stored:
         return None
     if sent.strip() == stored:
-        return Reason(label, f"the {kind} has a space or a line end around it", "Strip it after reading it.")
+        return Reason(
+            label,
+            f"the {kind} has leading or trailing whitespace",
+            "Strip spaces and newlines from it after reading it.",
+        )
     return Reason(label, f"the {kind} is wrong", f"Send the {kind} that the server was configured with.")
 
 
 def _unknown_user_reason(attempt: Attempt, name: str, names: list[str]) -> Reason:
     """Return the Reason for a login whose `name` is none of the configured `names`, by its method."""
     as_user = "Log in as a user: --user with --password, or lab.login in Python."
-    unknown_nkey = "Add its public key, not its seed, to an account with %%natslab conf: users: [{nkey: U…}]"
+    unknown_nkey = "Add the public key (not the seed) to an account with %%natslab conf: users: [{nkey: U…}]"
     match attempt.method:
         case "password":
             add = command("%natslab user add", name[:60])
             guess = did_you_mean(name, names, 0.7)
-            fix = f"{guess} Or add it: {add}" if guess else f"Add it: {add}"
-            return Reason("unknown user", "no account has a user of that name with a password", fix)
+            fix = f"{guess} Otherwise, add the user: {add}" if guess else f"Add the user: {add}"
+            return Reason("unknown user", "no account has a password user with that name", fix)
         case "nkey":
             return Reason("unknown nkey", "no account has a user with that nkey", unknown_nkey)
         case "token":
-            why = "a token (or a user without a password) was sent, and a server with users takes none"
+            why = (
+                "a token (or a user name without a password) was sent, but a server that defines "
+                "users does not accept tokens"
+            )
             return Reason("wrong method", why, as_user)
         case "JWT":
-            why = "the login is a JWT, and this server trusts no operator"
+            why = "a JWT was sent, but this server does not trust any operator"
             return Reason("wrong method", why, "JWTs need operator mode: %natslab up --auth jwt")
     return Reason("no login", "no credentials were sent", as_user)

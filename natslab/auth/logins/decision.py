@@ -8,24 +8,32 @@ from typing import Any, Literal
 from natslab.auth.logins.attempt import Reason, Verdict
 
 _REFUSALS = {
-    "refused": ("the auth callout said no ({})", "Log in with a token that its function accepts."),
-    "failed": ("the auth callout's function failed ({})", "Mend it, then: lab.callout.use(decide)"),
-    "slow": (
-        "the auth callout did not answer within the server's authorization timeout",
-        "Make its function faster: cache what it looks up.",
+    "refused": (
+        "the auth callout rejected the login ({})",
+        "Log in with a token that the callout function accepts.",
     ),
-    "down": ("the auth callout is down, so nobody answered the server", "Start it: %natslab callout start"),
+    "failed": (
+        "the auth callout function failed ({})",
+        "Fix the function, then call lab.callout.use(decide) again.",
+    ),
+    "slow": (
+        "the auth callout did not reply within the server's authorization timeout",
+        "Make the callout function faster, for example by caching its lookups.",
+    ),
+    "down": ("the auth callout is down, so the server received no reply", "Start it: %natslab callout start"),
 }
 #: The labels of the reasons that keep a client waiting.
 TIMEOUT_LABELS = ("callout slow", "callout down")
 UNREACHED = Reason(
-    "callout unreached", "the request did not reach the auth callout, as just after a restart", "Try again."
+    "callout unreached",
+    "the request did not reach the auth callout, which can happen just after a restart",
+    "Try again.",
 )
-_EXPIRED = Reason("expired", "what the auth callout granted has expired", "Log in anew.")
+_EXPIRED = Reason("expired", "the authorization granted by the auth callout has expired", "Log in again.")
 _DROPPED = Reason(
     "grant dropped",
-    "the auth callout granted it, but too late, or in a way that the server does not take",
-    "Log in anew; %natslab log says more.",
+    "the auth callout granted access, but its reply was too late or the server did not accept it",
+    "Log in again. See %natslab log for details.",
 )
 
 

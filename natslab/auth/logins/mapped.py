@@ -11,8 +11,10 @@ from natslab._util.text import did_you_mean, join_names
 from natslab.auth.logins.attempt import Attempt, Reason, Verdict
 from natslab.auth.logins.configured import Settings, allowed_types, identity, iter_users
 
-_RULE = "with verify_and_map the certificate is the login"
-_FIX = "Issue one with a user's name as --san, or add a user of its name."
+_RULE = "verify_and_map identifies the user by the client certificate"
+_FIX = (
+    "Issue a certificate with an existing user's name as --san, or add a user that matches the certificate."
+)
 
 
 def judge(attempt: Attempt, settings: Settings) -> Verdict:
@@ -23,7 +25,11 @@ def judge(attempt: Attempt, settings: Settings) -> Verdict:
         if name in entries:
             account, entry = entries[name]
             return Verdict(name, account, attempt.find_type_fault(allowed_types(entry)))
-    fault = f"none of its names is a user: {join_names(names[:5])}" if names else "it has to name a user"
+    fault = (
+        f"none of the certificate's names matches a user: {join_names(names[:5])}"
+        if names
+        else "the certificate must name a user"
+    )
     guess = next(filter(None, (did_you_mean(name, entries, 0.8) for name in names)), "")
     fix = f"{guess} {_FIX}" if guess else _FIX
     return Verdict(reason=Reason("unknown user", f"{_RULE}, and {fault}", fix))

@@ -53,11 +53,11 @@ def find_limit_fault(attempt: Attempt) -> Reason | None:
         return None
     owner, setting = "the server", "max_connections in its configuration"
     if "account" in attempt.answer.lower():
-        owner, setting = "its account", "max_connections in the account's limits"
+        owner, setting = "the account", "max_connections in the account's limits"
         if attempt.method == "JWT":
-            setting = "the limit, then push: %nats auth account edit ACCOUNT --connections N"
-    why = f"{owner} has all the connections that it may have"
-    return Reason("connection limit", why, f"Close one, or raise {setting}")
+            setting = "the limit and then push the account: %nats auth account edit ACCOUNT --connections N"
+    why = f"{owner} has reached its connection limit"
+    return Reason("connection limit", why, f"Close a connection, or raise {setting}")
 
 
 def _judge_external(attempt: Attempt) -> Verdict | None:
