@@ -113,14 +113,15 @@ class Reader:
         elif code != b"100":  # a heartbeat
             reason = message.headers[13:].partition(b"\r\n")[0].decode(errors="replace")
             raise BenchError(
-                f"The consumer hands out nothing more: {reason}.", "%js consumer report shows it."
+                f"The consumer stopped delivering messages: {reason}.",
+                "Check its state with %js consumer report.",
             )
 
     def _check_order(self, reply: bytes, number: int) -> None:
         """Raise BenchError unless the consumer sequence in the ack subject `reply` is `number`."""
         if int(reply.rsplit(b".", 3)[1]) != number:
             raise BenchError(
-                "A message of the stream got lost on its way.", "%js consumer report shows more."
+                "A message from the stream was lost during delivery.", "See %js consumer report for details."
             )
 
     def _ack(self, reply: bytes) -> None:

@@ -63,5 +63,6 @@ def _wait_for_interest(sender: RawClient, receiver: RawClient, subject: str) -> 
         receiver.set_timeout(_PROBE_TIMEOUT * _MAX_PROBES)
         return
     raise BenchError(
-        "No message gets from one server to the other.", "Are they connected? %natslab status shows."
+        "Messages are not getting from one server to the other.",
+        "Check that they are connected with %natslab status.",
     )

@@ -84,7 +84,10 @@ class Run:
                 raise ClientError(problem, hint) if hint else Refused(problem)
             elif key in message:
                 return message
-        raise ClientError("The processes of the benchmark were killed.", "What they had sent is sent.")
+        raise ClientError(
+            "The benchmark processes were killed.",
+            "Messages that they had already published are not affected.",
+        )
 
     def kill(self) -> None:
         """Kill all processes of the run at once; do nothing if it has not started or has ended."""

@@ -61,7 +61,7 @@ class RawClient:
             self._socket = socket.create_connection((host, port), timeout)
         except OSError as e:
             raise BenchError(
-                f"Nothing listens at {host}:{port}: {e.strerror or e}.", "Is the server up?"
+                f"Cannot connect to {host}:{port}: {e.strerror or e}.", "Check that the server is running."
             ) from None
         self._socket.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
         self._socket.settimeout(None)
@@ -79,7 +79,9 @@ class RawClient:
         self.info: dict[str, Any] = json.loads(line.removeprefix(b"INFO "))
         offered = self.info.get("tls_required") or self.info.get("tls_available")
         if tls is not None and not offered and not tls.get("first"):
-            raise BenchError(f"The server at {host}:{port} offers no TLS.", "Leave out what asks for it.")
+            raise BenchError(
+                f"The server at {host}:{port} does not offer TLS.", "Connect without the TLS options."
+            )
         if (tls is not None or self.info.get("tls_required")) and not (tls and tls.get("first")):
             self._start_tls(host, tls or {})
         if seed:
@@ -121,8 +123,9 @@ class RawClient:
         limit = self.info.get("max_payload", 0)
         if len(headers) + len(data) > limit:
             raise BenchError(
-                f"A message has {len(headers) + len(data):,} bytes, and the server takes {limit:,} at most.",
-                "Give a smaller --size, or raise max_payload of the server or the account.",
+                f"Each message is {len(headers) + len(data):,} bytes, but the server accepts at most "
+                f"{limit:,}.",
+                "Use a smaller --size, or raise max_payload for the server or the account.",
             )
 
     def subscribe_inbox(self, wildcard: str = "*") -> str:
@@ -137,7 +140,7 @@ class RawClient:
             self._socket.sendall(frames)
         except (BlockingIOError, TimeoutError):
             raise BenchError(
-                "The server takes no more messages.", "Is it frozen? %natslab status shows."
+                "The server has stopped accepting messages.", "It may be frozen. Check with %natslab status."
             ) from None
         except OSError as e:
             self._raise_server_error()
@@ -303,7 +306,9 @@ def _frame_patterns(headers: int, data: int, reply: bool) -> tuple[re.Pattern[by
 def _closed_error(error: OSError | None) -> BenchError:
     """Return the BenchError for a connection that the server closed."""
     reason = f": {error.strerror or error}" if error is not None else ""
-    return BenchError(f"The server closed the connection{reason}.", "Is it up? %natslab status shows.")
+    return BenchError(
+        f"The server closed the connection{reason}.", "Check that it is running with %natslab status."
+    )
 
 
 def _server_error(line: bytes) -> BenchError:

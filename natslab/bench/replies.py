@@ -13,7 +13,7 @@ from natslab.bench.raw_client import BenchError, Message, RawClient
 _ACK_PATTERN = rb'\{"stream":"[^"]*", ?(?:"domain":"[^"]*", ?)?"seq":\d+\}'
 ACK = re.compile(_ACK_PATTERN)
 _INBOX_NUMBER = re.compile(rb"\.(\d+) 9 ")
-_LOOKUP_HINT = "The codes are explained by %nats errors lookup CODE."
+_LOOKUP_HINT = "Look up the error code with %nats errors lookup CODE."
 
 
 def check_status(message: Message) -> bytes:
@@ -28,12 +28,12 @@ def check_status(message: Message) -> bytes:
     code = first[9:12]
     if code == b"503":
         raise BenchError(
-            "Nobody answers there (no responders).", "Is there a stream or a service on that subject?"
+            "The request had no responders.", "Check that a stream or a service handles that subject."
         )
     failed = next((line for line in lines if line.lower().startswith(b"nats-service-error:")), b"")
     if failed:
         reason = failed.partition(b":")[2].decode(errors="replace").strip()
-        raise BenchError(f"The service answers that it failed: {reason}.", "Look at the service.")
+        raise BenchError(f"The service replied with an error: {reason}.", "Check the service.")
     return code
 
 
@@ -58,12 +58,13 @@ def parse_ack(message: Message, meter: Meter) -> int:
             raise KeyError
     except (ValueError, KeyError, TypeError):
         raise BenchError(
-            "What answered is no stream.", "A subscriber answers there; use another subject."
+            "The reply did not come from a stream.",
+            "A subscriber is replying on that subject, so use a different one.",
         ) from None
     if error := ack.get("error"):
         reason = str(error.get("description", "no reason given")).rstrip(".")
         raise BenchError(
-            f"The stream refused a message: {reason} (error {error.get('err_code', '?')}).", _LOOKUP_HINT
+            f"The stream rejected a message: {reason} (error {error.get('err_code', '?')}).", _LOOKUP_HINT
         )
     if ack.get("duplicate"):
         meter.again += 1
@@ -83,7 +84,7 @@ def parse_flow_ack(message: Message, meter: Meter) -> tuple[int, int]:
         if ack["type"] == "gap":
             raise BenchError(
                 f"The stream missed messages before number {ack['seq']:,} of the batch.",
-                "Give a smaller --batch or --max-outstanding-acks.",
+                "Use a smaller --batch or --max-outstanding-acks.",
             )
     return parse_ack(message, meter), 0
 

@@ -57,7 +57,7 @@ def run_requests(
         response = client.read()
         at = now()
         if response.subject != reply:
-            raise BenchError("An answer came that is not to the last request.", "Try again.")
+            raise BenchError("Received a reply that does not match the last request.", "Try again.")
         if not (acks and ACK.fullmatch(response.data)):
             check(first + n, response)
         if at >= window_end:
@@ -136,7 +136,7 @@ def kv_get(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporte
         if check_status(reply) == b"404":
             raise BenchError(
                 f"The bucket {job['bucket']} has no key {n}.",
-                "Put as many first, with the same flags: %nats bench kv put",
+                "Write enough keys first, using the same flags: %nats bench kv put",
             )
 
     run_requests(
@@ -151,6 +151,6 @@ def get_sync(client: RawClient, job: dict[str, Any], meter: Meter, report: Repor
     def check(n: int, reply: Message) -> None:
         """Raise BenchError unless the reply is message `n` of the stream."""
         if check_status(reply) == b"404" or b"Nats-Sequence: %d\r\n" % n not in reply.headers:
-            raise BenchError(f"The stream {job['stream']} has no message {n}.", "Give fewer --msgs.")
+            raise BenchError(f"The stream {job['stream']} has no message {n}.", "Use a smaller --msgs.")
 
     run_requests(client, job, meter, report, lambda n: frame_parts(subject, b"", b'{"seq":%d}' % n), check)

@@ -69,7 +69,7 @@ def _discovery_reply(subject: bytes, job: dict[str, Any], meter: Meter, start_ti
     }  # fmt: skip
     endpoint = {"name": "default", "subject": job["subject"], "queue_group": "q"}
     if kind == "INFO":
-        reply |= {"description": "answers a benchmark", "endpoints": [{**endpoint, "metadata": {}}]}
+        reply |= {"description": "replies to benchmark requests", "endpoints": [{**endpoint, "metadata": {}}]}
     elif kind == "STATS":
         counts = {"num_requests": meter.count, "num_errors": 0, "last_error": "", "processing_time": 0}
         started = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(start_time))

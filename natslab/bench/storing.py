@@ -109,7 +109,7 @@ def publish_atomic(client: RawClient, job: dict[str, Any], meter: Meter, report:
                 cache[batch] = frames
         client.send(frames)
         if (count := parse_ack(client.read(), meter)) != batch:
-            raise BenchError(f"The stream stored {count} messages of a batch of {batch}.", "Try again.")
+            raise BenchError(f"The stream stored {count} of the {batch} messages in a batch.", "Try again.")
         at = now()
         meter.add_latency(at - sent)
         if meter.add(at, batch, batch * len(data)):

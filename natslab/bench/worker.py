@@ -86,7 +86,12 @@ def _relay_reports(clients: dict[int, int], start_fd: int) -> None:
             if key.fd == 0:
                 _kill_all()  # any input, or its end, means stop
             if not chunk:
-                _emit(trouble=["A client of the benchmark was killed.", "What it had sent is sent."])
+                _emit(
+                    trouble=[
+                        "A benchmark client was killed.",
+                        "Messages that it had already published are not affected.",
+                    ]
+                )
                 _kill_all()
             *lines, buffers[key.fd] = (buffers[key.fd] + chunk).split(b"\n")
             for line in lines:
@@ -153,13 +158,13 @@ def _run_client(job: dict[str, Any], start_fd: int, report_fd: int, alive_fd: in
         emit(done=meter.to_dict())
         os.read(alive_fd, 1)
     except ReadTimeout:
-        hint = "Is the server frozen? %natslab status shows; --timeout waits longer."
-        emit(trouble=[f"No answer came within {job['patience']:g} s.", hint])
+        hint = "The server may be frozen. Check with %natslab status, or raise --timeout."
+        emit(trouble=[f"No reply arrived within {job['patience']:g} s.", hint])
     except BenchError as e:
         emit(trouble=[e.what, e.hint])
     except BaseException as e:
         with contextlib.suppress(OSError):
-            emit(trouble=[f"A client of the benchmark failed: {type(e).__name__}: {e}", ""])
+            emit(trouble=[f"A benchmark client failed: {type(e).__name__}: {e}", ""])
     os._exit(0)
 
 
