@@ -53,14 +53,14 @@ def parse_addresses(urls: str) -> list[Address]:
     parts = [url.strip() for url in urls.split(",") if url.strip()]
     matches = [match for url in parts if (match := _URL.fullmatch(url)) and _is_complete(match)]
     if not parts or len(matches) < len(parts):
-        hint = "Write it as nats://HOST:PORT, or nats://[::1]:4222 for IPv6."
+        hint = "Use the form nats://HOST:PORT, or nats://[::1]:4222 for IPv6."
         if "@" in urls:
-            hint += " In a password, write / ? # , as %2F %3F %23 %2C."
-        raise ClientError(f"{without_credentials(urls)[:200]!r} is not an address.", hint)
+            hint += " In a password, encode / ? # , as %2F %3F %23 %2C."
+        raise ClientError(f"{without_credentials(urls)[:200]!r} is not a valid server address.", hint)
     schemes = [(match["scheme"] or "").lower() for match in matches]
     if unknown := [scheme for scheme in schemes if scheme not in ("", "tcp", *_DEFAULT_PORTS)]:
         raise ClientError(
-            f"A URL that begins with {unknown[0][:20]}:// is not an address of a NATS server.",
+            f"{unknown[0][:20]}:// is not a valid scheme for a NATS server URL.",
             "Use nats://, tls://, ws:// or wss://.",
         )
     # As in nats.go, a URL without a scheme follows the first one.

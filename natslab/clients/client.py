@@ -538,9 +538,9 @@ class Client(LabConnection):
                     await self._transport.drain()  # type: ignore[no-untyped-call]
             except TimeoutError:
                 raise Timeout(
-                    f"The server has taken nothing for {STALL_TIMEOUT:g} s; {sent} messages were "
-                    f"handed over.",
-                    "Is it frozen? `%natslab thaw` ends that.",
+                    f"The server has not accepted any data for {STALL_TIMEOUT:g} s, after {sent} messages "
+                    "were sent.",
+                    "If it is frozen, resume it with `%natslab thaw`.",
                 ) from None
             except OSError:
                 raise self._connection_lost_error(sent) from None
@@ -550,8 +550,8 @@ class Client(LabConnection):
     def _connection_lost_error(self, sent: int) -> ClientError:
         """Return the error that the connection was lost after `sent` messages."""
         return ClientError(
-            f"The connection of {self.label} was lost after {sent} messages.",
-            "Publish the rest when it is connected again.",
+            f"{self.label} lost its connection after {sent} messages.",
+            "Publish the rest once it has reconnected.",
         )
 
     def push(self) -> None:
@@ -666,7 +666,8 @@ class Client(LabConnection):
                 if not response.data and (response.headers or {}).get("Status") == "503":
                     self._report_outcome(pending, "no responders", 0)
                     raise NoResponders(
-                        f"Nobody subscribes to {subject}.", "Start a responder, for example: %nats reply"
+                        f"There are no responders on {subject}.",
+                        "Start a responder, for example: %nats reply",
                     )
                 responses.append(response)
                 if heard is not None:

@@ -249,28 +249,33 @@ class LabConnection(BaseClient):
     def _connect_error(self, cause: Exception, options: dict[str, Any]) -> ClientError:
         """Return a ClientError that explains why the first connect failed with `cause`."""
         addresses = (
-            " or ".join(sorted({f"{uri.hostname}:{uri.port}" for uri in self.servers})) or "an unknown place"
+            " or ".join(sorted({f"{uri.hostname}:{uri.port}" for uri in self.servers}))
+            or "an unknown address"
         )
         reason = str(cause).removeprefix("nats: ").strip("'")
         if "authorization" in reason.lower() or "authentication" in reason.lower():
             user = options.get("user") or "(none)"
             return ClientError(
                 f"The server at {addresses} refused the login of user {user}: {reason}.",
-                "Connect with lab.login, or check user and password.",
+                "Connect with lab.login, or check the user name and password.",
             )
         if (
             tls_error := handshake_error(cause, self._server_info.get("server_name", "The server"))
         ) is not None:
             return tls_error
         if isinstance(cause, ConnectionRefusedError):
-            return ClientError(f"No server answers at {addresses}.", "Is it up? See: %natslab status")
+            return ClientError(
+                f"Cannot connect to a server at {addresses}.",
+                "Check that it is running with %natslab status.",
+            )
         if isinstance(cause, TimeoutError | asyncio.TimeoutError):
             return ClientError(
-                f"The server at {addresses} does not answer.",
-                "It may be frozen or overloaded; see: %natslab status",
+                f"The server at {addresses} is not responding.",
+                "It may be frozen or overloaded. Check with %natslab status.",
             )
         return ClientError(
-            f"The connection to {addresses} failed: {reason or type(cause).__name__}.", "See: %natslab status"
+            f"The connection to {addresses} failed: {reason or type(cause).__name__}.",
+            "Check the servers with %natslab status.",
         )
 
     def _connect_command(self) -> bytes:

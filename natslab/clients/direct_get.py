@@ -200,8 +200,8 @@ class StreamReader:
                 await asyncio.wait({end_status}, timeout=self.api.timeout)
         if not end_status.done():
             raise Timeout(
-                f"The stream {self.stream} did not answer within {self.api.timeout:g} s.",
-                "Is the server frozen? %natslab status shows.",
+                f"Stream {self.stream} did not reply within {self.api.timeout:g} s.",
+                "The server may be frozen. Check with %natslab status.",
             )
         self._check_end_status(end_status.result())
         return [_parse_batch_reply(headers, data) for headers, data in replies]
@@ -211,10 +211,11 @@ class StreamReader:
         line = headers.removeprefix(_STATUS_PREFIX).partition(b"\r\n")[0].decode(errors="replace")
         status, _, description = line.partition(" ")
         if status not in ("204", "404"):
-            reason = "nobody answers" if status == "503" else description or status
+            reason = "no responders" if status == "503" else description or status
             raise ClientError(
-                f"The stream {self.stream} cannot be read directly: {reason}.",
-                f"Is it there, and does it allow it? {command('%js stream info', self.stream)}",
+                f"Direct get failed for stream {self.stream}: {reason}.",
+                "Check that the stream exists and allows direct get: "
+                f"{command('%js stream info', self.stream)}",
             )
 
 

@@ -102,7 +102,7 @@ class ExternalClient(BaseClient):
             if s.uri.scheme in ("ws", "wss") and self._tls_required:
                 raise ClientError(
                     "A WebSocket with TLS (wss://) cannot be reached through a SOCKS proxy.",
-                    "Use the server's tls:// address, or leave out --socks-proxy.",
+                    "Use the server's tls:// address, or omit --socks-proxy.",
                 )
             host, timeout = s.uri.hostname or "", self.options["connect_timeout"]
             port = await open_tunnel(self.proxy, host, s.uri.port or 4222, timeout)

@@ -24,12 +24,12 @@ class TooLarge(ClientError, nats.errors.MaxPayloadError):
 
 def too_large_error(payload: int, block: int, limit: int) -> TooLarge:
     """Return the TooLarge error for these payload and header block sizes in bytes; `limit` is max_payload."""
-    problem = f"The payload has {payload} bytes"
+    problem = f"The payload is {payload} bytes"
     if block:
-        problem = f"The payload ({payload} bytes) and headers ({block}) have {payload + block} bytes"
+        problem = f"The payload ({payload} bytes) and headers ({block} bytes) total {payload + block} bytes"
     return TooLarge(
-        f"{problem}, and the server takes at most {limit} in a message (max_payload).",
-        "Send less, send it in parts, or raise max_payload of the server or the account.",
+        f"{problem}, but the server accepts at most {limit} bytes per message (max_payload).",
+        "Send a smaller message, split it into parts, or raise max_payload for the server or the account.",
     )
 
 
@@ -57,7 +57,7 @@ def encode_headers(headers: dict[str, str]) -> bytes:
     for k, v in headers.items():
         if not _HEADER_NAME.fullmatch(k.strip()):
             raise ClientError(
-                f"The header name {k!r} cannot be sent.", "Use letters, digits and dashes, as in Nats-Msg-Id."
+                f"{k!r} is not a valid header name.", "Use letters, digits and dashes, as in Nats-Msg-Id."
             )
         lines.append(f"{k.strip()}: {v.strip().translate(_LINE_ENDS)}")
     return ("\r\n".join(lines) + "\r\n\r\n").encode()

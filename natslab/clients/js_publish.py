@@ -147,7 +147,8 @@ async def store_batch(
         if last:
             return ack
         raise ClientError(
-            f"The stream {ack.stream} knows no batches: it stored message {number + 1} by itself.",
+            f"Stream {ack.stream} does not support atomic batches and stored message {number + 1} on its "
+            "own.",
             "Publish without --atomic.",
         )
 
@@ -196,14 +197,15 @@ async def _request(
         return await client.request(subject, payload, timeout=timeout, headers=headers)
     except nats.errors.NoRespondersError:
         raise NoResponders(
-            f"No stream takes messages on {subject}.",
-            "Make a stream with that subject (%js stream add), or publish without waiting for one.",
+            f"No stream captures the subject {subject}.",
+            "Create a stream for that subject (%js stream add), or publish without waiting for an "
+            "acknowledgement.",
             subject,
         ) from None
     except nats.errors.TimeoutError:
         raise Timeout(
-            f"No stream acknowledged the message to {subject} within {timeout:g} s.",
-            "Somebody subscribes there, and no stream takes it; or the server is frozen.",
+            f"No stream acknowledged the message on {subject} within {timeout:g} s.",
+            "Either the subject has a subscriber but no stream, or the server is frozen.",
             subject,
         ) from None
     finally:
@@ -223,8 +225,8 @@ def _parse_reply(
             raise ValueError
     except (msgspec.MsgspecError, ValueError, RecursionError):
         raise ClientError(
-            f"What answered on {subject} is no stream: {data[:60]!r}.",
-            "A subscriber answers there. Publish without -J.",
+            f"The reply on {subject} did not come from a stream: {data[:60]!r}.",
+            "A subscriber is replying on that subject. Publish without -J.",
         ) from None
     if reply.error is not None:
         error = make_publish_error(subject, headers, reply.error, reply.stream)

@@ -145,7 +145,7 @@ class Api:
                 f"A list of {count:,} {items} could exceed max_payload "
                 f"({format_size(self.client.max_payload)}) "
                 "and close the leafnode connection to that JetStream domain.",
-                f"{advice} to a server of that domain.",
+                f"{advice} to a server in that domain.",
             )
 
     async def _call(
@@ -164,7 +164,8 @@ class Api:
                 reply: dict[str, Any] = load_json(message.data)
             except ValueError:
                 raise ClientError(
-                    f"What answered on {self.prefix}.{subject} is not JetStream.", "Is the API prefix right?"
+                    f"The reply on {self.prefix}.{subject} did not come from JetStream.",
+                    "Check the API prefix.",
                 ) from None
             if "error" not in reply:
                 return reply
@@ -212,14 +213,14 @@ class Api:
                 reply = await self.client.request(full_subject, data, timeout=wait, headers=headers)
         except nats.errors.NoRespondersError:
             raise NoResponders(
-                f"JetStream does not answer on {full_subject}.",
-                "It is off for this account, or the API prefix or domain is wrong.",
+                f"JetStream is not responding on {full_subject}.",
+                "Either it is disabled for this account, or the API prefix or domain is wrong.",
                 subject,
             ) from None
         except nats.errors.TimeoutError:
             raise Timeout(
-                f"JetStream did not answer on {full_subject} within {wait:g} s.",
-                "Is the server frozen or without a leader? %natslab status shows.",
+                f"JetStream did not reply on {full_subject} within {wait:g} s.",
+                "The server may be frozen, or JetStream may have no leader. Check with %natslab status.",
                 subject,
             ) from None
         if self.on_exchange is not None:
@@ -355,13 +356,13 @@ def suggest_name(name: str, names: list[str], kind: str, list_command: str) -> s
     `kind` is the noun for them, such as "stream".
     """
     if not names:
-        return f"There is no {kind} yet."
+        return f"There are no {kind}s yet."
     folded = {n.lower(): n for n in reversed(names)}
     if match := closest(name.lower(), folded):
         return f"Did you mean {folded[match]}?"
     if len(names) <= 8:
         return available_hint(sorted(names))
-    return f"Which there are: {list_command}"
+    return f"List the {kind}s: {list_command}"
 
 
 async def _explain_missing_stream(
@@ -372,7 +373,7 @@ async def _explain_missing_stream(
     if not stream:
         return None
     names = await api.list_all("STREAM.NAMES", "streams")
-    for prefix, kind, group in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
+    for prefix, kind, group in (("KV_", "bucket", "kv"), ("OBJ_", "object store", "object")):
         if stream.startswith(prefix):
             buckets = [n.removeprefix(prefix) for n in names if n.startswith(prefix)]
             return error.what, suggest_name(stream.removeprefix(prefix), buckets, kind, f"%js {group} ls")
@@ -388,7 +389,10 @@ async def _explain_missing_consumer(
         return None
     names = await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers")
     if not names:
-        return error.what, f"It has none yet: {command('%js consumer add', stream, consumer)}"
+        return (
+            error.what,
+            f"It has no consumers yet. Create one: {command('%js consumer add', stream, consumer)}",
+        )
     return error.what, suggest_name(consumer, names, "consumer", command("%js consumer ls", stream))
 
 
@@ -403,11 +407,11 @@ async def _explain_overlap(
                 continue
             config = (await api.call(f"STREAM.INFO.{name}"))["config"]
             taken = next((s for s in config.get("subjects") or [] if _subjects_overlap(s, wanted)), "")
-            clause = f"which overlaps with {wanted}" if taken != wanted else "too"
+            clause = f", which overlaps with {wanted}" if taken != wanted else ""
             return (
-                f"Stream {name} takes {taken or wanted}, {clause}, and a message can be in one stream only "
-                f"(error {error.code}).",
-                f"Choose subjects that do not overlap, or change those of {name}.",
+                f"Stream {name} already captures {taken or wanted}{clause}, and the subjects of two "
+                f"streams must not overlap (error {error.code}).",
+                f"Choose subjects that do not overlap, or change the subjects of {name}.",
             )
     return None
 
@@ -422,7 +426,7 @@ async def _explain_filter(
     stream = parse_api_subject(subject)[0]
     config = (await api.call(f"STREAM.INFO.{stream}"))["config"]
     subjects = config.get("subjects") or []
-    return error.what, f"The stream takes {', '.join(subjects)}." if subjects else error.hint
+    return error.what, f"The stream captures {', '.join(subjects)}." if subjects else error.hint
 
 
 async def _explain_work_queue(
@@ -433,7 +437,8 @@ async def _explain_work_queue(
     names = sorted(await api.list_all(f"CONSUMER.NAMES.{stream}", "consumers"))
     if not names:
         return None
-    return error.what, f"{available_hint(names)} {error.hint}"
+    shown = names if len(names) <= 8 else [*names[:8], f"{len(names) - 8} more"]
+    return error.what, f"The stream is already consumed by {join_names(shown)}. {error.hint}"
 
 
 async def _explain_reservations(
@@ -461,7 +466,7 @@ async def _explain_reservations(
     edit = command("%js stream edit", largest, flags="--max-bytes SIZE")
     return (
         f"{error.what.partition(' (error')[0]}: {summary} (error {error.code}).",
-        f"Let it reserve less: {edit}",
+        f"Reduce its reservation: {edit}",
     )
 
 

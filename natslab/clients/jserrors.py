@@ -15,453 +15,609 @@ from natslab._util.text import command, quoted
 
 _UNCHANGED_HINT = "Nothing was changed."
 _NEEDS_CLUSTER = (
-    "Only a cluster can do that, and this server is alone",
-    "A lab of three servers: %natslab down, and then %natslab up --servers 3",
+    "This operation requires a cluster, but the server is standalone",
+    "Start a three-server lab: %natslab down, then %natslab up --servers 3",
 )
 
 #: Code -> (problem, hint). `{said}` is the server's description; `_placeholders` defines the other names.
 MEANINGS: dict[int, tuple[str, str]] = {
     10002: (
-        "{Place} would exceed what the account may use of JetStream",
-        "%nats account info shows the limits; remove a stream, or ask for less.",
+        "{Place} would exceed the account's JetStream limits",
+        "Check the limits with %nats account info, then delete a stream or request fewer resources.",
     ),
-    10003: ("JetStream cannot read the request", "A field has a wrong form: {said}."),
-    10004: ("Not every server answered", "Ask again; %natslab status shows which servers are up."),
+    10003: ("JetStream cannot parse the request", "A field is malformed: {said}."),
+    10004: ("Not every server replied", "Try again, and check which servers are up with %natslab status."),
     10005: (
-        "No server can hold {place} with {replicas} replicas: {said}",
-        "There must be as many servers as replicas, with the tags and the cluster asked for.",
+        "{Place} cannot be placed with {replicas} replicas: {said}",
+        "Each replica needs its own server with the requested tags and cluster.",
     ),
     10006: _NEEDS_CLUSTER,
-    10007: ("{Place} is not on this server", "%natslab status shows which servers are up."),
+    10007: ("{Place} is not on this server", "Check which servers are up with %natslab status."),
     10008: (
-        "JetStream cannot decide anything now: its servers have no leader",
-        "More than half of the servers must be up; %natslab status shows.",
+        "JetStream is temporarily unavailable because it has no leader",
+        "More than half of the servers must be up. Check with %natslab status.",
     ),
-    10009: ("This server is not the leader and cannot do it", "Wait a moment, and do it again."),
+    10009: ("This server is not the leader, so it cannot handle the request", "Wait a moment and try again."),
     10010: _NEEDS_CLUSTER,
-    10011: ("Tags cannot be used for that", "Leave out the tags."),
+    10011: ("This operation does not support tags", "Remove the tags."),
     10012: (
-        "The consumer {consumer} of {place} cannot be made: {said}",
-        "Change what the sentence names, and do it again.",
+        "Consumer {consumer} cannot be created on {place}: {said}",
+        "Correct that setting and try again.",
     ),
     10013: (
-        "{Place} has a consumer {consumer} already, configured in another way",
-        "Take another name, or change what can be changed: %js consumer edit {stream} {consumer}",
+        "{Place} already has a consumer {consumer} with a different configuration",
+        "Choose another name, or edit the existing consumer: %js consumer edit {stream} {consumer}",
     ),
-    10014: ("{Place} has no consumer {consumer}", "Which there are: %js consumer ls {stream}"),
+    10014: ("{Place} has no consumer {consumer}", "List its consumers: %js consumer ls {stream}"),
     10015: (
-        "The subject to which a snapshot is to be sent cannot be used",
-        "Take a subject without wildcards.",
+        "The delivery subject for the snapshot is invalid",
+        "Use a subject without wildcards.",
     ),
-    10016: ("A durable consumer needs a name", "Give it one."),
-    10017: ("The request names two different consumers", "Use one name."),
-    10018: ("The request is for a durable consumer, and its configuration names none", "Add durable_name."),
+    10016: ("A durable consumer needs a name", "Specify a name."),
+    10017: ("The request contains two different consumer names", "Use the same name in both places."),
+    10018: (
+        "The request is for a durable consumer, but its configuration has no durable name",
+        "Add durable_name.",
+    ),
     10019: (
-        "The request names a consumer, and its configuration names none",
-        "Add durable_name, or leave the name out.",
+        "The request subject contains a consumer name, but the configuration does not",
+        "Add durable_name, or omit the name.",
     ),
-    10020: ("A consumer with a name is not ephemeral", "Leave out the name, or --ephemeral."),
+    10020: ("An ephemeral consumer cannot have a durable name", "Omit either the name or --ephemeral."),
     10021: (
-        "The API prefix of the other side overlaps with subjects of {place}: {said}",
-        "Take another prefix.",
+        "The external API prefix overlaps with the subjects of {place}: {said}",
+        "Choose another prefix.",
     ),
     10022: (
-        "The delivery prefix of the other side overlaps with subjects of {place}: {said}",
-        "Take another prefix.",
+        "The external delivery prefix overlaps with the subjects of {place}: {said}",
+        "Choose another prefix.",
     ),
     10023: (
-        "JetStream has no room left for it: the server's limit is reached",
-        "Remove messages or streams; %nats account info shows what is used.",
+        "The server has reached its JetStream resource limit",
+        "Delete messages or streams. Check the current usage with %nats account info.",
     ),
-    10024: ("The delivery prefix of the other side has a wildcard: {said}", "Take plain words."),
+    10024: ("The external delivery prefix contains a wildcard: {said}", "Use a prefix without wildcards."),
     10025: (
-        "JetStream cannot read the request: {said}",
-        "A field is unknown to the server or of the wrong kind.",
+        "JetStream cannot parse the request: {said}",
+        "A field is unknown to the server or has the wrong type.",
     ),
     10026: (
-        "{Place} may have no more consumers: its limit max_consumers is reached",
-        "Remove one: %js consumer rm {stream} NAME -f. The limit of a stream cannot be changed later.",
+        "{Place} has reached its max_consumers limit",
+        "Delete a consumer: %js consumer rm {stream} NAME -f. This limit cannot be changed on an existing "
+        "stream.",
     ),
-    10027: ("The account may have no more streams", "Remove one: %js stream rm NAME -f"),
+    10027: ("The account has reached its stream limit", "Delete a stream: %js stream rm NAME -f"),
     10028: (
         "There is not enough memory for {place}",
-        "Ask for less (max_bytes), take file storage, or remove a stream in memory.",
+        "Lower max_bytes, use file storage, or delete a memory stream.",
     ),
-    10029: ("The mirror cannot read its origin: {said}", "Is the origin there? %js stream ls"),
+    10029: (
+        "The mirror cannot read from its origin stream: {said}",
+        "Check that the origin stream exists: %js stream ls",
+    ),
     10030: (
-        "A mirror must take messages as large as its origin does",
-        "Leave out max_msg_size, or make it at least as large.",
+        "A mirror's maximum message size cannot be smaller than that of its origin stream",
+        "Omit max_msg_size, or raise it to at least the origin's value.",
     ),
-    10031: ("A mirror is a copy of one stream and cannot have sources too", "Use mirror or sources."),
-    10032: ("A mirror begins at a sequence or at a time, not at both", "Leave out one of the two."),
+    10031: (
+        "A mirror copies exactly one stream and cannot also have sources",
+        "Use either mirror or sources.",
+    ),
+    10032: ("A mirror cannot have both a start sequence and a start time", "Remove one of them."),
     10033: (
-        "A mirror cannot have a filter and a subject transform at once",
-        "Use subject_transforms: their src is the filter.",
+        "A mirror cannot have both a filter and a subject transform",
+        "Use only subject_transforms, whose src acts as the filter.",
     ),
     10034: (
-        "{Place} is a mirror: what it holds comes from its origin, so it cannot have subjects",
-        "Leave out the subjects, or use sources instead; stream edit --no-mirror ends the mirroring.",
+        "{Place} is a mirror, so it gets all its messages from its origin and cannot have subjects",
+        "Remove the subjects, or use sources instead. To stop mirroring, use stream edit --no-mirror.",
     ),
-    10035: ("There is no such account", "Check the login."),
-    10036: ("A cluster cannot do that", "Do it on a server that is alone."),
+    10035: ("The account does not exist", "Check your credentials."),
+    10036: ("This operation is not supported in a cluster", "Run it on a standalone server."),
     10037: (
         "There is no such message in {place}",
-        "It was never stored, or was removed or has expired: %js stream state {stream}",
+        "It was never stored, was deleted or has expired. Check the stream: %js stream state {stream}",
     ),
-    10038: ("That request has no payload", "Leave out the payload."),
+    10038: ("This request must not have a payload", "Remove the payload."),
     10039: (
-        "JetStream is off for this account",
-        "Use a user of another account; the lab's own login has JetStream.",
+        "JetStream is not enabled for this account",
+        "Connect as a user in another account. The lab's default user has JetStream access.",
     ),
-    10040: ("That server does not hold {place}", "%js stream info {stream} shows which do."),
+    10040: ("That server has no replica of {place}", "See which servers have one: %js stream info {stream}"),
     10041: (
-        "The servers could not agree: {said}",
-        "Wait a moment, and do it again; %natslab log shows their side.",
+        "The servers could not reach consensus: {said}",
+        "Wait a moment and try again. See %natslab log for details.",
     ),
-    10042: ("The backup cannot be received: {said}", "%natslab log shows why."),
-    10043: ("Message {seq} is not in {place}", "What it has: %js stream state {stream}"),
-    10044: ("There is no such server in the cluster", "%natslab status shows the servers."),
-    10045: ("{Place} cannot read one of its sources: {said}", "Is the origin there? %js stream ls"),
+    10042: ("The server could not receive the backup: {said}", "See %natslab log for the reason."),
+    10043: (
+        "Message {seq} is not in {place}",
+        "Check which sequences it contains: %js stream state {stream}",
+    ),
+    10044: ("There is no such server in the cluster", "List the servers with %natslab status."),
+    10045: (
+        "{Place} cannot read from one of its sources: {said}",
+        "Check that the source stream exists: %js stream ls",
+    ),
     10046: (
-        "{Place} takes smaller messages than one of its sources may hold",
-        "Leave out max_msg_size, or make it at least as large.",
+        "{Place} has a smaller maximum message size than one of its sources",
+        "Omit max_msg_size, or raise it to at least the source's value.",
     ),
-    10047: ("There is not enough storage for {place}", "Ask for less (max_bytes), or remove a stream."),
-    10048: ("{Place} cannot be placed: {said}", "%natslab status shows the servers."),
-    10049: ("{Place} cannot be made: {said}", "Change what the sentence names, and do it again."),
-    10050: ("{Place} cannot be removed: {said}", _UNCHANGED_HINT),
-    10051: ("{Place} cannot do that: {said}", _UNCHANGED_HINT),
+    10047: ("There is not enough storage for {place}", "Lower max_bytes, or delete a stream."),
+    10048: ("{Place} cannot be placed: {said}", "Check the servers with %natslab status."),
+    10049: ("{Place} cannot be created: {said}", "Correct that setting and try again."),
+    10050: ("{Place} cannot be deleted: {said}", _UNCHANGED_HINT),
+    10051: ("The operation on {place} failed: {said}", _UNCHANGED_HINT),
     10052: (
-        "{Place} cannot be like that: {said}",
-        "Change the field that the sentence names; nothing was done.",
+        "The configuration of {place} is invalid: {said}",
+        "Nothing was changed. Correct that field and try again.",
     ),
     10053: ("{Place} has reached a limit: {said}", "Raise the limit: %js stream edit {stream}"),
     10054: (
-        "The message is larger than {place} takes (max_msg_size)",
-        "Send less, or raise it: %js stream edit {stream} --max-msg-size 1MB",
+        "The message exceeds the maximum message size of {place} (max_msg_size)",
+        "Send a smaller message, or raise the limit: %js stream edit {stream} --max-msg-size 1MB",
     ),
     10055: (
-        "What {place} mirrors cannot be changed",
-        "End the mirroring (--no-mirror), or make another stream.",
+        "The mirror configuration of {place} cannot be changed",
+        "Stop mirroring with --no-mirror, or create another stream.",
     ),
-    10056: ("The request says {stream} and its configuration says {name}", "Use one name."),
-    10057: ("The message cannot be removed from {place}: {said}", "What it has: %js stream state {stream}"),
+    10056: (
+        "The stream name in the request subject ({stream}) does not match the one in the configuration "
+        "({name})",
+        "Use the same name in both places.",
+    ),
+    10057: (
+        "The message cannot be deleted from {place}: {said}",
+        "Check which sequences it contains: %js stream state {stream}",
+    ),
     10058: (
-        "{Place} is there already, configured in another way",
-        "Take another name, or change it: %js stream edit {stream}",
+        "{Place} already exists with a different configuration",
+        "Choose another name, or edit the existing stream: %js stream edit {stream}",
     ),
-    10059: ("There is no {such}", "Which there are: %js {things} ls"),
+    10059: ("There is no {such}", "List the existing ones: %js {things} ls"),
     10060: (
-        "The message was meant for another stream than the one that takes {subject}",
-        "Which one does? %js stream find --subject {subject}",
+        "The stream that captures {subject} is not the expected stream",
+        "Find out which stream captures it: %js stream find --subject {subject}",
     ),
-    10061: ("The replicas of {place} cannot be changed", "Make another stream, and copy the messages."),
-    10062: ("{Place} cannot be restored: {said}", "Is the backup whole?"),
-    10063: ("The stream has another sequence than was expected", "Read it again."),
-    10064: ("{Place} cannot be backed up: {said}", "Do it again; --check says what is broken."),
+    10061: (
+        "The replica count of {place} cannot be changed",
+        "Create another stream and copy the messages to it.",
+    ),
+    10062: ("{Place} cannot be restored: {said}", "Check that the backup is complete."),
+    10063: (
+        "The stream's sequence number does not match the expected one",
+        "Read the current sequence number and try again.",
+    ),
+    10064: ("{Place} cannot be backed up: {said}", "Try again with --check to find out what is damaged."),
     10065: (
-        "Another stream takes messages to {subjects} already, and a message can be in one stream only",
-        "Choose subjects that do not overlap. Which stream has them? %js stream find --subject {subject}",
+        "Another stream already captures {subjects}, and the subjects of two streams must not overlap",
+        "Choose subjects that do not overlap. To find the other stream, run: %js stream find --subject "
+        "{subject}",
     ),
-    10066: ("The stream template cannot be made: {said}", "Templates are gone: make a stream."),
-    10067: ("The stream template cannot be removed: {said}", "Templates are gone: remove streams."),
-    10068: ("There is no such stream template", "Templates are gone: use streams."),
-    10069: ("{Place} cannot be changed like that: {said}", _UNCHANGED_HINT),
+    10066: (
+        "The stream template cannot be created: {said}",
+        "Templates are no longer supported. Create a stream instead.",
+    ),
+    10067: (
+        "The stream template cannot be deleted: {said}",
+        "Templates are no longer supported. Delete the streams instead.",
+    ),
+    10068: ("There is no such stream template", "Templates are no longer supported. Use streams instead."),
+    10069: ("{Place} cannot be updated: {said}", _UNCHANGED_HINT),
     10070: (
-        "The last Nats-Msg-Id of the stream is another than was expected: {said}",
-        "Read the last message, and publish with its id.",
+        "The stream's last Nats-Msg-Id does not match the expected one: {said}",
+        "Read the last message, then publish with its ID as the expected one.",
     ),
     10071: (
-        "The last sequence is another than was expected: {said}",
-        "Read again, and publish with the sequence that is there now.",
+        "The last sequence number does not match the expected one: {said}",
+        "Read the latest message, then publish with its sequence number as the expected one.",
     ),
-    10072: ("The server cannot write the backup to its disk", "Is the disk full? %natslab log shows why."),
-    10073: ("The request names two different stream templates", "Templates are gone: use streams."),
+    10072: (
+        "The server cannot write the backup to disk",
+        "The disk may be full. See %natslab log for the reason.",
+    ),
+    10073: (
+        "The request contains two different stream template names",
+        "Templates are no longer supported. Use streams instead.",
+    ),
     10074: (
-        "{Group} is to have {replicas} replicas, and there is one server, which can hold one",
-        "On one server use --replicas 1 (num_replicas: 1 in YAML).",
+        "{Group} cannot have {replicas} replicas because a standalone server supports only one",
+        "On a standalone server, use --replicas 1 (num_replicas: 1 in YAML).",
     ),
-    10075: ("No other server can take over the replica", "There must be a server that holds none yet."),
-    10076: ("JetStream is off on this server", "Turn it on in its configuration."),
+    10075: (
+        "No other server can take over the replica",
+        "The cluster needs a server that does not have a replica yet.",
+    ),
+    10076: ("JetStream is not enabled on this server", "Enable it in the server's configuration."),
     10077: (
         "The message was not stored: {said}",
-        "The stream is full and discards new messages: raise its limit, purge it, or use --discard old.",
+        "The stream is full and discards new messages. Raise its limit, purge it, or use --discard old.",
     ),
-    10078: ("The request has no configuration of a consumer", "Give one."),
-    10079: ("The delivery subject has a wildcard", "Use a plain subject: --target deliver.here"),
-    10080: ("A push consumer has no waiting pulls", "Leave out max_waiting."),
+    10078: ("The request has no consumer configuration", "Add a configuration to the request."),
+    10079: ("The delivery subject contains a wildcard", "Use a literal subject: --target deliver.here"),
+    10080: ("A push consumer cannot have a limit on waiting pull requests", "Remove max_waiting."),
     10081: (
-        "What the consumer delivers would come back into {place}",
-        "Deliver to a subject that no stream takes.",
+        "The consumer would deliver its messages back into {place}",
+        "Use a delivery subject that no stream captures.",
     ),
     10082: (
-        "Without acknowledgments nothing is pending",
-        "Leave out max_ack_pending, or use --ack explicit.",
+        "max_ack_pending requires an ack policy other than none",
+        "Remove max_ack_pending, or use --ack explicit.",
     ),
-    10083: ("A heartbeat more often than every 100 ms is refused", "Use --heartbeat 100ms or more."),
+    10083: ("The heartbeat interval must be at least 100 ms", "Use --heartbeat 100ms or more."),
     10084: (
-        "{Place} is a work queue: a pull consumer of it must acknowledge each message",
-        "Make the consumer with --ack explicit.",
+        "{Place} is a work queue, so its pull consumers must acknowledge each message",
+        "Create the consumer with --ack explicit.",
     ),
-    10085: ("A pull consumer needs a name", "Give it one."),
-    10086: ("A pull consumer takes as fast as it asks", "Leave out the rate limit, or use --target."),
-    10087: ("There must be room for waiting pulls", "Leave out max_waiting, or use a positive number."),
+    10085: ("A pull consumer needs a name", "Specify a name."),
+    10086: (
+        "A pull consumer cannot have a rate limit",
+        "Remove the rate limit, or create a push consumer with --target.",
+    ),
+    10087: (
+        "The limit on waiting pull requests must be positive",
+        "Omit max_waiting, or use a positive number.",
+    ),
     10088: (
-        "The heartbeat of a pull is a matter of each pull, not of the consumer",
-        "Leave out --heartbeat, or make it a push consumer: --target deliver.here",
+        "For a pull consumer, the heartbeat is set on each pull request and not on the consumer",
+        "Omit --heartbeat, or create a push consumer: --target deliver.here",
     ),
     10089: (
-        "Flow control is for push consumers; who pulls decides itself how much comes",
-        "Leave out --flow-control, or use --target deliver.here",
+        "Flow control applies only to push consumers, because a pulling client sets its own pace",
+        "Omit --flow-control, or create a push consumer: --target deliver.here",
     ),
-    10090: ("A consumer that mirrors read through delivers to a subject", "Add deliver_subject."),
-    10091: ("A consumer that mirrors read through has no durable name", "Leave out durable_name."),
+    10090: ("A direct consumer (the kind that mirrors use) needs a delivery subject", "Add deliver_subject."),
+    10091: (
+        "A direct consumer (the kind that mirrors use) cannot have a durable name",
+        "Remove durable_name.",
+    ),
     10092: (
-        "A consumer that mirrors read through cannot be reached over a mapped subject",
-        "Ask the stream itself.",
+        "A direct consumer (the kind that mirrors use) cannot be created through a mapped subject",
+        "Send the request to the stream directly.",
     ),
     10093: (
-        "The filter {filters} matches none of the subjects that {place} takes",
-        "Its subjects: %js stream info {stream}",
+        "The filter {filters} does not match any subject of {place}",
+        "Check its subjects: %js stream info {stream}",
     ),
     10094: (
-        "The consumer cannot begin there: {said}",
-        "A start sequence or time goes with its own policy only.",
+        "The consumer's start position is invalid: {said}",
+        "A start sequence or start time requires the matching deliver policy.",
     ),
-    10095: ("The sampling cannot be read: {said}", "Write a percentage: --sample 50"),
-    10096: ("{Place} is not usable", "%natslab log shows why."),
-    10097: ("The headers are larger than 64 kB", "Put it into the payload."),
+    10095: ("The sampling rate is invalid: {said}", "Specify a percentage: --sample 50"),
+    10096: ("{Place} is not usable", "See %natslab log for the reason."),
+    10097: ("The headers are larger than 64 kB", "Move the data into the payload."),
     10098: (
-        "{Place} is a work queue: each message must be acknowledged",
-        "Make the consumer with --ack explicit.",
+        "{Place} is a work queue, so each message must be acknowledged",
+        "Create the consumer with --ack explicit.",
     ),
     10099: (
-        "{Place} is a work queue: each message goes to one consumer, and one that takes all is there already",
-        "Share that consumer, or give each a filter that does not overlap: --filter orders.eu.>",
+        "{Place} is a work queue, so each message goes to only one consumer, and it already has an "
+        "unfiltered consumer",
+        "Share that consumer, or give the consumers filters that do not overlap: --filter orders.eu.>",
     ),
     10100: (
-        "{Place} is a work queue: each message goes to one consumer, and another takes {filters} already",
+        "{Place} is a work queue, so each message goes to only one consumer, and another consumer's "
+        "filter overlaps with the filter {filters}",
         "Share that consumer, or choose a filter that does not overlap.",
     ),
-    10101: ("{Place} is a work queue: a consumer of it begins with the first message", "Use --deliver all."),
-    10102: ("The name of the consumer is too long: {said}", "Take a short one."),
-    10103: ("A consumer's name holds no dot, wildcard or blank", "Use letters, digits, - and _."),
-    10104: (
-        "The server cannot keep the state of the consumer {consumer}: {said}",
-        "Is its disk full? %natslab log shows why.",
+    10101: (
+        "{Place} is a work queue, so its consumers must start from the first message",
+        "Use --deliver all.",
     ),
-    10105: ("A consumer {consumer} of {place} is in use", "Take another name, or stop who uses it."),
-    10106: ("The consumer {consumer} is there, configured in another way", "Take another name."),
-    10107: ("The description is too long: {said}", "Say it in fewer words."),
+    10102: ("The consumer name is too long: {said}", "Choose a shorter name."),
+    10103: ("A consumer name cannot contain dots, wildcards or spaces", "Use letters, digits, - and _."),
+    10104: (
+        "The server cannot store the state of consumer {consumer}: {said}",
+        "Its disk may be full. See %natslab log for the reason.",
+    ),
+    10105: (
+        "Consumer {consumer} on {place} is still in use",
+        "Choose another name, or stop the client that is using it.",
+    ),
+    10106: ("Consumer {consumer} already exists with a different configuration", "Choose another name."),
+    10107: ("The description is too long: {said}", "Shorten the description."),
     10108: ("Flow control needs a heartbeat", "Add --heartbeat 1s"),
     10109: (
-        "{Place} is sealed: it stays as it is for ever",
-        "Only reading, and removing it as a whole, is possible.",
+        "{Place} is sealed and can never be modified",
+        "You can only read it or delete it entirely.",
     ),
     10110: (
-        "Messages of {place} cannot be purged: {said}",
-        "Where deny_purge is set, only age and limits remove messages.",
+        "{Place} cannot be purged: {said}",
+        "When deny_purge is set, messages are removed only by age and other limits.",
     ),
-    10111: ("{Place} cannot roll up: {said}", "The stream must allow it: --allow-rollup, and no deny_purge."),
-    10112: ("The delivery subject is no subject", "Use a plain subject: --target deliver.here"),
-    10113: ("In this account a stream needs a limit of bytes", "Add --max-bytes 10MB"),
-    10114: ("A pull asks for at least one message", "Use a positive number for max_batch."),
-    10115: ("A pull waits for at least 1 ms", "Use a longer max_expires."),
+    10111: (
+        "The rollup on {place} failed: {said}",
+        "The stream must have --allow-rollup set and deny_purge unset.",
+    ),
+    10112: ("The delivery subject is not a valid subject", "Use a literal subject: --target deliver.here"),
+    10113: ("This account requires every stream to have a size limit", "Add --max-bytes 10MB"),
+    10114: (
+        "The maximum batch size of a pull request cannot be negative",
+        "Use a positive number for max_batch.",
+    ),
+    10115: ("The maximum expiry of a pull request must be at least 1 ms", "Use a longer max_expires."),
     10116: (
-        "There are more steps in the backoff than deliveries",
-        "Raise --max-deliver, or leave steps out.",
+        "The backoff has more steps than there are delivery attempts",
+        "Raise --max-deliver, or use fewer steps.",
     ),
     10117: (
         "{Place} has too many subjects to list",
-        "Name a part of them: %js stream subjects {stream} 'orders.eu.>'",
+        "List a subset of them: %js stream subjects {stream} 'orders.eu.>'",
     ),
-    10118: ("{Place} is offline", "Its servers must be up: %natslab status shows."),
-    10119: ("The consumer {consumer} is offline", "Its servers must be up: %natslab status shows."),
+    10118: ("{Place} is offline", "Its servers must be up. Check with %natslab status."),
+    10119: ("Consumer {consumer} is offline", "Its servers must be up. Check with %natslab status."),
     10120: (
-        "The account has no limits for JetStream that fit {replicas} replicas",
-        "Use another number of replicas.",
+        "The account has no JetStream limits that apply to {replicas} replicas",
+        "Use a different number of replicas.",
     ),
-    10121: ("So many unacknowledged messages are not allowed: {said}", "Use a smaller max_ack_pending."),
-    10122: ("{Place} would be larger than the account allows for one stream", "Use a smaller max_bytes."),
-    10123: ("A stream cannot move and change its replicas at once", "Do one after the other."),
-    10124: ("{Place} is moving to other servers already", "Wait until it is there: %js stream info {stream}"),
-    10125: ("So many messages a pull are not allowed: {said}", "Use a smaller max_batch."),
+    10121: ("The limit on unacknowledged messages is too high: {said}", "Use a smaller max_ack_pending."),
+    10122: ("{Place} would exceed the account's maximum stream size", "Use a smaller max_bytes."),
+    10123: (
+        "A stream cannot be moved and scaled in the same update",
+        "Change the placement and the replica count in separate steps.",
+    ),
+    10124: (
+        "{Place} is already being moved to other servers",
+        "Wait for the move to finish: %js stream info {stream}",
+    ),
+    10125: ("The maximum batch size of a pull request is too high: {said}", "Use a smaller max_batch."),
     10126: (
         "The consumer cannot have more replicas than {place}",
-        "Leave out --replicas: then it has as many.",
+        "Omit --replicas to use the same number as the stream.",
     ),
-    10127: ("A consumer's name holds no / and no \\", "Use letters, digits, - and _."),
-    10128: ("A stream's name holds no / and no \\", "Use letters, digits, - and _."),
-    10129: ("{Place} is not being changed, so there is nothing to cancel", _UNCHANGED_HINT),
+    10127: ("A consumer name cannot contain / or \\", "Use letters, digits, - and _."),
+    10128: ("A stream name cannot contain / or \\", "Use letters, digits, - and _."),
+    10129: ("{Place} has no change in progress, so there is nothing to cancel", _UNCHANGED_HINT),
     10130: (
-        "{Place} is there already, and a backup is restored only where none is",
-        "Remove it first: %js stream rm {stream} -f",
+        "{Place} already exists, and a backup cannot be restored over an existing stream",
+        "Delete it first: %js stream rm {stream} -f",
     ),
-    10131: ("The filter of the request and of its subject differ", "Use one filter."),
-    10132: ("The consumer has two names", "Leave out name or durable_name."),
-    10133: ("There cannot be less than no replicas", "Use --replicas 1."),
+    10131: (
+        "The filter in the request subject does not match the one in the configuration",
+        "Use the same filter in both places.",
+    ),
+    10132: ("The consumer's name and durable name differ", "Remove either name or durable_name."),
+    10133: ("The number of replicas cannot be negative", "Use --replicas 1."),
     10134: (
-        "A consumer of {place} must have as many replicas as the stream, because it keeps by interest",
-        "Leave out --replicas.",
+        "{Place} uses interest retention, so its consumers must have the same number of replicas as the "
+        "stream",
+        "Omit --replicas.",
     ),
-    10135: ("The metadata is too large: {said}", "Write less."),
-    10136: ("Both filter_subject and filter_subjects are there", "Use one of them."),
-    10137: ("Several filters do not fit into the subject of the request", "Use filter_subjects."),
+    10135: ("The metadata is too large: {said}", "Reduce the size of the metadata."),
+    10136: ("Both filter_subject and filter_subjects are set", "Use only one of them."),
+    10137: (
+        "A consumer with multiple filters cannot have a filter in the request subject",
+        "Use filter_subjects.",
+    ),
     10138: (
-        "The filters {filters} overlap, and a message can match one only",
-        "Leave out the one that the other contains.",
+        "The filters {filters} overlap, but a message may match only one filter",
+        "Remove the filter that is covered by the other.",
     ),
-    10139: ("One of the filters is empty", "Leave it out."),
-    10140: ("The same source is there twice", "Leave out one, or give each its own filter."),
-    10141: ("The name of a source is no stream's name", "Use letters, digits, - and _."),
-    10142: ("The name of the mirrored stream is no stream's name", "Use letters, digits, - and _."),
-    10143: ("A mirror has the sequences of its origin", "Leave out first_seq."),
+    10139: ("One of the filters is empty", "Remove the empty filter."),
+    10140: ("The same source is listed twice", "Remove one entry, or give each its own filter."),
+    10141: ("A source has an invalid stream name", "Use letters, digits, - and _."),
+    10142: ("The mirror has an invalid origin stream name", "Use letters, digits, - and _."),
+    10143: (
+        "A mirror keeps the sequence numbers of its origin, so it cannot set its own first sequence",
+        "Remove first_seq.",
+    ),
     10144: (
-        "A source has a filter or transforms, not both",
-        "Use subject_transforms: their src is the filter.",
+        "A source cannot have both a filter and subject transforms",
+        "Use only subject_transforms, whose src acts as the filter.",
     ),
-    10145: ("The filter of a source is no subject: {said}", "Write it like orders.eu.>"),
+    10145: ("The filter of a source is not a valid subject: {said}", "Use a subject such as orders.eu.>"),
     10146: (
-        "A source cannot change subjects like that: {said}",
-        "For example orders.* to archive.{{wildcard(1)}}",
+        "The subject transform of a source is invalid: {said}",
+        "For example, transform orders.* to archive.{{wildcard(1)}}",
     ),
-    10147: ("The filters of a source overlap", "Leave out the one that the other contains."),
+    10147: ("The filters of a source overlap", "Remove the filter that is covered by the other."),
     10148: (
-        "{Place} has a consumer {consumer} already, configured in another way",
-        "Change it: %js consumer edit {stream} {consumer}, or take another name.",
+        "{Place} already has a consumer {consumer} with a different configuration",
+        "Choose another name, or edit the existing consumer: %js consumer edit {stream} {consumer}",
     ),
-    10149: ("{Place} has no consumer {consumer}", "Make it: %js consumer add {stream} {consumer}"),
+    10149: ("{Place} has no consumer {consumer}", "Create it: %js consumer add {stream} {consumer}"),
     10150: (
-        "A mirror has a filter or transforms, not both",
-        "Use subject_transforms: their src is the filter.",
+        "A mirror cannot have both a filter and subject transforms",
+        "Use only subject_transforms, whose src acts as the filter.",
     ),
-    10151: ("The filter of the mirror is no subject: {said}", "Write it like orders.eu.>"),
-    10152: ("The filters of the mirror overlap", "Leave out the one that the other contains."),
-    10153: ("The consumer may not be kept that long unused: {said}", "Use a smaller inactive_threshold."),
+    10151: ("The mirror's filter is not a valid subject: {said}", "Use a subject such as orders.eu.>"),
+    10152: ("The mirror's filters overlap", "Remove the filter that is covered by the other."),
+    10153: ("The consumer's inactive threshold is too long: {said}", "Use a smaller inactive_threshold."),
     10154: (
-        "The mirror cannot change subjects like that: {said}",
-        "For example orders.* to archive.{{wildcard(1)}}",
+        "The mirror's subject transform is invalid: {said}",
+        "For example, transform orders.* to archive.{{wildcard(1)}}",
     ),
-    10155: ("What is to be transformed is no subject: {said}", "Write it like orders.*"),
-    10156: ("Subjects cannot be changed like that: {said}", "For example orders.* to shop.{{wildcard(1)}}"),
+    10155: (
+        "The source of the subject transform is not a valid subject: {said}",
+        "Use a subject such as orders.*",
+    ),
+    10156: (
+        "The destination of the subject transform is invalid: {said}",
+        "For example, transform orders.* to shop.{{wildcard(1)}}",
+    ),
     10157: (
-        "The server would have changed the request silently, and was told not to: {said}",
+        "The server would have had to adjust the configuration, which pedantic mode forbids: {said}",
         _UNCHANGED_HINT,
     ),
-    10158: ("A message with that Nats-Msg-Id is being stored now", "Wait a moment, and publish it again."),
-    10159: ("A priority policy needs a priority group", "Name one: --pinned-groups jobs"),
-    10160: (
-        "The consumer {consumer} has no such priority group",
-        "Its groups: %js consumer info {stream} {consumer}",
+    10158: (
+        "A message with the same Nats-Msg-Id is currently being stored",
+        "Wait a moment and publish the message again.",
     ),
-    10161: ("The name of a priority group is empty", "Name it."),
+    10159: ("A priority policy needs a priority group", "Specify one: --pinned-groups jobs"),
+    10160: (
+        "Consumer {consumer} has no such priority group",
+        "Check its groups: %js consumer info {stream} {consumer}",
+    ),
+    10161: ("A priority group name is empty", "Specify a name."),
     10162: (
-        "The name of a priority group has a wrong letter or more than 16",
+        "A priority group name contains an invalid character or is longer than 16 characters",
         "Use letters, digits, - and _.",
     ),
-    10163: ("The last sequence of the subject is not known yet", "Wait a moment, and publish it again."),
+    10163: (
+        "The last sequence number for the subject is not known yet",
+        "Wait a moment and publish the message again.",
+    ),
     10164: (
-        "The last sequence is another than was expected",
-        "Read again, and publish with the sequence that is there now.",
+        "The last sequence number does not match the expected one",
+        "Read the latest message, then publish with its sequence number as the expected one.",
     ),
-    10165: ("The TTL of the message cannot be read", "Write whole seconds or more: 10s, 1h, or never."),
+    10165: (
+        "The message TTL is invalid",
+        "Use a duration in whole seconds, such as 10s or 1h, or the value never.",
+    ),
     10166: (
-        "The message has a TTL, and the stream does not allow that",
-        "Allow it: %js stream edit NAME --allow-msg-ttl",
+        "The message has a TTL, but the stream does not allow per-message TTLs",
+        "Allow them: %js stream edit NAME --allow-msg-ttl",
     ),
-    10167: ("JetStream has more requests than it can do", "Wait a moment, and do it again."),
-    10168: ("The message counts, and the stream is no counter", "Make a stream with --allow-counter."),
-    10169: ("A message to a counter says by how much", "Add the header Nats-Incr:+1"),
-    10170: ("A message to a counter has no payload", "Leave out the payload; the number is in Nats-Incr."),
-    10171: ("The increment is no number", "Write a whole number: Nats-Incr:+1"),
-    10172: ("The last message of the counter is no count", "Remove it: %js stream rmm NAME SEQUENCE -f"),
-    10173: ("A mirror cannot count itself", "Leave out allow_msg_counter."),
-    10174: ("The stream takes no atomic batches", "Allow them: %js stream edit NAME --allow-batch"),
-    10175: ("A message of an atomic batch has no number", "Number them from 1: Nats-Batch-Sequence"),
-    10176: ("The atomic batch has a gap or came too slowly; none of it was stored", "Send all of it again."),
-    10177: ("A header cannot be used in an atomic batch: {said}", "Leave out that header."),
-    10178: ("Priority groups are for pull consumers", "Leave out the groups, or the delivery subject."),
-    10179: ("The id of the batch is empty or has more than 64 letters", "Take a short one."),
+    10167: ("JetStream is receiving more requests than it can handle", "Wait a moment and try again."),
+    10168: (
+        "The message increments a counter, but the stream does not allow counters",
+        "Create a stream with --allow-counter.",
+    ),
+    10169: ("A message for a counter must specify the increment", "Add the header Nats-Incr:+1"),
+    10170: (
+        "A message for a counter must not have a payload",
+        "Remove the payload. The increment goes in the Nats-Incr header.",
+    ),
+    10171: ("The increment is not a valid number", "Use an integer: Nats-Incr:+1"),
+    10172: (
+        "The counter's last message does not contain a valid count",
+        "Delete that message: %js stream rmm NAME SEQUENCE -f",
+    ),
+    10173: ("A mirror cannot have counters enabled", "Remove allow_msg_counter."),
+    10174: ("The stream does not allow atomic batches", "Allow them: %js stream edit NAME --allow-batch"),
+    10175: (
+        "A message in the atomic batch has no batch sequence number",
+        "Number the messages from 1 in the Nats-Batch-Sequence header.",
+    ),
+    10176: (
+        "The atomic batch had a gap or timed out, so none of its messages were stored",
+        "Send the whole batch again.",
+    ),
+    10177: ("A header is not supported in an atomic batch: {said}", "Remove that header."),
+    10178: (
+        "Priority groups apply only to pull consumers",
+        "Remove either the groups or the delivery subject.",
+    ),
+    10179: ("The batch ID is empty or longer than 64 characters", "Use an ID of 1 to 64 characters."),
     10180: (
-        "The messages before the sequence that was asked for are not all there yet",
-        "Wait a moment, and ask again.",
+        "The stream has not reached the requested minimum sequence number yet",
+        "Wait a moment and try again.",
     ),
-    10181: ("There is no such ack policy", "There is none, all and explicit."),
-    10182: ("There is no such replay policy", "There is instant and original."),
-    10183: ("An ack wait is not negative", "Write for example --wait 30s"),
-    10184: ("A backoff is not negative", "Write for example --backoff linear"),
+    10181: ("The ack policy is invalid", "Use none, all or explicit."),
+    10182: ("The replay policy is invalid", "Use instant or original."),
+    10183: ("The ack wait cannot be negative", "Use a positive duration, for example --wait 30s"),
+    10184: ("A backoff delay cannot be negative", "Use positive delays, for example --backoff linear"),
     10185: (
-        "The request asks for a newer JetStream API than this server has",
-        "Leave out the header Nats-Required-Api-Level, or use a newer server.",
+        "The request requires a higher JetStream API level than this server supports",
+        "Remove the Nats-Required-Api-Level header, or use a newer server.",
     ),
-    10186: ("A mirror cannot schedule messages", "Leave out allow_msg_schedules."),
+    10186: ("A mirror cannot schedule messages", "Remove allow_msg_schedules."),
     10187: (
         "A stream with sources cannot schedule messages",
-        "Leave out allow_msg_schedules, or the sources.",
+        "Remove either allow_msg_schedules or the sources.",
     ),
-    10188: ("The stream schedules no messages", "Allow it: %js stream edit NAME --allow-schedules"),
-    10189: ("The schedule cannot be read", "For example @every 5s, @at with a time, or six cron fields."),
-    10190: ("The target of the schedule is no subject of the same stream", "Take one that the stream has."),
-    10191: ("The TTL of the scheduled message cannot be used", "The stream must allow TTLs: --allow-msg-ttl"),
-    10192: ("The rollup of a schedule is wrong", "Leave out the header Nats-Rollup."),
-    10193: ("A subject is named without the sequence that is expected there", "Add the sequence."),
-    10194: ("{Place} is offline: {said}", "Its servers must be up, and new enough."),
-    10195: ("The consumer {consumer} is offline: {said}", "Its servers must be up, and new enough."),
-    10196: ("Priority groups need a policy", "Use --pinned-groups or --overflow-groups."),
-    10197: ("A pinned TTL is for the policy pinned_client", "Use --pinned-groups, or leave it out."),
-    10198: ("A mirror takes no atomic batches", "Leave out allow_atomic."),
+    10188: (
+        "The stream does not allow message schedules",
+        "Allow them: %js stream edit NAME --allow-schedules",
+    ),
+    10189: (
+        "The schedule is invalid",
+        "Use an interval such as @every 5s, @at followed by a time, or six cron fields.",
+    ),
+    10190: (
+        "The schedule's target is not a subject of the same stream",
+        "Use a subject that the stream captures.",
+    ),
+    10191: ("The TTL of the scheduled message is invalid", "The stream must allow TTLs: --allow-msg-ttl"),
+    10192: ("The schedule's rollup header is invalid", "Remove the Nats-Rollup header."),
+    10193: (
+        "The message specifies a subject to check but no expected sequence number",
+        "Add the expected sequence number.",
+    ),
+    10194: ("{Place} is offline: {said}", "Its servers must be up and running a recent enough version."),
+    10195: (
+        "Consumer {consumer} is offline: {said}",
+        "Its servers must be up and running a recent enough version.",
+    ),
+    10196: ("Priority groups need a priority policy", "Use --pinned-groups or --overflow-groups."),
+    10197: (
+        "A pinned TTL requires the pinned_client priority policy",
+        "Use --pinned-groups, or remove the pinned TTL.",
+    ),
+    10198: ("A mirror cannot accept atomic batches", "Remove allow_atomic."),
     10199: ("The atomic batch is too large: {said}", "Send smaller batches."),
-    10200: ("The commit of the batch is wrong", "Its last message has Nats-Batch-Commit:1"),
+    10200: (
+        "The batch commit is invalid",
+        "The last message of the batch must have the header Nats-Batch-Commit:1",
+    ),
     10201: (
-        "Two messages of the batch have the same Nats-Msg-Id, or it is stored already",
-        "Take fresh ids.",
+        "The batch contains a Nats-Msg-Id that is repeated or already stored",
+        "Use new, unique message IDs.",
     ),
-    10202: ("Another server is joining or leaving the cluster now", "Wait a moment, and do it again."),
-    10203: ("The source of the schedule is no plain subject", "Take a subject without wildcards."),
-    10204: ("The consumer cannot be reset there: {said}", "Take a sequence that its policy allows."),
-    10205: ("The stream takes no fast batches", "Allow them: %js stream edit NAME --allow-fast"),
+    10202: ("Another server is currently joining or leaving the cluster", "Wait a moment and try again."),
+    10203: ("The schedule's source is not a literal subject", "Use a subject without wildcards."),
+    10204: (
+        "The consumer cannot be reset to that sequence number: {said}",
+        "Use a sequence number that its deliver policy allows.",
+    ),
+    10205: ("The stream does not allow fast batches", "Allow them: %js stream edit NAME --allow-fast"),
     10206: (
-        "The reply subject of a message in a fast batch is wrong",
-        "Publish it with a client that knows fast batches.",
+        "A message in the fast batch has an invalid reply subject",
+        "Publish with a client that supports fast batches.",
     ),
-    10207: ("The id of the fast batch has more than 64 letters", "Take a short one."),
+    10207: ("The fast batch ID is longer than 64 characters", "Use a shorter ID."),
     10208: (
-        "The fast batch is unknown: it ended, or its first message is missing",
-        "Begin a new one with number 1.",
+        "The fast batch is unknown because it has ended or its first message is missing",
+        "Start a new batch with sequence number 1.",
     ),
-    10209: ("A mirror takes no fast batches", "Leave out allow_batched."),
-    10210: ("Too many atomic batches are under way", "Commit one first."),
-    10211: ("Too many fast batches are under way", "End one first."),
+    10209: ("A mirror cannot accept fast batches", "Remove allow_batched."),
+    10210: ("Too many atomic batches are in progress", "Commit one first."),
+    10211: ("Too many fast batches are in progress", "Finish one first."),
     10212: (
-        "The message would end a schedule, and names none",
-        "Nats-Scheduler names the subject of the schedule.",
+        "The message would stop a schedule but does not specify which one",
+        "Set Nats-Scheduler to the subject of the schedule.",
     ),
-    10213: ("The consumer of the mirror is configured wrongly", "It needs a name and a delivery subject."),
+    10213: ("The mirror's consumer configuration is invalid", "It needs a name and a delivery subject."),
     10214: (
-        "The consumer that a mirror reads through has another ack policy",
-        "Make it with --ack flow_control.",
+        "The consumer that the mirror reads from has the wrong ack policy",
+        "Create it with --ack flow_control.",
     ),
-    10215: ("The consumer of a source is configured wrongly", "It needs a name and a delivery subject."),
+    10215: ("The consumer configuration of a source is invalid", "It needs a name and a delivery subject."),
     10216: (
-        "Two sources of {place} read through the same consumer",
-        "Give each source a consumer of its own.",
+        "Two sources of {place} read from the same consumer",
+        "Give each source its own consumer.",
     ),
     10217: (
-        "The consumer that a source reads through has another ack policy",
-        "Make it with --ack flow_control.",
+        "The consumer that a source reads from has the wrong ack policy",
+        "Create it with --ack flow_control.",
     ),
-    10218: ("The ack policy flow_control is for push consumers", "Add a delivery subject: --target SUBJECT"),
-    10219: ("The ack policy flow_control needs flow control", "Add --flow-control and --heartbeat 5s."),
-    10220: ("The ack policy flow_control needs a limit of messages that wait", "Add --max-pending 1000"),
-    10221: ("The ack policy flow_control has no ack wait", "Leave out --wait and --backoff."),
-    10222: ("The ack policy flow_control has no limit of deliveries", "Leave out --max-deliver."),
-    10223: ("There is no such time zone", "Write it like Europe/Berlin."),
-    10224: ("The cluster was not rescued: {said}", _UNCHANGED_HINT),
-    10225: ("The consumer {consumer} belongs to an earlier stream of that name: {said}", "Make it again."),
-    10226: ("{Place} is being changed already", "Wait until it is done: %js stream info {stream}"),
+    10218: (
+        "The ack policy flow_control applies only to push consumers",
+        "Add a delivery subject: --target SUBJECT",
+    ),
+    10219: (
+        "The ack policy flow_control requires flow control to be enabled",
+        "Add --flow-control and --heartbeat 5s.",
+    ),
+    10220: ("The ack policy flow_control requires a max_ack_pending limit", "Add --max-pending 1000"),
+    10221: (
+        "The ack policy flow_control does not support an ack wait or a backoff",
+        "Omit --wait and --backoff.",
+    ),
+    10222: (
+        "The ack policy flow_control does not support a limit on delivery attempts",
+        "Omit --max-deliver.",
+    ),
+    10223: ("The time zone is unknown", "Use a name such as Europe/Berlin."),
+    10224: ("The cluster rescue failed: {said}", _UNCHANGED_HINT),
+    10225: (
+        "Consumer {consumer} belongs to an earlier stream with the same name: {said}",
+        "Create the consumer again.",
+    ),
+    10226: ("{Place} already has a change in progress", "Wait for it to finish: %js stream info {stream}"),
     10227: (
-        "A message may not say that it comes from another stream",
-        "Leave out the header Nats-Stream-Source.",
+        "A published message cannot claim to be sourced from another stream",
+        "Remove the Nats-Stream-Source header.",
     ),
 }
 
@@ -479,7 +635,7 @@ def explain(code: int, subject: str, body: dict[str, Any], description: str) -> 
     text = " ".join(description.split()).rstrip(".")
     if code not in MEANINGS:
         suffix = f" (error {code})" if code else ""
-        return f"JetStream refused: {text}{suffix}.", _UNCHANGED_HINT
+        return f"JetStream rejected the request: {text}{suffix}.", _UNCHANGED_HINT
     problem, hint = MEANINGS[code]
     names = _placeholders(subject, body) | {"said": text}
     for pattern, specific in _BY_DESCRIPTION.get(code, ()):
@@ -509,31 +665,43 @@ _BY_DESCRIPTION: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
     10005: [
         # The server lists every reason; the last match decides, so the most specific ones come last.
         *(
-            (re.compile(reason), ("No server can take {place}: {said}", hint))
+            (re.compile(reason), ("{Place} cannot be placed on any server: {said}", hint))
             for reason, hint in {
-                "peer offline": "Start the servers that are down, or ask for fewer replicas.",
-                "miscellaneous issue": "A server may have reached max_ha_assets: remove a replicated stream "
-                "or consumer, or raise that limit.",
-                "exclude tag set": "Servers with the tag !jetstream take no streams: remove it from one.",
-                "server tag not unique": "unique_tag wants another value for each replica: tag more servers, "
-                "or ask for fewer replicas.",
-                "insufficient storage": "Lower --max-bytes, remove streams that reserve room, or raise the "
-                "servers' max_mem or max_file; %nats server report jetstream shows their use.",
+                "peer offline": "Start the servers that are down, or use fewer replicas.",
+                "miscellaneous issue": (
+                    "A server may have reached max_ha_assets. Delete a replicated stream or consumer, "
+                    "or raise that limit."
+                ),
+                "exclude tag set": (
+                    "Servers with the tag !jetstream do not host streams. Remove the tag from a server."
+                ),
+                "server tag not unique": (
+                    "unique_tag requires a different tag value for each replica. Tag more servers, or "
+                    "use fewer replicas."
+                ),
+                "insufficient storage": (
+                    "Lower --max-bytes, delete streams that reserve space, or raise the servers' "
+                    "max_mem or max_file. Check their usage with %nats server report jetstream"
+                ),
             }.items()
         ),
         (
             re.compile(r'preferred server "(?P<server>[^"]*)" not known'),
-            ("{server} cannot lead {group}: it has no part in it", "%natslab status shows the servers."),
+            (
+                "{server} cannot become the leader of {group} because it is not a member",
+                "List the servers with %natslab status.",
+            ),
         ),
         (
             re.compile(r'preferred server "(?P<server>[^"]*)" is already leader'),
-            ("{server} leads {group} already", "Name another server, or none."),
+            ("{server} is already the leader of {group}", "Specify another server, or omit the server."),
         ),
         (
             re.compile("no replacement peer connected"),
             (
-                "No other server can lead {group}: none is connected that is as was asked for",
-                "Leave out the cluster and the tags; %natslab status shows which servers are up.",
+                "No other server can become the leader of {group} because no connected server matches the "
+                "requested placement",
+                "Omit the cluster and the tags, or check which servers are up with %natslab status.",
             ),
         ),
     ]
@@ -541,15 +709,17 @@ _BY_DESCRIPTION: dict[int, list[tuple[re.Pattern[str], tuple[str, str]]]] = {
 
 #: Replacements for problems that would say too little without the server's description.
 _GENERIC_PROBLEMS = {
-    10012: "A consumer cannot be made as it was asked for; the refusal says which field it is",
-    10049: "A stream cannot be made as it was asked for; the refusal says which field it is",
-    10051: "The server cannot do with the stream what was asked; the refusal says why",
-    10052: "A stream cannot be like that; the refusal says which field it is",
-    10053: "A stream has reached one of its limits; the refusal says which",
-    10069: "A stream cannot be changed like that; the refusal says which field it is",
-    10077: "A stream did not store the message: it is full (max_msgs, max_bytes or max_msgs_per_subject) and "
-    "discards new messages, or writing failed",
-    10157: "The server would have changed the request silently, and was told not to (pedantic)",
+    10012: "The consumer cannot be created as requested; the server's error names the field",
+    10049: "The stream cannot be created as requested; the server's error names the field",
+    10051: "The operation on the stream failed; the server's error gives the reason",
+    10052: "The stream configuration is invalid; the server's error names the field",
+    10053: "The stream has reached one of its limits; the server's error names the limit",
+    10069: "The stream cannot be updated as requested; the server's error names the field",
+    10077: (
+        "The stream did not store the message, either because it is full (max_msgs, max_bytes or "
+        "max_msgs_per_subject) and discards new messages, or because the write failed"
+    ),
+    10157: "The server would have had to adjust the configuration, which pedantic mode forbids",
 }
 #: The placeholder for the server's description.
 _DESCRIPTION_SLOT = re.compile(r":? ?\{said\}")
@@ -592,7 +762,7 @@ def _placeholders(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
         consumer = consumer or str(config.get("durable_name") or config.get("name") or "")
     published = "" if subject.startswith(("STREAM.", "CONSUMER.", "DIRECT.")) else subject
     kind, name, command_group = "stream", stream, "stream"
-    for prefix, word, verb in (("KV_", "bucket", "kv"), ("OBJ_", "object bucket", "object")):
+    for prefix, word, verb in (("KV_", "bucket", "kv"), ("OBJ_", "object store", "object")):
         if stream.startswith(prefix):
             kind, name, command_group = word, stream.removeprefix(prefix), verb
     place = f"{kind} {name}" if stream else "the stream"
@@ -613,9 +783,9 @@ def _placeholders(subject: str, body: Mapping[str, Any]) -> dict[str, str]:
         "consumer": consumer or "NAME",
         "subject": published or (str(subjects[0]) if subjects else "SUBJECT"),
         "subjects": " or ".join(map(str, subjects)) or "these subjects",
-        "filters": " and ".join(str(f) for f in filters if f) or "that is asked for",
-        "replicas": str(config.get("num_replicas") or "so many"),
-        "seq": str(body.get("seq") or "with that sequence"),
+        "filters": " and ".join(str(f) for f in filters if f) or "in the request",
+        "replicas": str(config.get("num_replicas") or "that many"),
+        "seq": str(body.get("seq") or "with that sequence number"),
     }
 
 

@@ -71,8 +71,8 @@ def check_bucket(name: str, kind: str = "bucket") -> str:
     article = "an" if kind[0] in "aeiou" else "a"
     if not _BUCKET.fullmatch(name) or len(name) > 200:
         raise CommandError(
-            f"{_quote_short(name)} cannot be the name of {article} {kind}.",
-            "Use letters, digits, - and _: CONFIG",
+            f"{_quote_short(name)} is not a valid name for {article} {kind}.",
+            "Use letters, digits, - and _, for example CONFIG.",
         )
     return name
 
@@ -85,10 +85,10 @@ def check_key(key: str, *, pattern: bool = False) -> str:
     if pattern:
         invalid = invalid or any(("*" in t or ">" in t) and len(t) > 1 for t in tokens) or ">" in tokens[:-1]
     if invalid:
-        reason = "wildcards name no single key" if re.search(r"[*>]", key) and not pattern else ""
+        reason = "a single key cannot contain wildcards" if re.search(r"[*>]", key) and not pattern else ""
         raise CommandError(
-            f"{_quote_short(key)} cannot be a key{f': {reason}' if reason else ''}.",
-            "Use letters, digits and - _ = / and dots between words: sue.color",
+            f"{_quote_short(key)} is not a valid key{f': {reason}' if reason else ''}.",
+            "Use letters, digits and - _ = /, with dots between tokens: sue.color",
         )
     return key
 
@@ -127,7 +127,7 @@ class KeyValue:
                 raise
             raise JetStreamError(
                 f"There is no bucket {name}.",
-                f"Make it: {command('%js kv add', name)}; or see which there are: %js kv ls",
+                f"Create it with {command('%js kv add', name)}, or list the buckets with %js kv ls",
                 e.code,
                 e.status,
                 e.description,
@@ -154,7 +154,7 @@ class KeyValue:
             if message is None or message.subject != self.prefix + key:
                 raise ClientError(
                     f"{key} has no revision {revision} in bucket {self.name}.",
-                    f"Which there are: {command('%js kv history', self.name, key)}",
+                    f"List its revisions: {command('%js kv history', self.name, key)}",
                 )
             entry = self._make_entry(message)
         else:
@@ -162,14 +162,14 @@ class KeyValue:
             if latest is None:
                 raise ClientError(
                     f"There is no key {key} in bucket {self.name}.",
-                    f"Which there are: {command('%js kv ls', self.name)}",
+                    f"List the keys: {command('%js kv ls', self.name)}",
                 )
             entry = latest
         if not entry.has_value:
             fate = {DEL: "was deleted", PURGE: "was purged", EXPIRED: "has expired"}[entry.operation]
             raise ClientError(
                 f"The key {key} {fate} (revision {entry.revision} of bucket {self.name}).",
-                f"Write it anew: {command('%js kv put', self.name, key, 'VALUE')}",
+                f"Write it again: {command('%js kv put', self.name, key, 'VALUE')}",
             )
         return entry
 
@@ -192,17 +192,17 @@ class KeyValue:
         if error.code == 10077:
             return _reword(
                 error,
-                f"The bucket {self.name} is full ({self.config['max_bytes']:,} bytes): nothing was written.",
-                f"Raise its limit: {command('%js kv edit', self.name, flags='--max-bucket-size SIZE')}; "
-                "or purge keys.",
+                f"Bucket {self.name} is full ({self.config['max_bytes']:,} bytes), so nothing was written.",
+                "Purge some keys, or raise its limit: "
+                f"{command('%js kv edit', self.name, flags='--max-bucket-size SIZE')}",
             )
         if error.code == 10054:
             # The server counts the headers towards the limit.
-            headers = f" and its headers {header_bytes:,}" if header_bytes else ""
+            headers = f" plus {header_bytes:,} bytes of headers" if header_bytes else ""
             return _reword(
                 error,
-                f"The value has {size:,} bytes{headers}, and the bucket {self.name} takes "
-                f"{self.config['max_msg_size']:,}: nothing was written.",
+                f"The value is {size:,} bytes{headers}, but bucket {self.name} allows at most "
+                f"{self.config['max_msg_size']:,}, so nothing was written.",
                 f"Raise its limit: {command('%js kv edit', self.name, flags='--max-value-size SIZE')}",
             )
         return error
@@ -227,11 +227,11 @@ class KeyValue:
                     raise _explain_ttl_error(e, self.name) from None
                 latest = await self.last(key)
                 if latest is None or latest.has_value or latest.revision == expected:
-                    revision = latest.revision if latest is not None else "another"
+                    revision = f" at revision {latest.revision}" if latest is not None else ""
                     raise _reword(
                         e,
-                        f"The key {key} is there already: {self.name} > {key} has revision {revision}.",
-                        "Somebody was first, and what is there was not touched; read it: "
+                        f"The key {key} already exists in bucket {self.name}{revision}.",
+                        "Another write came first, and its value was not changed. Read it: "
                         + command("%js kv get", self.name, key),
                     ) from None
                 expected = latest.revision  # a delete marker: replace it if it is still the last
@@ -250,17 +250,20 @@ class KeyValue:
             if latest is None:
                 raise _reword(
                     e,
-                    f"Revision {revision} was given, and the key {key} was never written in {self.name}.",
-                    f"Write it first: {command('%js kv create', self.name, key, 'VALUE')}",
+                    f"Revision {revision} was expected, but the key {key} does not exist in bucket "
+                    f"{self.name}.",
+                    f"Create it first: {command('%js kv create', self.name, key, 'VALUE')}",
                 ) from None
-            note = "" if latest.has_value else ", where it is gone"
+            note = "" if latest.has_value else " (a delete marker)"
             raise _reword(
                 e,
-                f"Revision {revision} was given, but {self.name} > {key} is at revision "
-                f"{latest.revision}{note}: nothing was written.",
-                ("Somebody wrote in between. " if latest.revision > revision else "")
-                + f"Read it again ({command('%js kv get', self.name, key)}), "
-                f"and update revision {latest.revision}.",
+                f"Revision {revision} was expected, but {self.name} > {key} is at revision "
+                f"{latest.revision}{note}, so nothing was written.",
+                ("Another write happened in the meantime. " if latest.revision > revision else "")
+                + (
+                    f"Read the key again ({command('%js kv get', self.name, key)}), then update it "
+                    f"with revision {latest.revision}."
+                ),
             ) from None
 
     async def delete(self, key: str) -> int:
@@ -284,7 +287,7 @@ class KeyValue:
         if not messages:
             raise ClientError(
                 f"There is no key {key} in bucket {self.name}.",
-                f"Which there are: {command('%js kv ls', self.name)}",
+                f"List the keys: {command('%js kv ls', self.name)}",
             )
         return [self._make_entry(message) for message in messages]
 
@@ -331,6 +334,6 @@ def _explain_ttl_error(error: JetStreamError, bucket: str) -> JetStreamError:
         return error
     return _reword(
         error,
-        f"The bucket {bucket} does not allow a lifetime for single keys.",
-        f"Allow it: {command('%js kv edit', bucket, flags='--marker-ttl 1m')}",
+        f"Bucket {bucket} does not allow per-key TTLs.",
+        f"Allow them: {command('%js kv edit', bucket, flags='--marker-ttl 1m')}",
     )

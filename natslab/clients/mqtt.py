@@ -18,7 +18,7 @@ _CONNACK_ERRORS = {
     4: "bad user or password",
     5: "not authorized",
 }
-_LOG_HINT = "The server's log says why: %natslab log"
+_LOG_HINT = "See %natslab log for the reason."
 
 
 class MqttMessage(NamedTuple):
@@ -118,7 +118,9 @@ class MqttClient:
                     if first & 0xF0 == kind:
                         return body
         except TimeoutError:
-            raise Timeout(f"Nothing came for {self} in {_TIMEOUT:.0f} s.", "See: %natslab log") from None
+            raise Timeout(
+                f"{self} received nothing within {_TIMEOUT:.0f} s.", "See %natslab log for details."
+            ) from None
         except (OSError, EOFError):
             raise ClientError(f"The server closed the connection of {self}.", _LOG_HINT) from None
 
@@ -152,5 +154,8 @@ def _encode_string(text: str) -> bytes:
 def _check_qos(qos: int) -> int:
     """Return `qos` if it is 0 or 1, else raise ClientError."""
     if qos not in (0, 1):
-        raise ClientError(f"This client has no QoS {qos!r}.", "Take 0 or 1; a library like paho-mqtt has 2.")
+        raise ClientError(
+            f"This client does not support QoS {qos!r}.",
+            "Use 0 or 1. For QoS 2, use a library such as paho-mqtt.",
+        )
     return qos

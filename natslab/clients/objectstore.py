@@ -72,7 +72,7 @@ def check_name(name: str) -> str:
     """Return `name` if it is a valid object name, else raise CommandError."""
     if not name or len(name.encode()) > 500 or any(ord(c) < 32 for c in name):
         raise CommandError(
-            f"{name[:60]!r} cannot be the name of an object.", "Use a text of 500 bytes at most, on one line."
+            f"{name[:60]!r} is not a valid object name.", "Use a single line of at most 500 bytes."
         )
     return name
 
@@ -98,7 +98,8 @@ class ObjectStore:
                 raise
             raise JetStreamError(
                 f"There is no object store {name}.",
-                f"Make it: {command('%js object add', name)}; or see which there are: %js object ls",
+                f"Create it with {command('%js object add', name)}, or list the object stores with %js "
+                "object ls",
                 e.code,
                 e.status,
                 e.description,
@@ -127,7 +128,7 @@ class ObjectStore:
             if info.name and isinstance(link, dict) and not re.search(r"[*>\s]", info.nuid):
                 return info
         raise DamagedDescription(
-            f"Message {message.seq} of the object store {self.name} is not a valid description of an object.",
+            f"Message {message.seq} in object store {self.name} does not contain valid object metadata.",
             f"Remove it: {command('%js stream rmm', STREAM_PREFIX + self.name, message.seq, flags='-f')}",
         )
 
@@ -143,7 +144,7 @@ class ObjectStore:
             status = "was deleted from" if info is not None else "is not in"
             raise ClientError(
                 f"{name} {status} the object store {self.name}.",
-                f"What there is: {command('%js object ls', self.name)}",
+                f"List the objects: {command('%js object ls', self.name)}",
             )
         return info
 
@@ -222,10 +223,10 @@ class ObjectStore:
         actual = "SHA-256=" + base64.urlsafe_b64encode(digest.digest()).decode()
         # Some clients leave out the padding.
         if size != info.size or (info.digest and actual.rstrip("=") != info.digest.rstrip("=")):
-            mismatch = f"{size:,} of {info.size:,} bytes" if size != info.size else "another digest"
+            mismatch = f"{size:,} of {info.size:,} bytes" if size != info.size else "a different digest"
             raise ClientError(
-                f"{info.name} of {self.name} is damaged: its chunks have {mismatch}.",
-                "Nothing was written. Put the object again.",
+                f"Object {info.name} in {self.name} is damaged: its chunks have {mismatch}.",
+                "Nothing was written. Upload the object again.",
             )
 
     async def delete(self, name: str) -> ObjectInfo:

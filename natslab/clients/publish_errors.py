@@ -25,45 +25,47 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
         per_subject = lowered.get("nats-expected-last-subject-sequence")
         expected = per_subject if per_subject is not None else lowered.get("nats-expected-last-sequence", "?")
         target = (
-            f"the last message on {subject}" if per_subject is not None else "the last message of the stream"
+            f"the last message on {subject}" if per_subject is not None else "the last message in the stream"
         )
         filtered = lowered.get("nats-expected-last-subject-sequence-subject")
         if filtered:
             target = f"the last message on {filtered}"
-        contrast = f"but {target} has sequence {actual}" if actual else f"and {target} has another sequence"
+        contrast = (
+            f"but {target} has sequence {actual}" if actual else f"but {target} has a different sequence"
+        )
         if actual == "0":
             contrast = f"but there is no{target.removeprefix('the last')}"
         return (
-            f"Sequence {expected} was expected, {contrast}: the message was not stored (error {code}).",
+            f"Sequence {expected} was expected, {contrast}, so the message was not stored (error {code}).",
             _sequence_hint(expected, actual),
         )
     if code == 10070:
         last = description.rpartition(":")[2].strip()
-        contrast = f"but it is {last}" if last else "but its last message has none"
+        contrast = f"but it is {last}" if last else "but the last message has no ID"
         return (
-            f"The last Nats-Msg-Id of the stream was expected to be "
-            f"{lowered.get('nats-expected-last-msg-id', '?')}, {contrast}: "
-            f"the message was not stored (error {code}).",
-            "Read the last message, and publish with its id.",
+            "The stream's last Nats-Msg-Id was expected to be "
+            f"{lowered.get('nats-expected-last-msg-id', '?')}, {contrast}, so the message was not stored "
+            f"(error {code}).",
+            "Read the last message, then publish with its ID as the expected one.",
         )
     if code == 10060:
         return (
-            f"The message was meant for the stream {lowered.get('nats-expected-stream', '?')}, and another "
-            f"stream takes {subject}: it was not stored (error {code}).",
-            f"Which one does? %js stream find --subject {quoted(subject)}",
+            f"Stream {lowered.get('nats-expected-stream', '?')} was expected, but a different stream "
+            f"captures {subject}, so the message was not stored (error {code}).",
+            f"Find out which stream captures it: %js stream find --subject {quoted(subject)}",
         )
     return None
 
 
 def _sequence_hint(expected: str, actual: str) -> str:
     """Return the hint for a sequence mismatch; `actual` is "" if the server did not state it."""
-    retry = "Read again, and publish with the sequence that is there now."
+    retry = "Read the latest message, then publish with its sequence number as the expected one."
     if not (expected.isdecimal() and actual):
         return retry
     if int(actual) > int(expected):
-        return f"Somebody published in between. {retry}"
+        return f"Another message was published in the meantime. {retry}"
     return (
-        f"Nothing with sequence {expected} was stored there yet. {retry}"
+        f"No message with sequence {expected} has been stored there yet. {retry}"
         if int(actual)
-        else f"Expect 0 there. {retry}"
+        else "Use 0 as the expected sequence number when there is no message yet."
     )

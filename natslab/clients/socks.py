@@ -10,8 +10,8 @@ from natslab.clients.address import without_credentials
 from natslab.errors import ClientError
 
 _REPLY_ERRORS = {
-    1: "it failed there", 2: "its rules forbid it", 3: "the network cannot be reached",
-    4: "the host cannot be reached", 5: "nothing listens there", 6: "it took too long",
+    1: "general proxy failure", 2: "the proxy's rules forbid it", 3: "the network is unreachable",
+    4: "the host is unreachable", 5: "the connection was refused", 6: "the connection timed out",
 }  # fmt: skip
 _READ_SIZE = 64 * 1024  # bytes
 _tasks: set[asyncio.Task[None]] = set()
@@ -22,8 +22,8 @@ async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
 
     `timeout` is in seconds, for each step. Raises ClientError.
     """
-    hint = "Write it as --socks-proxy socks5://HOST:PORT"
-    malformed = ClientError(f"{without_credentials(proxy)!r} is not the address of a proxy.", hint)
+    hint = "Use the form --socks-proxy socks5://HOST:PORT"
+    malformed = ClientError(f"{without_credentials(proxy)!r} is not a valid proxy address.", hint)
     try:
         url = urlsplit(proxy if "://" in proxy else f"socks5://{proxy}")
         address = url.hostname, url.port or 1080
@@ -37,7 +37,9 @@ async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
             reader, writer = await asyncio.open_connection(*address)
     except (OSError, TimeoutError) as e:
         raise ClientError(
-            f"The proxy {address[0]}:{address[1]} does not answer: {e or 'it took too long'}.", hint
+            f"Cannot connect to the proxy at {address[0]}:{address[1]}: "
+            f"{str(e) or 'the connection timed out'}.",
+            hint,
         ) from None
     try:
         async with asyncio.timeout(timeout):
@@ -45,7 +47,7 @@ async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
             await _negotiate(reader, writer, login, host, port)
     except (OSError, EOFError, TimeoutError):
         writer.close()
-        raise ClientError(f"{address[0]}:{address[1]} is no SOCKS5 proxy.", hint) from None
+        raise ClientError(f"{address[0]}:{address[1]} is not a SOCKS5 proxy.", hint) from None
     except BaseException:  # also a cancellation
         writer.close()
         raise
@@ -65,16 +67,22 @@ async def _negotiate(
         writer.write(b"\1" + b"".join(bytes([len(part)]) + part for part in parts))
         if (await reader.readexactly(2))[1] != 0:
             raise ClientError(
-                "The proxy refused the login.", "It stands in the address: socks5://USER:PASSWORD@HOST"
+                "The proxy rejected the credentials.",
+                "Check the user name and password in the address: socks5://USER:PASSWORD@HOST",
             )
     elif method != 0:
-        raise ClientError("The proxy wants a login.", "Put it into the address: socks5://USER:PASSWORD@HOST")
+        raise ClientError(
+            "The proxy requires authentication.",
+            "Add the credentials to the address: socks5://USER:PASSWORD@HOST",
+        )
     name = host.encode("idna")
     writer.write(b"\5\1\0\3" + bytes([len(name)]) + name + port.to_bytes(2, "big"))
     _, status, _, kind = await reader.readexactly(4)
     if status != 0:
-        reason = _REPLY_ERRORS.get(status, f"it says {status}")
-        raise ClientError(f"The proxy does not connect to {host}:{port}: {reason}.", "Is the address right?")
+        reason = _REPLY_ERRORS.get(status, f"status {status}")
+        raise ClientError(
+            f"The proxy could not connect to {host}:{port}: {reason}.", "Check the server address."
+        )
     size = (await reader.readexactly(1))[0] if kind == 3 else 16 if kind == 4 else 4
     await reader.readexactly(size + 2)
 

@@ -23,16 +23,16 @@ def check_subject(subject: str, wildcards: bool = False) -> None:
     receive that (measured), so it is refused here.
     """
     if not subject:
-        raise CommandError("The subject is empty.", "Give a subject, for example orders.new")
+        raise CommandError("The subject is empty.", "Specify a subject, for example orders.new")
     if _WHITESPACE.search(subject):
         raise CommandError(
-            f"The subject {subject!r} contains white space.",
-            f"Separate the words of a subject with dots: {_WHITESPACE.sub('.', subject.strip())}",
+            f"The subject {subject!r} contains whitespace.",
+            f"Separate the tokens of a subject with dots: {_WHITESPACE.sub('.', subject.strip())}",
         )
     if len(subject.encode()) > MAX_LENGTH:
         raise CommandError(
             f"The subject is {len(subject.encode())} bytes long.",
-            f"Use at most {MAX_LENGTH} bytes; 256 are plenty.",
+            f"Use at most {MAX_LENGTH} bytes. 256 bytes is usually plenty.",
         )
     parts = subject.split(".")
     if "" in parts:
@@ -40,8 +40,8 @@ def check_subject(subject: str, wildcards: bool = False) -> None:
         problem = f"{edge} with a dot" if edge else "has two dots in a row"
         suggestion = ".".join(part for part in parts if part)
         raise CommandError(
-            f"The subject {subject!r} {problem}: a word between dots cannot be empty.",
-            f"Perhaps you meant {suggestion}" if suggestion else "Give a subject, for example orders.new",
+            f"The subject {subject!r} {problem}, but a token cannot be empty.",
+            f"Perhaps you meant {suggestion}" if suggestion else "Specify a subject, for example orders.new",
         )
     if wildcards:
         _check_wildcards(subject, parts)
@@ -52,13 +52,16 @@ def _check_wildcards(subject: str, parts: list[str]) -> None:
     for i, part in enumerate(parts):
         if part == ">" and i < len(parts) - 1:
             raise CommandError(
-                f"In {subject!r} the > is not at the end, and it stands for all the rest.",
-                f"End with it, {'.'.join([*parts[:i], '>'])}, or use * for a single word.",
+                f"In {subject!r}, the > wildcard must be the last token, because it matches all remaining "
+                "tokens.",
+                f"End the subject with it ({'.'.join([*parts[:i], '>'])}), or use * to match a single token.",
             )
         for char in "*>":
             if char in part and part != char:
                 suggestion = ".".join([*parts[:i], char, *(parts[i + 1 :] if char == "*" else [])])
                 raise CommandError(
-                    f"In {subject!r} the {char} is a part of the word {part!r}, an ordinary character there.",
-                    f"It stands for {'a whole word' if char == '*' else 'all the rest'}: {suggestion}",
+                    f"In {subject!r}, the {char} is part of the token {part!r}, so it is an ordinary "
+                    "character and not a wildcard.",
+                    f"To match {'one token' if char == '*' else 'all remaining tokens'}, use it as a token "
+                    f"on its own: {suggestion}",
                 )

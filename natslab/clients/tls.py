@@ -24,7 +24,7 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
     Also silences asyncio's eof_received warning. Raises ClientError if the files cannot be used.
     """
     if key and not cert:
-        raise ClientError("A private key is given without its certificate.", "Add --tlscert FILE")
+        raise ClientError("A private key was given without its certificate.", "Add --tlscert FILE")
     logging.getLogger("asyncio").addFilter(_should_log)
     context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
     context.files = {name: str(path) for name, path in (("ca", ca), ("cert", cert), ("key", key)) if path}
@@ -39,10 +39,10 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
         if cert and getattr(e, "reason", "") in ("KEY_VALUES_MISMATCH", "NO_CERTIFICATE_ASSIGNED"):
             raise ClientError(
                 f"The key in {Path(key or cert).name} does not match the certificate in {Path(cert).name}.",
-                "Give the key that the certificate was issued for.",
+                "Use the key that the certificate was issued for.",
             ) from None
         raise ClientError(
-            f"The TLS files cannot be used: {e.strerror or e}.", "Give PEM files in UTF-8."
+            f"The TLS files cannot be used: {e.strerror or e}.", "Use UTF-8 encoded PEM files."
         ) from None
     return context
 
@@ -50,7 +50,7 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
 def _refuse_encrypted(key: Path) -> NoReturn:
     """Raise ClientError for an encrypted key, whose pass phrase OpenSSL would request on the terminal."""
     raise ClientError(
-        f"The private key in {key.name} is encrypted, and natslab does not ask for a pass phrase.",
+        f"The private key in {key.name} is encrypted, and natslab does not prompt for a passphrase.",
         "Write a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
     )
 

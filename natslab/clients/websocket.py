@@ -32,10 +32,13 @@ async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) ->
     except (HTTPClientError, WebSocketError, OSError, ValueError) as e:
         if isinstance(e, HTTPClientError) and e.code == 403:
             raise ClientError(
-                f"The server answered 403 Forbidden: the origin {origin} is not allowed.",
-                "Add it to allowed_origins of websocket, with its scheme and port.",
+                f"The server responded with 403 Forbidden because the origin {origin} is not allowed.",
+                "Add the origin, including its scheme and port, to allowed_origins in the websocket block.",
             ) from None
-        raise ClientError(f"The WebSocket did not open: {e}.", "Is the server up? %natslab status") from None
+        raise ClientError(
+            f"The WebSocket could not be opened: {e}.",
+            "Check that the server is running with %natslab status.",
+        ) from None
 
 
 def connect_line(name: str, login: dict[str, Any], nonce: str) -> str:
@@ -95,7 +98,7 @@ class WebSocketClient:
                 if line.startswith("MSG "):
                     self._inbox += [line, await self._read_line(skip=int(line.rpartition(" ")[2]))]
                 elif line.startswith("-ERR"):
-                    error = ClientError(f"The server said {line}.", "Its log says more: %natslab log")
+                    error = ClientError(f"The server sent {line}.", "See %natslab log for details.")
                 elif line == "PING":
                     await self._write("PONG")
         except ClientError as e:
@@ -133,7 +136,10 @@ class WebSocketClient:
             try:
                 frame = await asyncio.wait_for(self._socket.read_message(), _TIMEOUT)
             except TimeoutError:
-                raise Timeout("The server does not answer.", "Has a PUB as many bytes as it says?") from None
+                raise Timeout(
+                    "The server is not responding.",
+                    "Check that the byte count of each PUB matches its payload.",
+                ) from None
             if not isinstance(frame, bytes):
                 raise _closed_error()
             self._buffer += frame
