@@ -84,7 +84,9 @@ class Accounts:
                 raise LabError(f"An account has no limit {limit!r}.", available_hint(vars(Limits())))
             # 0 means "no limit" in a server's file, and "nothing" in a JWT.
             if not isinstance(value, int) or (value < 1 and value != -1):
-                raise LabError(f"{value!r} is no limit for {limit}.", "Give 1 or more, or -1 for no limit.")
+                raise LabError(
+                    f"{value!r} is not a valid value for {limit}.", "Use 1 or more, or -1 for no limit."
+                )
         async with self._transaction() as accounts:
             accounts[name] = replace(
                 accounts.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits)
@@ -99,8 +101,8 @@ class Accounts:
             if streams := await self._list_streams(name):
                 raise LabError(
                     f"The account {name} still has {join_names(streams)}.",
-                    "Remove its streams first, as its user: "
-                    f"%js stream rm {quoted(streams[0])} -f --user NAME",
+                    f"Delete its streams first, as one of its users: %js stream rm {quoted(streams[0])} -f "
+                    "--user NAME",
                 )
             for account in list(accounts.values()):
                 # Drop exports to this account alone: with an empty `to` they would become public.
@@ -135,8 +137,9 @@ class Accounts:
             owner = self._get_tenant(account or current or LEARNER)
             if current not in (None, owner.name):
                 raise LabError(
-                    f"There is a user {name} in the account {current}, and a user has one account.",
-                    f"Take another name, or first: %natslab user rm {name}",
+                    f"User {name} already exists in account {current}, and a user can belong to only one "
+                    "account.",
+                    f"Choose another name, or remove the user first: %natslab user rm {name}",
                 )
             user = self.credentials.issue(
                 User(name, register_secret(secrets.token_hex(16)), *rules, allow_responses)
@@ -165,10 +168,10 @@ class Accounts:
             effective = next(candidate for candidate in self.effective if candidate.name == account)
             for existing in (*kept, *(old for old in effective.exports if old.to == (LAB,))):
                 if existing.kind == export.kind and overlaps(existing.subject, export.subject):
-                    recipient = " to natslab for the pictures" if existing.to == (LAB,) else ""
+                    recipient = " to natslab for its views" if existing.to == (LAB,) else ""
                     raise LabError(
                         f"{export.subject} overlaps {existing.subject}, which {account} exports{recipient}.",
-                        "Export subjects that no other export has.",
+                        "Choose subjects that do not overlap with another export.",
                     )
             accounts[account] = replace(exporter, exports=(*kept, export))
 
@@ -190,14 +193,19 @@ class Accounts:
         import of that subject from `source`. Raises LabError if `source` does not export it to `account`.
         """
         if prefix and local:
-            raise LabError("An import has a prefix or a local subject, not both.", "Leave one out.")
+            raise LabError(
+                "An import cannot have both a prefix and a local subject.", "Use only one of them."
+            )
         local = f"{prefix}.{subject}" if prefix else local
         for pattern in (subject, local or subject):
             check_subject(pattern, wildcards=True)
         if _wildcards(local or subject) != _wildcards(subject):
-            raise LabError(f"{local} has other wildcards than {subject}.", "Give both the same * and >.")
+            raise LabError(
+                f"The wildcards in {local} do not match those in {subject}.",
+                "Use the same * and > wildcards in both.",
+            )
         if account == source:
-            raise LabError("An account cannot import from itself.", "Name the account that exports.")
+            raise LabError("An account cannot import from itself.", "Specify the exporting account.")
         async with self._transaction() as accounts:
             importer = self._get_tenant(account)
             kind = tenancy.find_export(self._get_tenant(source), subject, account).kind

@@ -108,7 +108,7 @@ class Callout:
         if decide is not None and not callable(decide):
             raise LabError(
                 f"An auth callout needs a function, not {type(decide).__name__}.",
-                "Give its name without calling it: lab.callout.use(decide)",
+                "Pass the function without calling it: lab.callout.use(decide)",
             )
         self._decide = decide or self._decide_by_token
 
@@ -145,7 +145,7 @@ class Callout:
         if config.ACCOUNT in accounts.tenants or config.USER in accounts.users:
             raise LabError(
                 f"The account {config.ACCOUNT} and the user {config.USER} are reserved by the auth callout.",
-                "Take another name.",
+                "Choose another name.",
             )
         service_account = Account(config.ACCOUNT, (User(config.USER, self.login["password"]),))
         return replace(server.with_account(service_account), callout=keys.public_key(self._seed))
@@ -177,7 +177,7 @@ class Callout:
         """
         token_claims = self.introspect(request.token or request.password)  # MQTT has only passwords
         if token_claims is None:
-            raise PermissionError("no valid token of lab.callout.issue")
+            raise PermissionError("no valid token from lab.callout.issue")
         return Grant(token_claims["sub"])
 
     async def _on_request(self, message: Msg) -> None:
@@ -259,7 +259,7 @@ def _validate_grant(result: object, accounts: list[str]) -> Grant:
     if not isinstance(result, Grant):
         raise LabError(f"it returned {type(result).__name__}, not a natslab.Grant or None")
     if not result.user or not isinstance(result.user, str):
-        raise LabError("its Grant names no user")
+        raise LabError("its Grant has no user")
     if result.account not in accounts:
         raise LabError(f"there is no account {result.account!r}")
     return result

@@ -84,8 +84,9 @@ async def configure(
         with contextlib.suppress(ServerError):  # a leftover alias does no harm
             await uninterrupted(aliases.switch(fleet, aliases.find_needed(fleet), clients()))
     result.warnings += [
-        f"{role} is now your user. The lab's own logs in as {overlay.ALIAS_PREFIX}{role}"
-        + (": connect your own clients again, with lab.login." if role == "app" else ".")
+        f"{role} now refers to the user that you defined. The lab's built-in user logs in as "
+        f"{overlay.ALIAS_PREFIX}{role}"
+        + (", so reconnect your own clients with lab.login." if role == "app" else ".")
         for role in sorted(taken & fleet.accounts.aliases)
     ]
     result.kept, result.warnings = list(dict.fromkeys(result.kept)), list(dict.fromkeys(result.warnings))
@@ -117,7 +118,7 @@ async def _apply(
     # The reload succeeds despite this error, and leaves some accounts without JetStream.
     if failure := next((line for line in problems if "enabling jetstream" in line.lower()), None):
         raise ServerError(
-            f"Server {server.name} refused the new configuration: {failure}.", refusals.suggest_fix(failure)
+            f"Server {server.name} rejected the new configuration: {failure}.", refusals.suggest_fix(failure)
         )
     await _check_login(fleet, server)
     if (result.restarted or affects_peers) and all(peer.state == "up" for peer in fleet.servers.values()):
@@ -143,8 +144,9 @@ async def _try_reload(server: Server, new: Settings) -> bool:
             raise
         await uninterrupted(server.start())
         raise ServerError(
-            f"Server {server.name} crashed when it reloaded this configuration.",
-            "It runs again as it was, but without the streams that it had only in memory.",
+            f"Server {server.name} crashed while reloading this configuration.",
+            "It was restarted with its previous configuration, but streams that it held only in memory "
+            "were lost.",
         ) from None
     return True
 
@@ -154,7 +156,9 @@ async def _restart(server: Server) -> None:
     try:
         await server.restart()
     except ServerError as e:
-        raise ServerError(e.what, refusals.suggest_fix(e.what, "it runs again as it was")) from None
+        raise ServerError(
+            e.what, refusals.suggest_fix(e.what, "the server is running with its previous configuration")
+        ) from None
 
 
 async def _check_memory_streams(fleet: Fleet, server: Server) -> None:
@@ -162,8 +166,9 @@ async def _check_memory_streams(fleet: Fleet, server: Server) -> None:
     for stream in await fleet.streams(server.name, config=True):
         if stream["config"]["storage"] == "memory" and stream["config"]["num_replicas"] == 1:
             raise LabError(
-                f"This needs a restart of {server.name}, which has {stream['name']} only in memory.",
-                "Add --force to lose it; nothing has changed.",
+                f"This change requires restarting {server.name}, which holds stream {stream['name']} only "
+                "in memory.",
+                "Nothing was changed. Add --force to restart anyway and lose the stream.",
             )
 
 
@@ -184,8 +189,9 @@ async def _check_login(fleet: Fleet, server: Server) -> None:
     except (nats.errors.Error, OSError) as e:
         if not any("maximum connections" in str(error).lower() for error in (e, *errors)):
             raise LabError(
-                f"With this configuration natslab cannot log in at {server.name}, so it is taken back.",
-                "To change how everybody logs in, start the lab with --tls or --auth.",
+                f"natslab cannot log in to {server.name} with this configuration, so the change was rolled "
+                "back.",
+                "To change how all clients authenticate, start the lab with --tls or --auth.",
             ) from None
     finally:
         await client.close()

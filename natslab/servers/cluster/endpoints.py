@@ -27,7 +27,7 @@ class Endpoint:
         self._find_server()
 
     def __repr__(self) -> str:
-        return f"{self._block} of {self._find_server().name}"
+        return f"{self._block} listener on {self._find_server().name}"
 
     @property
     def port(self) -> int:
@@ -54,7 +54,7 @@ class Endpoint:
         if not servers:
             raise LabError(
                 f"This lab has no {self._block} listener.",
-                f"%natslab down, then: %natslab up --{self._block}",
+                f"Start a lab that has one: %natslab down, then %natslab up --{self._block}",
             )
         return min(servers, key=lambda server: server.state != "up")
 
@@ -132,7 +132,10 @@ class Mqtt(Endpoint):
         try:
             streams = await asyncio.open_connection("127.0.0.1", self.port, ssl=self.tls and login["tls"])
         except OSError:
-            raise ClientError("The MQTT listener does not answer.", "Is it up? %natslab status") from None
+            raise ClientError(
+                "The MQTT listener is not responding.",
+                "Check that the server is running with %natslab status.",
+            ) from None
         client = MqttClient(name, *streams)
         try:
             await client.log_in(name if token else user, token or login.get("password", ""), clean=clean)

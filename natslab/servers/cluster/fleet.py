@@ -273,13 +273,13 @@ def _check_store_auth(store: Path, topology: Topology) -> None:
     jwt = topology.auth == "jwt"
     if not jwt and os.path.isdir(store / _NSC_FOLDER):
         raise LabError(
-            f"The store folder {store} is that of a lab in operator mode.",
-            "Add --auth jwt, or give another folder.",
+            f"The store folder {store} belongs to a lab in operator mode.",
+            "Add --auth jwt, or use another folder.",
         )
     if jwt and glob.glob(f"*/jetstream/{LEARNER}", root_dir=store):
         raise LabError(
-            f"The store folder {store} is that of a lab with passwords.",
-            "Leave out --auth, or give another folder.",
+            f"The store folder {store} belongs to a lab that uses passwords.",
+            "Omit --auth, or use another folder.",
         )
 
 

@@ -15,7 +15,7 @@ from natslab.servers.config.server import LEARNER
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-_ELECTION_HINT = "An election takes 3 to 11 s; try again, or see: %natslab status"
+_ELECTION_HINT = "An election takes 3 to 11 s. Try again, or check the servers with %natslab status."
 
 
 @dataclass(frozen=True)
@@ -35,7 +35,8 @@ async def find_meta_group(fleet: Fleet) -> RaftGroup:
     names = [name for members in fleet.topology.clusters.values() for name in members]
     if not names:
         raise LabError(
-            "A server alone has no meta group.", "Start a cluster: %natslab down, %natslab up --servers 3"
+            "A standalone server has no meta group.",
+            "Start a cluster: %natslab down, then %natslab up --servers 3",
         )
     reports = await _query_all(fleet, filter_running(fleet, names), "raftz")
     claims = [
@@ -44,7 +45,7 @@ async def find_meta_group(fleet: Fleet) -> RaftGroup:
         if (group := (report.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
     ]
     if not claims:
-        raise NobodyLeads("Nobody leads the meta group now.", _ELECTION_HINT, "JetStream", names)
+        raise NobodyLeads("The meta group currently has no leader.", _ELECTION_HINT, "JetStream", names)
     leader = max(claims)[1]  # the newest claim: an isolated former leader still claims to lead
     return RaftGroup("the meta group", leader, tuple(name for name in names if name != leader))
 
@@ -85,13 +86,14 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
         absent = [name for name in fleet.servers if name not in filter_running(fleet, list(fleet.servers))]
         if absent:
             raise LabError(
-                f"No server that runs has a stream called {stream!r}.",
-                f"{join_names(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen: %natslab status",
+                f"No running server has a stream called {stream!r}.",
+                f"{join_names(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen. Check with "
+                "%natslab status.",
             )
         hint = (
             available_hint(sorted(stream_names))
             if stream_names
-            else "There is none; make one: %js stream add ORDERS --subjects 'orders.>'"
+            else "There are no streams yet. Create one: %js stream add ORDERS --subjects 'orders.>'"
         )
         raise LabError(f"There is no stream called {stream!r}.", hint)
     if not claims:
@@ -100,12 +102,17 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
         )
     if len({domain for *_, domain in claims}) > 1:
         domains = join_names(sorted({domain for *_, domain in claims}))
-        raise LabError(f"There is a {label} in each of {domains}.", "Name the server instead.")
+        raise LabError(
+            f"{label} exists in each of the domains {domains}.", "Specify the server by name instead."
+        )
     since, leader, followers, _ = max(claims)
     if since < 0:
         title = f"Consumer {label}" if consumer else f"Stream {label}"
         raise NobodyLeads(
-            f"Nobody leads {label} now.", _ELECTION_HINT, title, (n for n in fleet.servers if n in members)
+            f"{label} currently has no leader.",
+            _ELECTION_HINT,
+            title,
+            (n for n in fleet.servers if n in members),
         )
     return RaftGroup(label, leader, followers)
 

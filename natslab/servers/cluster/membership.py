@@ -34,20 +34,20 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
     old = fleet.topology
     if not old.clusters and not old.hubs:
         raise LabError(
-            f"{old.names[0]} was started alone, and is no cluster that another server could join.",
-            "A lab that can grow: %natslab down, then %natslab up --cluster",
+            f"{old.names[0]} is a standalone server, so there is no cluster for another server to join.",
+            "Start a lab that can grow: %natslab down, then %natslab up --cluster",
         )
     if len(old.names) >= MAX_SERVERS:
-        raise LabError(f"This lab has {len(old.names)} servers, and holds no more.", "Remove one first.")
+        raise LabError(f"This lab already has the maximum of {len(old.names)} servers.", "Remove one first.")
     if cluster is not None and cluster not in old.clusters:
         raise LabError(f"There is no cluster {cluster!r}.", available_hint(old.clusters))
     # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
     target = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
     name = name or fleet.next_name(target)
     if name in old.names:
-        raise LabError(f"There is a server {name!r} already.", "Choose another name, or give none.")
+        raise LabError(f"Server {name!r} already exists.", "Choose another name, or omit the name.")
     if target:
-        await _require_quorum(fleet, _no_leader_error(name, "join", "take it in"))
+        await _require_quorum(fleet, _no_leader_error(name, "join", "admit it"))
     new = old.with_server(name, target)
     fleet.topology = new
     try:
@@ -82,17 +82,21 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     server = fleet.server(name)
     old = fleet.topology
     if len(fleet.servers) == 1:
-        raise LabError(f"{name} is the last server of this lab.", "%natslab down ends the lab.")
+        raise LabError(f"{name} is the last server in this lab.", "To stop the lab, run %natslab down.")
     if name in {hub for hubs in old.hubs.values() for hub in hubs} and len(old.default_servers) == 1:
-        raise LabError(f"{name} is the hub of the leafnodes.", "%natslab down ends the lab.")
+        raise LabError(
+            f"{name} is the hub that the leafnodes connect to.", "To stop the lab, run %natslab down."
+        )
     cluster = old.cluster_of(name)
     if cluster and len(old.clusters[cluster]) == 1:
-        raise LabError(f"{name} is the last server of {cluster}.", "%natslab down ends the lab.")
+        raise LabError(
+            f"{name} is the last server in cluster {cluster}.", "To stop the lab, run %natslab down."
+        )
     lost, degraded = await _find_affected_streams(fleet, name)
     if lost and not force:
         raise LabError(
-            f"Only {name} has {join_names(lost)}, which would be lost.",
-            "Give it more replicas first, or say --force.",
+            f"{name} has the only replica of {join_names(lost)}, which would be lost.",
+            "Add replicas first, or use --force.",
         )
     if cluster:
         await _leave_meta_group(fleet, server)
@@ -208,11 +212,11 @@ async def _require_quorum(fleet: ServerGroup, error: LabError) -> None:
         raise error
 
 
-def _no_leader_error(name: str, action: str = "be removed", task: str = "do it") -> LabError:
+def _no_leader_error(name: str, action: str = "be removed", task: str = "remove it") -> LabError:
     """Return the error that server `name` cannot `action` because no meta leader could do `task`."""
     return LabError(
-        f"{name} cannot {action} now: JetStream's servers have no leader who could {task}.",
-        "A majority of them must be up and joined; see: %natslab status",
+        f"{name} cannot {action} now because JetStream has no meta leader to {task}.",
+        "A majority of the servers must be up and connected. Check with %natslab status.",
     )
 
 

@@ -48,8 +48,8 @@ async def wait_for_servers(
             on_wait(missing)
         if time.monotonic() > deadline:
             raise ServerError(
-                f"The servers did not get together within {timeout:.0f} s: {missing}.",
-                "`%natslab status` shows them, `%natslab log` what they say.",
+                f"The servers were not ready within {timeout:.0f} s: {missing}.",
+                "Check their state with `%natslab status`, and see `%natslab log` for details.",
             )
         await asyncio.sleep(POLL_INTERVAL)
 
@@ -169,7 +169,7 @@ async def _exchange_stats(fleet: ServerGroup) -> None:
             await sub.unsubscribe()
 
 
-_NO_LEADER = "no server leads JetStream's meta group yet"
+_NO_LEADER = "JetStream's meta group has no leader yet"
 
 
 async def _is_healthy(fleet: ServerGroup, name: str) -> bool:

@@ -23,24 +23,30 @@ _POLL_INTERVAL = 0.2
 def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     """Return the names of (dead servers, survivors). Raises LabError if a rescue is needless or unsafe."""
     if len(fleet.topology.clusters) != 1:
-        raise LabError("rescue is for a lab that has one cluster.", "Start one: %natslab up --servers 3")
+        raise LabError(
+            "rescue requires a lab with exactly one cluster.", "Start one: %natslab up --servers 3"
+        )
     (members,) = fleet.topology.clusters.values()
     dead = [name for name in members if fleet.servers[name].state == "down"]
     survivors = [name for name in members if name not in dead]
     if not survivors:
-        raise LabError("No server of the cluster is left to rescue.", f"%natslab restart {dead[0]}")
+        raise LabError(
+            "All servers in the cluster are down, so there is nothing to rescue.",
+            f"Restart one: %natslab restart {dead[0]}",
+        )
     reachable = reachable_from(survivors[0], server_states(fleet), link_states(fleet))
     if unreachable := [
         name for name in survivors if name not in reachable or fleet.servers[name].state != "up"
     ]:
         raise LabError(
-            f"Out of reach is not dead: a rescue without {join_names(unreachable)} could leave two leaders.",
-            "Heal, thaw or kill first; see: %natslab status",
+            f"An unreachable server may still be running, so a rescue without {join_names(unreachable)} "
+            "could result in two leaders.",
+            "Heal the links, or thaw or kill the servers first. Check their state with %natslab status.",
         )
     if len(survivors) > len(dead):
         raise LabError(
-            f"{len(survivors)} of {len(members)} servers are a majority: there is nothing to rescue.",
-            "To take one server out: %natslab remove SERVER",
+            f"{len(survivors)} of {len(members)} servers are still a majority, so no rescue is needed.",
+            "To remove a server, run: %natslab remove SERVER",
         )
     return dead, survivors
 
@@ -68,7 +74,10 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
     while time.monotonic() < deadline:
         reports = [await query_meta_cluster(fleet, name) for name in survivors]
         if any(meta_info and "quorum_needed" not in meta_info for meta_info in reports):
-            raise LabError("A rescue needs nats-server 2.15.", "Start a dead server: %natslab restart SERVER")
+            raise LabError(
+                "A rescue needs nats-server 2.15.",
+                "Restart one of the stopped servers instead: %natslab restart SERVER",
+            )
         lowered = all(meta_info and meta_info["quorum_needed"] <= len(survivors) for meta_info in reports)
         if lowered and all(meta_info.get("leader") in survivors for meta_info in reports):
             return
@@ -78,5 +87,6 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
             await connection.publish("$JS.API.META.RESCUE", body, reply=connection.new_inbox())
         await asyncio.sleep(_POLL_INTERVAL)
     raise LabError(
-        "The survivors elected no leader; no server was removed.", f"See: %natslab log {survivors[0]}"
+        "The surviving servers did not elect a leader, so no server was removed.",
+        f"See: %natslab log {survivors[0]}",
     )

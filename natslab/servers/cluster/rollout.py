@@ -37,12 +37,13 @@ def check_servers(fleet: ServerGroup, operator: LabOperator | None) -> None:
             verb = "thaw" if server.state == "frozen" else "restart"
             raise ServerError(
                 f"Server {server.name} is {server.state} and would miss the change.",
-                f"First: %natslab {verb} {server.name}",
+                f"Run this first: %natslab {verb} {server.name}",
             )
         if server.has_custom_text and not operator:
             raise ServerError(
-                f"Server {server.name} runs a configuration that you wrote, which this would replace.",
-                "Make the change there, with %%natslab reload.",
+                f"Server {server.name} is running a configuration that you wrote, and this change would "
+                "replace it.",
+                "Make the change in that configuration with %%natslab reload.",
             )
 
 
@@ -62,9 +63,9 @@ async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
             )
             if total > capacity:
                 raise ServerError(
-                    f"The quotas add up to {format_size(total)} of {kind}, and {server.name} has "
+                    f"The quotas add up to {format_size(total)} of {kind}, but {server.name} has only "
                     f"{format_size(capacity)}.",
-                    f"Give a smaller --js-{kind}.",
+                    f"Use a smaller --js-{kind}.",
                 )
 
 
@@ -125,4 +126,4 @@ async def _request(fleet: ServerGroup, server: Server, subject: str, body: str) 
     )
     if error := reply.get("error"):
         reason = error.get("description", error)
-        raise ServerError(f"Server {server.name} refused the change: {reason}.", "Nothing has changed.")
+        raise ServerError(f"Server {server.name} rejected the change: {reason}.", "Nothing was changed.")

@@ -87,11 +87,11 @@ class ServerGroup(abc.ABC):
         target = self.server(server)
         if target.state in ("down", "starting"):
             raise ServerError(
-                f"Server {server} is {target.state}.", f"`%natslab restart {server}` starts it."
+                f"Server {server} is {target.state}.", f"Start it with `%natslab restart {server}`."
             )
         if target.state == "frozen":
             raise ServerError(
-                f"Server {server} is frozen: it does not answer.", f"`%natslab thaw {server}` ends that."
+                f"Server {server} is frozen and cannot respond.", f"Resume it with `%natslab thaw {server}`."
             )
         # The endpoints name this option differently, and the wrong name would silently select all accounts.
         acc_key = "acc" if endpoint.lower() == "connz" else "account"
@@ -102,8 +102,8 @@ class ServerGroup(abc.ABC):
         )
         if error := reply.get("error"):
             raise ServerError(
-                f"Server {server} refused {endpoint}: {error.get('description', error)}.",
-                "Look at the names of the options.",
+                f"Server {server} rejected the {endpoint} request: {error.get('description', error)}.",
+                "Check the option names.",
             )
         data: dict[str, Any] = self.names.translate_reply(reply.get("data") or reply.get("statsz") or reply)
         return data
@@ -214,5 +214,5 @@ class ServerGroup(abc.ABC):
                 listener(change)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
-                    {"message": "a listener of server changes raised", "exception": e}
+                    {"message": "a server state listener raised an exception", "exception": e}
                 )

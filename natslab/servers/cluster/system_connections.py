@@ -155,12 +155,12 @@ class SystemConnections:
             reply = await connection.request(subject, body, timeout=timeout)
         except nats.errors.NoRespondersError:
             raise ServerError(
-                "No server of that id is there any more.", "Has it been restarted just now?"
+                "The server with that ID no longer exists.", "It may have just been restarted."
             ) from None
         except nats.errors.Error as e:
             raise ServerError(
-                f"Server {server} does not answer ({str(e) or type(e).__name__}).",
-                "Is it frozen? `%natslab thaw` ends that.",
+                f"Server {server} is not responding ({str(e) or type(e).__name__}).",
+                "If it is frozen, resume it with `%natslab thaw`.",
             ) from None
         decoded: dict[str, Any] = json.loads(reply.data)
         return decoded
@@ -180,14 +180,16 @@ def _down_error(targets: list[Server], total: int) -> ServerError:
     """Return the error for when all `targets` are down; `total` is the lab's server count."""
     if len(targets) == 1 and total > 1:
         name = targets[0].name
-        return ServerError(f"Server {name} is {targets[0].state}.", f"`%natslab restart {name}` starts it.")
-    return ServerError("No server of this lab is up.", "`%natslab restart` starts them.")
+        return ServerError(
+            f"Server {name} is {targets[0].state}.", f"Start it with `%natslab restart {name}`."
+        )
+    return ServerError("None of this lab's servers is up.", "Start them with `%natslab restart`.")
 
 
 def _no_response_error(name: str, reason: str) -> ServerError:
     """Return the error that server `name` ("": any server) does not respond."""
-    problem = f"Server {name} does not answer" if name else "No server of this lab answers"
-    return ServerError(f"{problem}: {reason}.", "Is one frozen? `%natslab thaw` ends that.")
+    problem = f"Server {name} is not responding" if name else "None of this lab's servers is responding"
+    return ServerError(f"{problem}: {reason}.", "If a server is frozen, resume it with `%natslab thaw`.")
 
 
 async def _ignore_error(_: Exception) -> None:

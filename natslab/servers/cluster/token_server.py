@@ -60,4 +60,6 @@ class TokenServer:
 
 async def _reject_request(subject: str, body: bytes) -> dict[str, Any]:
     """Always raise ServerError: the token server has no system account to send requests to."""
-    raise ServerError(f"{NAME} has no system account.", "Ask a server of the lab.")
+    raise ServerError(
+        f"{NAME} has no system account.", "Send the request to one of the lab's servers instead."
+    )

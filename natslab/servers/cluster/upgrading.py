@@ -52,12 +52,12 @@ async def upgrade(
     resolved = await asyncio.to_thread(releases.resolve, version)
     if fleet.topology.hubs and not fleet.topology.version and major_minor(resolved) < (2, 15):
         raise LabError(
-            f"The hub of this lab advertises no address, and nats-server {resolved} needs one.",
+            f"This lab's hub does not advertise an address, which nats-server {resolved} requires.",
             "Start the lab with --version, which sets that up.",
         )
     result = Upgraded(name, server.version, resolved)
     if resolved != server.version or server.state != "up":
-        on_wait(f"nats-server {resolved} is fetched")
+        on_wait(f"fetching nats-server {resolved}")
         program = await asyncio.to_thread(releases.program, resolved)
         async with fleet.membership_lock:
             if server.state not in ("down", "lame duck"):
@@ -67,7 +67,7 @@ async def upgrade(
                 await _assess_impact(fleet, result)
                 if not force:
                     _check_safe(result, absent)
-            on_wait(f"{name} sends its clients away")
+            on_wait(f"{name} is draining its clients")
             await server.replace_binary(program)
             if not _unavailable_peers(fleet, server):
                 await fleet.wait_ready(on_wait)
@@ -109,8 +109,8 @@ async def _wait_until_healthy(fleet: Fleet, on_wait: Callable[[str], None]) -> N
         await wait_for_servers(fleet, on_wait, _HEALTH_TIMEOUT)
     except ServerError:
         raise LabError(
-            "Not every server is healthy, so none is taken out.",
-            "`%nats server report health` says why; --force goes ahead.",
+            "Some servers are unhealthy, so the upgrade was not started.",
+            "Find the cause with `%nats server report health`, or add --force to upgrade anyway.",
         ) from None
 
 
@@ -127,17 +127,20 @@ def _check_safe(plan: Upgraded, absent: list[str]) -> None:
     if plan.unsupported:
         level = API_LEVELS[major_minor(plan.version)]
         raise LabError(
-            f"nats-server {plan.version} has API level {level}, too low for {join_names(plan.unsupported)}.",
-            f"`%nats server report downgrade {level}` lists what would go offline; --force goes ahead.",
+            f"nats-server {plan.version} has API level {level}, which is too low for "
+            f"{join_names(plan.unsupported)}.",
+            f"List what would go offline with `%nats server report downgrade {level}`, or add --force to "
+            "continue anyway.",
         )
     if plan.lost:
         raise LabError(
-            f"{plan.server} has the only replica of {join_names(plan.lost)}, in memory.",
-            "Add replicas first, or --force to lose the messages.",
+            f"{plan.server} holds the only replica of {join_names(plan.lost)} in memory.",
+            "Add replicas first, or add --force to continue and lose the messages.",
         )
     if absent:
         raise LabError(
-            f"{plan.server} cannot count on {join_names(absent)}: a rolling upgrade takes one "
-            f"server at a time.",
-            "Make the cluster whole first (%natslab status), or add --force.",
+            f"{plan.server} cannot be upgraded while {join_names(absent)} "
+            f"{'is' if len(absent) == 1 else 'are'} unavailable, because a rolling upgrade takes down only "
+            "one server at a time.",
+            "Restore the cluster first (see %natslab status), or add --force.",
         )

@@ -82,8 +82,9 @@ class ConfinedSettings:
         if "operator" not in self._base:
             if trust_keys:
                 raise LabError(
-                    f"{trust_keys[0]} needs operator mode, and this lab has configured users.",
-                    "For operator mode: %natslab up --auth jwt",
+                    f"{trust_keys[0]} requires operator mode, but this lab defines its users in the server "
+                    "configuration.",
+                    "Start a lab in operator mode: %natslab up --auth jwt",
                 )
             return
         if trust_keys:
@@ -93,8 +94,8 @@ class ConfinedSettings:
         for name in ("accounts", "mappings"):
             if self.settings.get(name):
                 raise LabError(
-                    f"In operator mode {name} are in JWTs, and not in a server's configuration.",
-                    "Change them with %nats auth account, and push it.",
+                    f"In operator mode, {name} are defined in JWTs and not in the server configuration.",
+                    "Change them with %nats auth account, then push the account.",
                 )
 
     def _fit_accounts(self) -> None:
@@ -109,24 +110,29 @@ class ConfinedSettings:
             accounts = settings["accounts"] = {name: {} for name in accounts}
         if not isinstance(accounts, dict) or not all(isinstance(acc, dict) for acc in accounts.values()):
             raise LabError(
-                "accounts is no map of maps, and would replace the lab's.", "Write accounts { SHOP {} }"
+                "accounts must be a map of maps; this value would replace the lab's accounts.",
+                "Use the form accounts { SHOP {} }",
             )
         if LAB in accounts:
-            self.notes.append(f"{LAB} is also natslab's own account: its users see the lab's traces.")
+            self.notes.append(
+                f"{LAB} is also natslab's own account, so its users can see the lab's message traces."
+            )
         system = str(settings.get("system_account", "$SYS"))
         if system != SYS and system in accounts and SYS in accounts:
             self.notes.append(
-                f"In a lab {SYS} is the system account, and {system} an ordinary one. "
-                f"To make {system} the system account, give your account {SYS} another name."
+                f"In a lab, {SYS} is the system account, so {system} is an ordinary account. To make "
+                f"{system} the system account, rename your account {SYS}."
             )
         elif system != SYS and system in accounts:
             _rename_account(settings, system, SYS)
             settings.pop("system_account", None)
-            self.notes.append(f"The system account {system} is called {SYS} in a lab, with all its users.")
+            self.notes.append(
+                f"In a lab, the system account {system} is renamed to {SYS} and keeps all its users."
+            )
         if settings.get("mappings"):
             learner = {LEARNER: {"mappings": settings["mappings"]}}
             settings["accounts"] = overlay.merge(learner, settings.get("accounts", {}))
-            self.notes.append(f"mappings at the top level apply to the lab's account {LEARNER} too.")
+            self.notes.append(f"Top-level mappings also apply to the lab's account {LEARNER}.")
 
     def _fit_users(self) -> None:
         """Move a lone `authorization` user into a list, and let leaf users pass traces. Adds to `notes`.
@@ -139,12 +145,15 @@ class ConfinedSettings:
                 block["users"] = [{name: block.pop(name) for name in ("user", "password") if name in block}]
             if "users" in block:
                 self.notes.append(
-                    f"The users in authorization are in the account {overlay.GLOBAL}, without JetStream and "
-                    f"apart from the lab's clients; to join those, put them into accounts.{LEARNER}.users."
+                    f"Users in the authorization block belong to the account {overlay.GLOBAL}, which has "
+                    "no JetStream and is isolated from the lab's clients. To share an account with those "
+                    f"clients, list the users in accounts.{LEARNER}.users."
                 )
         listeners = [self.settings, self.settings.get("websocket"), self.settings.get("mqtt")]
         if any(isinstance(listener, dict) and listener.get("no_auth_user") for listener in listeners):
-            self.notes.append("With no_auth_user every program on this machine gets in.")
+            self.notes.append(
+                "With no_auth_user, any program on this machine can connect without credentials."
+            )
         builtin = {overlay.login_name(user): account for account, user in overlay.iter_users(self._base)}
         for account, user in overlay.iter_users(self.settings):
             name = overlay.login_name(user)
@@ -158,9 +167,7 @@ class ConfinedSettings:
                 if account != builtin[name]:
                     raise LabError(f"{message}.", "Give your user another name.")
                 if "password" in user:
-                    self.notes.append(
-                        f"{message}, with the old password: the next such login will be refused."
-                    )
+                    self.notes.append(f"{message} with the old password, so the next login will be refused.")
 
     def _fit_jetstream(self) -> None:
         """Drop the settings that enable, disable or relocate JetStream, and note a changed domain.
@@ -174,7 +181,9 @@ class ConfinedSettings:
             self._drop_reserved("jetstream", ["store_dir", "enabled"])
             domain = self._base.get("jetstream", {}).get("domain")
             if domain and block.get("domain", domain) != domain:
-                self.notes.append(f"The domain {domain} is now {block['domain']}; views keep the old name.")
+                self.notes.append(
+                    f"The domain {domain} is now {block['domain']}, but views still show the old name."
+                )
         elif str(block).lower() in ("true", "enabled", "enable"):
             del self.settings["jetstream"]
         else:
@@ -197,7 +206,11 @@ class ConfinedSettings:
                 block["authorization"] = {"timeout": timeout}
         elif name in _STARTED_BY:  # JetStream would wait for servers that never come
             del self.settings[name]
-            self.notes.append(f"{name} is set aside, as this server has none: {_STARTED_BY[name]}")
+            self.notes.append(
+                f"The {name} block is ignored because this server is not part of a "
+                f"{'cluster' if name == 'cluster' else 'supercluster'}. To start one, run: "
+                f"{_STARTED_BY[name]}"
+            )
         else:
             self._drop_reserved(name, ["advertise"])
             host, port = block.pop("host", None), block.pop("port", None)
@@ -214,9 +227,13 @@ class ConfinedSettings:
         """
         host, _, port = str(address).rpartition(":")
         if host and host not in _LOOPBACK:
-            self.notes.append(f"{name} listens on 127.0.0.1, not on {host}: a lab stays on this machine.")
+            self.notes.append(
+                f"{name} listens on 127.0.0.1 instead of {host}, because a lab is confined to this machine."
+            )
         if not self._first and port not in ("0", str(RANDOM_PORT)):
-            self.notes.append(f"Only the first server has port {port} for {name}; the others pick their own.")
+            self.notes.append(
+                f"Only the first server uses port {port} for {name}. The others use random ports."
+            )
             port = str(RANDOM_PORT)
         return f"127.0.0.1:{port}"
 
@@ -232,14 +249,14 @@ def find_caveats(wanted: Settings, result: Settings) -> Iterator[str]:
             yield f"{name} has no effect without tls."
     for name in ("websocket", "mqtt", "leafnodes"):
         if name in wanted and not result[name].keys() & {"listen", "remotes"}:
-            yield f"{name} has no effect without a port: add port: -1 for any."
+            yield f"{name} has no effect without a port. Add port: -1 to use any free port."
     if wanted.get("no_header_support"):
         yield "Without headers, message traces and parts of JetStream no longer work."
     authorization = result.get("authorization", {})
     if "default_permissions" in wanted.get("authorization", {}) and not authorization.get("users"):
         yield (
-            "The permissions in authorization apply only to the users in that block; "
-            f"for the lab's, write accounts.{LEARNER}.default_permissions."
+            "The permissions in the authorization block apply only to the users in that block. For the "
+            f"lab's users, set accounts.{LEARNER}.default_permissions."
         )
 
 
@@ -279,8 +296,9 @@ def _check_loopback_only(settings: Settings) -> None:
     for path, url in _find_outbound_urls(settings, keys.TOP):
         if _host(url) not in _LOOPBACK:
             raise LabError(
-                f"{path} leads to {_host(url) or 'another machine'}, and a lab stays on this one.",
-                "Leave it out; %natslab up --servers 3, super and leaf join servers of the lab.",
+                f"{path} points to {_host(url) or 'another machine'}, but a lab is confined to this machine.",
+                "Remove it. To connect servers within the lab, use %natslab up --servers 3, %natslab "
+                "super or %natslab leaf.",
             )
 
 

@@ -45,7 +45,7 @@ def validate_origins(value: str | Iterable[str]) -> tuple[str, ...]:
     for origin in entries:
         if not _ORIGIN.fullmatch(origin):
             raise LabError(
-                f"{origin[:80]!r} is no origin.",
-                "Write scheme, host and port, without path or wildcard: http://localhost:8888",
+                f"{origin[:80]!r} is not a valid origin.",
+                "Specify the scheme, host and port, without a path or wildcard: http://localhost:8888",
             )
     return entries

@@ -123,7 +123,11 @@ def _maps_certificates(listener: Settings) -> bool:
     return bool(_get_block(listener, "tls").get("verify_and_map"))
 
 
-@_check("login", "every listener asks for a login", "Add users or authorization; remove no_auth_user.")
+@_check(
+    "login",
+    "every listener requires authentication",
+    "Add users or an authorization block, and remove no_auth_user.",
+)
 def _check_login(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each listener requires authentication."""
     for name, block in target.listeners.items():
@@ -142,7 +146,11 @@ def _check_login(target: _AuditTarget) -> _Results:
             )
 
 
-@_check("tls", "every listener demands TLS", "Give each a tls block, and no allow_non_tls; a lab: --tls")
+@_check(
+    "tls",
+    "every listener requires TLS",
+    "Add a tls block to each listener and remove allow_non_tls. In a lab, use --tls.",
+)
 def _check_tls(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each listener requires TLS."""
     for name, block in target.listeners.items():
@@ -150,7 +158,11 @@ def _check_tls(target: _AuditTarget) -> _Results:
         yield name, tls and not tls.get("insecure") and not block.get("allow_non_tls")
 
 
-@_check("monitoring", "ports without a login stay on loopback", 'Write http: "127.0.0.1:8222"; no prof_port.')
+@_check(
+    "monitoring",
+    "unauthenticated ports are bound to loopback",
+    'Set http: "127.0.0.1:8222" and remove prof_port.',
+)
 def _check_monitoring(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each monitoring or profiling port is on loopback."""
     settings = target.settings
@@ -160,7 +172,9 @@ def _check_monitoring(target: _AuditTarget) -> _Results:
         yield name, not _opens_listener(settings.get(name)) or _LOOPBACK.fullmatch(host)
 
 
-@_check("passwords", "users have a bcrypt hash or an nkey", "Store what `nats server passwd` prints.")
+@_check(
+    "passwords", "users have a bcrypt hash or an nkey", "Store the hash that `nats server passwd` prints."
+)
 def _check_passwords(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each user has a bcrypt hash or an nkey."""
     for name, user in target.users.items():
@@ -169,7 +183,11 @@ def _check_passwords(target: _AuditTarget) -> _Results:
         yield name, _BCRYPT.match(secret) if secret else uses_key
 
 
-@_check("permissions", "users have allow lists", "List subjects under publish and subscribe, and not >.")
+@_check(
+    "permissions",
+    "users have allow lists",
+    "List specific subjects under publish and subscribe instead of >.",
+)
 def _check_permissions(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each user has restrictive allow lists."""
     for name, user in target.users.items():
@@ -194,7 +212,11 @@ def _is_restrictive(rule: Any, *, closed_by_default: bool = False) -> bool:
     return ">" in deny or (not everything if allow else closed_by_default)
 
 
-@_check("callout", "the auth callout has an account to itself", "Move them: they can read every login.")
+@_check(
+    "callout",
+    "the auth callout has a dedicated account",
+    "Move the other users out of that account, because they can read the credentials of every login.",
+)
 def _check_callout(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether the auth callout has its account to itself, where that applies."""
     if target.callout:
@@ -207,14 +229,18 @@ def _check_callout(target: _AuditTarget) -> _Results:
             )
 
 
-@_check("origins", "the WebSocket names its pages", "Set allowed_origins in websocket; a lab: --origin")
+@_check(
+    "origins",
+    "the WebSocket listener restricts origins",
+    "Set allowed_origins in the websocket block. In a lab, use --origin.",
+)
 def _check_origins(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether the WebSocket listener restricts origins, where that applies."""
     if block := target.listeners.get("websocket"):
         yield "websocket", block.get("same_origin") or block.get("allowed_origins")
 
 
-@_check("exports", "exports name who may import", "Add accounts: [NAME] to each export.")
+@_check("exports", "exports list the accounts that may import them", "Add accounts: [NAME] to each export.")
 def _check_exports(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each export names the accounts that may import it."""
     for name, account in target.accounts.items():
@@ -222,7 +248,9 @@ def _check_exports(target: _AuditTarget) -> _Results:
             yield name, all(e.get("accounts") or e.get("account_token_position") for e in exports)
 
 
-@_check("connections", "accounts have a connection limit", "In the account: limits {max_connections: 100}")
+@_check(
+    "connections", "accounts have a connection limit", "Add limits {max_connections: 100} to the account."
+)
 def _check_connections(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each account has a connection limit."""
     for name, account in target.accounts.items():
@@ -230,7 +258,11 @@ def _check_connections(target: _AuditTarget) -> _Results:
             yield name, _is_limited(_get_block(account, "limits").get("max_connections"))
 
 
-@_check("storage", "JetStream has a disk quota", "In server and account: jetstream {max_file: 100MB}")
+@_check(
+    "storage",
+    "JetStream has a disk quota",
+    "Set jetstream {max_file: 100MB} on both the server and the account.",
+)
 def _check_storage(target: _AuditTarget) -> _Results:
     """Yield (name, passes) for whether each JetStream server or account has a disk quota."""
     for name, block in {"the server": target.settings, **target.accounts}.items():

@@ -217,9 +217,12 @@ def find_ambiguities(value: Any, block: Block = TOP) -> Iterator[str]:
         for key, item in value.items():
             first = seen.setdefault(block.spelling(key), key)
             if value[first] is not item and value[first] != item and not isinstance(item, dict):
-                yield f"{first} and {key} are one setting with two values: nats-server picks one at random."
+                yield (
+                    f"{first} and {key} are the same setting but have different values, so nats-server "
+                    "picks one at random."
+                )
             if block is TOP and key.lower() in _CASE_SENSITIVE and not key.islower():
-                yield f"nats-server ignores {key}: it must be written in lower case."
+                yield f"nats-server ignores {key} because it must be written in lower case."
             yield from find_ambiguities(item, block.child(key))
 
 

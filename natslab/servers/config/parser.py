@@ -55,8 +55,8 @@ UNITS = {"": 1} | {
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 _BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
 _CURLY_QUOTES = "“”‘’„"
-_LIMIT_HINT = "natslab reads no more than that."
-_QUOTE_HINT = "If it is text, put it in quotation marks."
+_LIMIT_HINT = "That is the most that natslab reads."
+_QUOTE_HINT = "If it is a string, put it in quotation marks."
 
 
 class LimitError(LabError):
@@ -94,7 +94,9 @@ class Reader:
         """Parse the file at `path` and return its Map; add the path to `open_sources`. Raises LabError."""
         text = self.load(path)
         if text is None:
-            raise LabError(f"{str(path)!r} is no text file that can be read.", "Give a nats-server.conf.")
+            raise LabError(
+                f"{str(path)!r} is not a readable text file.", "Specify a nats-server configuration file."
+            )
         self.open_sources.append(os.path.realpath(path))
         return self.parser(self, text, path.parent, "the configuration", 0).parse_document()
 
@@ -113,8 +115,8 @@ class Reader:
             if not content.startswith(_BYTE_ORDER_MARKS):
                 return content.decode(errors="surrogateescape")  # the server reads bytes: Latin-1 is fine
             self.warnings.append(
-                f"nats-server cannot read {path.name!r} as it is saved: "
-                "save it as UTF-8 without a byte order mark."
+                f"nats-server cannot read {path.name!r} in its current encoding. Save it as UTF-8 without "
+                "a byte order mark."
             )
             return decode_text(content)
         except (OSError, ValueError):
@@ -144,13 +146,13 @@ class Parser:
             elif braces and self._skip("}"):
                 braces -= 1
                 if braces and not self._consume(_END_OF_INNER_BRACES):
-                    self._fail("goes on after a closing brace", "Check that the braces match.")
+                    self._fail("has unexpected text after a closing brace", "Check that the braces match.")
             elif self._text[self._pos] == "/":
                 self._fail("begins with a single slash", "A comment begins with # or //.")
             elif self._parse_entry(top=True):
                 end = self._expect_value_end(_END_OF_TOP_VALUE)
                 if braces and not end["separator"] and self._pos == len(self._text):
-                    self._fail("ends inside a bracket that is never closed", "Add its }.")
+                    self._fail("ends inside a brace that is never closed", "Add the closing }.")
                 if not braces and not end["separator"]:
                     self._skip("}")
         return self._scopes[0]
@@ -159,10 +161,10 @@ class Parser:
         """Add the text's size to the reader's total. Raises LabError if that is too large or it has a NUL."""
         self._reader.text_size += len(self._text)
         if self._reader.text_size > MAX_TEXT:
-            raise self._make_error("brings the text to more than 4 MiB", _LIMIT_HINT, LimitError)
+            raise self._make_error("brings the total size to more than 4 MiB", _LIMIT_HINT, LimitError)
         if "\0" in self._text:
             self._pos = self._text.index("\0")
-            self._fail("has a NUL character, so it is no text file", "Save it as UTF-8.")
+            self._fail("contains a NUL character, so this is not a text file", "Save it as UTF-8.")
 
     def _parse_entry(self, *, top: bool) -> bool:
         """Parse a key and its value, or an include, into the current map, and return True.
@@ -178,7 +180,8 @@ class Parser:
             return True
         if not quoted and _PUNCTUATION_IN_KEY.search(key):
             self._note_typo(
-                "has a key that touches a bracket or another sign", "Put a space after the key: key { … }"
+                "has a key that is directly next to a bracket or other punctuation",
+                "Put a space after the key: key { … }",
             )
         self._consume(_SPACES)
         if top and key == "}" and self._pos == len(self._text):
@@ -188,7 +191,9 @@ class Parser:
         following = self._text[self._pos : self._pos + 1]
         if (not following and not separated) or following in (("\r", "\n") if top else (",", "}")):
             self._pos = start
-            self._fail("has a key without a value", "Write key: value, and check that the braces match.")
+            self._fail(
+                "has a key without a value", "Use the form key: value, and check that the braces match."
+            )
         self._assign(key, self._parse_value())
         return True
 
@@ -201,11 +206,11 @@ class Parser:
         """Consume a quoted or bare key, and return it without quotes."""
         first = self._text[self._pos]
         if first in ":=" or (first == "]" and not top):
-            self._fail(f"has {first} where a key belongs", "Write key: value.")
+            self._fail(f"has {first} where a key is expected", "Use the form key: value.")
         if first in "\"'":
             start, end = self._pos + 1, self._text.find(first, self._pos + 1)
             if end < 0:
-                self._fail("opens a quotation mark that is never closed", f"Add its {first}.")
+                self._fail("has a quotation mark that is never closed", f"Add the closing {first}.")
             self._pos = end + 1
             return self._text[start:end]
         self._skip("/")
@@ -225,10 +230,11 @@ class Parser:
         """Raise LabError for unexpected text after a value."""
         line = self._text[self._text.rfind("\n", 0, self._pos) + 1 : self._pos]
         if re.search(f"[{_CURLY_QUOTES}]", line):
-            self._fail("has curly quotation marks", 'Write key: "value".')
+            self._fail("has curly quotation marks", 'Use straight quotation marks: key: "value".')
         self._fail(
-            "goes on after a value",
-            'Put a comma between two settings, and quote text with spaces and durations such as "1.5s".',
+            "has unexpected text after a value",
+            "Separate settings with a comma, and quote strings that contain spaces as well as durations "
+            'such as "1.5s".',
         )
 
     def _parse_value(self) -> Any:
@@ -249,7 +255,10 @@ class Parser:
         if first in ('"', "'", "("):
             pattern = {'"': _DOUBLE_QUOTED, "'": _SINGLE_QUOTED, "(": _TEXT_BLOCK}[first]
             if not (match := self._consume(pattern)):
-                self._fail(f"opens a {first} that is never closed", "Close it; a ) needs a line to itself.")
+                self._fail(
+                    f"has a {first} that is never closed",
+                    "Close it. A closing ) must be on a line of its own.",
+                )
             return self._unescape(match[1]) if first == '"' else match[match.lastindex or 1]
         if first in ("-", ".") or first.isdecimal():
             return self._parse_number()
@@ -269,7 +278,7 @@ class Parser:
         opened, items = self._pos, []
         while not self._skip_closing("]", opened):
             if self._text[self._pos] in self.item_separators:
-                self._fail(f"has {self._text[self._pos]} where a value belongs", _QUOTE_HINT)
+                self._fail(f"has {self._text[self._pos]} where a value is expected", _QUOTE_HINT)
             items.append(self._parse_value())
             self._expect_value_end(_END_OF_LIST_VALUE)
         return items
@@ -283,8 +292,11 @@ class Parser:
         if self._pos == len(self._text):
             self._pos = opened
             if re.search(r"[\s,\[]\d++\]", self._text[opened - 1 : opened + 1000]):
-                self._fail("has a list whose ] touches a number", "nats-server needs a space before it.")
-            self._fail("opens a bracket that is never closed", f"Add its {bracket}.")
+                self._fail(
+                    "has a list whose closing ] directly follows a number",
+                    "nats-server needs a space before the ].",
+                )
+            self._fail("has a bracket that is never closed", f"Add the closing {bracket}.")
         return self._skip(bracket)
 
     def _parse_number(self) -> Any:
@@ -294,18 +306,18 @@ class Parser:
         `typo`. Raises LabError for a malformed number.
         """
         if date := self._consume(_DATE):
-            self._note_typo("has a date, which no setting takes", _QUOTE_HINT)
+            self._note_typo("has a date, which no setting accepts", _QUOTE_HINT)
             try:
                 return datetime.fromisoformat(date[0])
             except ValueError:
                 self._fail("has a date that does not exist", _QUOTE_HINT)
         match = _NUMBER.match(self._text, self._pos)
         if match is None:
-            self._fail("has a value that begins like a number and is none", _QUOTE_HINT)
+            self._fail("has a value that starts like a number but is not one", _QUOTE_HINT)
         digits, fraction, address, unit = match.groups("")
         following = self._text[match.end() : match.end() + 1]
         if not (fraction or unit) and (following == "." or (following == "-" and digits[0] != "-")):
-            self._fail("has a value that begins like a number and is none", _QUOTE_HINT)
+            self._fail("has a value that starts like a number but is not one", _QUOTE_HINT)
         if not fraction and (unit or digits[0] != "-") and not _END_OF_INTEGER.match(following):
             # After bare digits the server takes the next character as text, even the ] of a list.
             start, self._pos = self._pos, match.end() + (not unit)
@@ -314,7 +326,7 @@ class Parser:
         if address:
             return match[0]
         if unit.lower() not in UNITS:
-            self._fail("has a number with an unknown unit", "Write K, M or G, or KB, MB or GB.")
+            self._fail("has a number with an unknown unit", "Use K, M, G, KB, MB or GB.")
         if not match[0].isascii() or not math.isfinite(float(digits + fraction)):
             self._fail("has a number that nats-server cannot read", _QUOTE_HINT)
         if fraction:
@@ -334,7 +346,10 @@ class Parser:
         assert match is not None  # the pattern matches the empty string too
         word, apostrophe = match.groups()
         if any(map(str.isspace, prefix + word)):
-            self._note_typo("has an unusual space, such as a no-break one", "Type it again as a plain space.")
+            self._note_typo(
+                "has an unusual whitespace character, such as a non-breaking space",
+                "Replace it with a plain space.",
+            )
         if prefix or apostrophe or "\\" in word:
             return prefix + self._unescape(word)
         return self._resolve_word(word)
@@ -348,7 +363,8 @@ class Parser:
             return self._resolve_variable(word[1:])
         if word.startswith(tuple(_CURLY_QUOTES)):
             self._reader.warnings.append(
-                f"A value in {self._source} has curly quotation marks, which nats-server takes as part of it."
+                f"A value in {self._source} has curly quotation marks, which nats-server treats as part of "
+                "the value."
             )
         return _BOOLEANS.get(word.lower(), word)
 
@@ -357,11 +373,13 @@ class Parser:
         if "\\" not in text:
             return text
         if not _VALID_ESCAPES.fullmatch(text):
-            self._fail("has a backslash that escapes nothing", "Double it, or use single quotation marks.")
+            self._fail(
+                "has an invalid backslash escape", "Double the backslash, or use single quotation marks."
+            )
         try:
             content = text.encode(errors="surrogateescape").decode("unicode_escape").encode("latin-1")
         except UnicodeError:
-            self._fail("has half a Unicode character", "Use whole characters.")
+            self._fail("has an incomplete Unicode character", "Remove or replace that character.")
         return content.decode(errors="surrogateescape")
 
     def _resolve_variable(self, name: str) -> Any:
@@ -385,19 +403,19 @@ class Parser:
     def _fail_undefined(self, name: str) -> NoReturn:
         """Raise LabError for the undefined variable `$name`."""
         if name.startswith("{"):
-            self._fail("has a variable in braces, which nats-server does not know", "Write $NAME.")
+            self._fail("has a variable in braces, which nats-server does not support", "Use the form $NAME.")
         if re.match(r"2[bxy]\$", name):
-            self._fail("has a bcrypt hash that reads as a variable", "Put it in quotation marks.")
+            self._fail("has a bcrypt hash that would be parsed as a variable", "Put it in quotation marks.")
         self._fail(
-            f"uses ${name[:30]}, which is set neither above it in the same file nor in the environment",
-            "Set it; or, if it is a subject or a hash, put it in quotation marks.",
+            f"uses ${name[:30]}, which is not defined earlier in the same file or in the environment",
+            "Define the variable. If it is meant as a subject or a hash, put it in quotation marks.",
         )
 
     def _parse_include(self) -> None:
         """Consume the file name after `include`, and merge that file into the current map."""
         self._consume(_BLANKS)
         if not (match := self._consume(_INCLUDED_NAME)):
-            self._fail("has an include without a file name", 'Write include "FILE".')
+            self._fail("has an include without a file name", 'Use the form include "FILE".')
         name = match[match.lastindex or 1]
         # In a file, the server looks even for an absolute path below the file's folder.
         path = os.path.normpath(name if self._folder is None else f"{self._folder}/{name}")
@@ -408,8 +426,8 @@ class Parser:
         text = self._reader.load(path)
         if text is None:
             self._fail(
-                f"includes {name[:200]!r}, which is no text file that can be read",
-                "Give its path relative to the including file.",
+                f"includes {name[:200]!r}, which is not a readable text file",
+                "Specify its path relative to the including file.",
             )
         included = self._parse_nested(text, path.parent, name, os.path.realpath(path))
         scope = self._scopes[-1]
@@ -425,7 +443,7 @@ class Parser:
         """
         reader = self._reader
         if identity in reader.open_sources:
-            self._fail(f"leads back to {source}, in a cycle", "Take that reference out.")
+            self._fail(f"has a circular reference to {source}", "Remove that reference.")
         reader.sources += 1
         if reader.sources > MAX_SOURCES:
             self._fail_limit(MAX_SOURCES, "includes and environment variables")
@@ -485,11 +503,11 @@ class Parser:
 
     def _fail_depth(self) -> NoReturn:
         """Raise LimitError for nesting deeper than MAX_DEPTH."""
-        raise self._make_error(f"is nested more than {MAX_DEPTH} deep", _LIMIT_HINT, LimitError)
+        raise self._make_error(f"is nested more than {MAX_DEPTH} levels deep", _LIMIT_HINT, LimitError)
 
     def _fail_limit(self, limit: int, items: str) -> NoReturn:
         """Raise LimitError for more than `limit` of these `items`."""
-        raise self._make_error(f"passes the limit of {limit:,} {items}", _LIMIT_HINT, LimitError)
+        raise self._make_error(f"exceeds the limit of {limit:,} {items}", _LIMIT_HINT, LimitError)
 
     def _fail(self, problem: str, hint: str) -> NoReturn:
         """Raise LabError for `problem` at the current line."""

@@ -20,8 +20,8 @@ def quote_key(text: str) -> str:
     _check_encodable(text)
     if not text or any(ord(c) < 0x20 for c in text) or ('"' in text and "'" in text):
         raise LabError(
-            f"{text!r} cannot stand in a server's configuration.",
-            "Leave out control characters and use only one kind of quotation mark.",
+            f"{text!r} cannot be used in a server configuration.",
+            "Remove any control characters, and use only one kind of quotation mark.",
         )
     return f"'{text}'" if '"' in text else f'"{text}"'
 
@@ -31,7 +31,9 @@ def _check_encodable(text: str) -> None:
     try:
         text.encode("utf-8")
     except UnicodeEncodeError:
-        raise LabError(f"{text!r} is not valid text.", "Use whole Unicode characters.") from None
+        raise LabError(
+            f"{text!r} is not valid Unicode text.", "Remove or replace the incomplete characters."
+        ) from None
 
 
 def quote_list(texts: Sequence[str]) -> str:

@@ -176,8 +176,8 @@ class Config:
         """
         if self.trust:
             raise LabError(
-                "In operator mode accounts are JWTs, and not in a server's configuration.",
-                "Change one with %nats auth account, and push it.",
+                "In operator mode, accounts are defined in JWTs and not in the server configuration.",
+                "Change the account with %nats auth account, then push it.",
             )
         accounts = [account if old.name == account.name else old for old in self.accounts]
         if account not in accounts:

@@ -59,7 +59,7 @@ def _read(source: str | Path) -> tuple[Map, list[str]]:
     tolerant = Reader(TolerantParser)
     intended = _try_read(tolerant, source)
     if isinstance(intended, Map) and intended != parsed:
-        warning = f"{objection.what} natslab accepts that; nats-server itself would refuse or misread it."
+        warning = f"{objection.what} natslab accepts this, but nats-server itself would reject or misread it."
         return intended, [f"{warning} {objection.hint}", *tolerant.warnings]
     if isinstance(parsed, Map):
         return parsed, exact.warnings

@@ -32,17 +32,19 @@ def check_name(name: str, kind: str) -> None:
     example = "SHOP" if kind == "account" else "ann"
     if not _NAME.fullmatch(name):
         raise LabError(
-            f"{name[:60]!r} cannot be the {kind}'s name.",
-            f"Use a short word of letters, digits, - and _: {example}",
+            f"{name[:60]!r} is not a valid {kind} name.",
+            f"Use a short name of letters, digits, - and _, for example {example}.",
         )
     if kind == "user" and name in ALIASABLE:
         raise LabError(
-            f"The user name {name} is reserved: --user {name} logs in as the lab's own.",
-            f"Take another name, or give your {name} a password in %%natslab conf: "
-            f"accounts {{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
+            f"The user name {name} is reserved, because --user {name} logs in as the lab's built-in user.",
+            f"Choose another name, or define your own {name} with a password in %%natslab conf: accounts "
+            f"{{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
         )
     if name.upper() in BUILTIN_ACCOUNTS if kind == "account" else _RESERVED_USER.fullmatch(name.lower()):
-        raise LabError(f"The {kind} name {name} is reserved by the lab.", f"Take another name: {example}")
+        raise LabError(
+            f"The {kind} name {name} is reserved by the lab.", f"Choose another name, for example {example}."
+        )
 
 
 def find_export(exporter: Account, subject: str, importer: str, kind: str = "") -> Export:
@@ -62,9 +64,9 @@ def find_export(exporter: Account, subject: str, importer: str, kind: str = "") 
         )
         raise LabError(
             f"{exporter.name} exports {export.subject} only to {join_names(export.to)}, not to {importer}.",
-            f"The exporter decides: %natslab account export {exporter.name} '{export.subject}'{flags}",
+            f"Extend the export first: %natslab account export {exporter.name} '{export.subject}'{flags}",
         )
-    only = f", only {join_names(export.subject for export in offered)}" if offered else ""
+    only = f" (it exports only {join_names(export.subject for export in offered)})" if offered else ""
     raise LabError(
         f"{exporter.name} does not export {subject}{only}.",
         f"Export it first: %natslab account export {exporter.name} '{subject}'",
@@ -83,14 +85,15 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
             except (KeyError, LabError):
                 raise LabError(
                     f"{account.name} still imports {imp.subject} from {imp.account}.",
-                    f"Run: %natslab account import {account.name} '{imp.subject}' --from {imp.account} --rm",
+                    f"Remove the import first: %natslab account import {account.name} '{imp.subject}' "
+                    f"--from {imp.account} --rm",
                 ) from None
     for account in accounts.values():
         for imp in account.imports:
             for cycle in _find_cycles(accounts, (account.name,), imp):
                 raise LabError(
                     f"The imports of {imp.subject} would form a cycle: {' from '.join(cycle)}.",
-                    "Give each direction subjects of its own.",
+                    "Use different subjects for each direction.",
                 )
 
 

@@ -42,7 +42,7 @@ class TolerantParser(Parser):
     def _parse_entry(self, *, top: bool) -> bool:
         """Parse a key and its value, or an include, into the current map. Always returns True."""
         if not (match := self._consume(_KEY)):
-            self._fail(f"has {self._text[self._pos]} where a key belongs", "Write key: value.")
+            self._fail(f"has {self._text[self._pos]} where a key is expected", "Use the form key: value.")
         value = self._parse_value()
         self._expect_value_end(_END_OF_VALUE)
         if match[0].strip().lower() == "include":
@@ -62,7 +62,7 @@ class TolerantParser(Parser):
         if self._pos < self._end_of_last_block and (block := self._consume(_TEXT_BLOCK)):
             return block[0][1:-1]
         if not (match := self._consume(_WORD)):
-            self._fail("lacks a value, or has curly quotation marks", 'Write key: "value".')
+            self._fail("is missing a value or has curly quotation marks", 'Use the form key: "value".')
         word = match[0]
         if (number := _INTEGER.fullmatch(word.lower())) and number[2] in UNITS:
             return int(number[1]) * UNITS[number[2]]

@@ -89,16 +89,16 @@ class Topology:
         object.__setattr__(self, "websocket", self.websocket or bool(self.origins))
         if self.mqtt and self.auth in ("nkeys", "jwt"):
             raise LabError(
-                f"An MQTT client cannot sign a nonce, as the users of --auth {self.auth} do.",
-                "Leave out --auth, or take users or callout.",
+                f"--auth {self.auth} requires clients to sign a nonce, which MQTT clients cannot do.",
+                "Omit --auth, or use --auth users or --auth callout.",
             )
         if self.auth is not None and self.auth not in AUTH_MODES:
-            raise LabError(f"A lab has no authentication called {self.auth!r}.", available_hint(AUTH_MODES))
+            raise LabError(f"There is no authentication mode {self.auth!r}.", available_hint(AUTH_MODES))
         if self.auth in ("jwt", "callout") and self.hubs:
             mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(
                 f"A lab with leafnodes cannot run {mode}.",
-                f"Leave out --auth, or take a cluster: %natslab up --servers 3 --auth {self.auth}",
+                f"Omit --auth, or use a cluster instead: %natslab up --servers 3 --auth {self.auth}",
             )
 
     @property
@@ -243,7 +243,7 @@ class Topology:
 
 def _no_dial_port(type: LinkType, a: str, b: str) -> int:
     """Always raise LabError: the default `dial`, for topologies without links."""
-    raise LabError(f"Nobody said where {a} finds {b}.", "Give the ports.")
+    raise LabError(f"No port is configured for {a} to connect to {b}.", "Specify the ports.")
 
 
 def single(**options: object) -> Topology:
@@ -260,8 +260,8 @@ def cluster(
     """
     if not 1 <= servers <= MAX_SERVERS:
         raise LabError(
-            f"A cluster of {servers} servers is not possible here.",
-            f"Choose 1 to {MAX_SERVERS}; 3 is usual, and 5 where two may fail at once.",
+            f"A cluster of {servers} servers is not possible in a lab.",
+            f"Choose 1 to {MAX_SERVERS}. The usual size is 3, or 5 to tolerate two simultaneous failures.",
         )
     names = tuple(f"n{i}" for i in range(1, servers + 1))
     return _make_topology(names, options, clusters={name: names}, wires=wires)
@@ -273,15 +273,18 @@ def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **options: obj
     `{"EAST": 3, "WEST": 3}` gives the servers EAST-n1, EAST-n2, and so on.
     """
     if len(sizes) < 2:
-        raise LabError("A supercluster has two clusters at least.", "For example: EAST=3 WEST=3")
+        raise LabError("A supercluster needs at least two clusters.", "For example: EAST=3 WEST=3")
     for name, size in sizes.items():
         _check_name(name, "cluster")
         if size < 1:
-            raise LabError(f"A cluster of {size} servers is none.", f"Give {name} 1 or 3.")
+            raise LabError(
+                f"A cluster cannot have {size} servers.",
+                f"Give {name} at least one server, for example 1 or 3.",
+            )
     if sum(sizes.values()) > MAX_SERVERS:
         raise LabError(
-            f"{sum(sizes.values())} servers are more than this lab holds.",
-            f"Choose {MAX_SERVERS} or fewer in all.",
+            f"A lab cannot have {sum(sizes.values())} servers.",
+            f"Use at most {MAX_SERVERS} in total.",
         )
     clusters = {name: tuple(f"{name}-n{i}" for i in range(1, size + 1)) for name, size in sizes.items()}
     names = tuple(itertools.chain.from_iterable(clusters.values()))
@@ -302,17 +305,17 @@ def leafnodes(
     """
     names = (hub, *edges)
     if not edges:
-        raise LabError("A hub alone has no leafnodes.", "Name an edge too: hub edge1")
+        raise LabError("A hub needs at least one leafnode.", "Add a leafnode name after the hub: hub edge1")
     for name in names:
         _check_name(name, "server")
     hubs = tuple(f"n{i}" for i in range(1, servers + 1)) if servers > 1 else (hub,)
     if len({*names, *hubs}) < len({*hubs, hub}) + len(edges):
-        raise LabError("Two servers cannot have one name.", "Give each its own: hub edge1 edge2")
+        raise LabError(
+            "Two servers cannot have the same name.", "Give each server a unique name: hub edge1 edge2"
+        )
     names = (*hubs, *edges)
     if len(names) > MAX_SERVERS:
-        raise LabError(
-            f"{len(names)} servers are more than this lab holds.", f"Choose {MAX_SERVERS} or fewer."
-        )
+        raise LabError(f"A lab cannot have {len(names)} servers.", f"Use at most {MAX_SERVERS}.")
     clusters = {hub: hubs} if servers > 1 else {}
     return _make_topology(names, options, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
 
@@ -322,7 +325,8 @@ def _check_name(name: str, kind: str) -> None:
     is_word = name.isascii() and name.replace("-", "").replace("_", "").isalnum() and len(name) <= 32
     if not is_word or not name[0].isalpha():
         raise LabError(
-            f"{name!r} cannot name a {kind}.", "Use a short word of letters, digits, - and _: EAST, edge1"
+            f"{name!r} is not a valid {kind} name.",
+            "Use a short name of letters, digits, - and _, for example EAST or edge1.",
         )
 
 

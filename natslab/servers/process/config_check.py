@@ -83,7 +83,10 @@ def without_line(message: str) -> str:
 
 def as_notes(warnings: Iterable[str]) -> list[str]:
     """Return the server's distinct warnings as sentences, sorted because it prints them in random order."""
-    hint = ' A bare number counts seconds, and 2m is two million: write "2m" in quotation marks.'
+    hint = (
+        " A bare number means seconds, and an unquoted 2m means two million. For two minutes, write "
+        '"2m" in quotation marks.'
+    )
     return [
         f"nats-server warns: {warning}.{hint if 'converted to a duration' in warning else ''}"
         for warning in sorted(set(map(without_line, warnings)))

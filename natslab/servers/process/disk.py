@@ -10,21 +10,21 @@ from natslab._util.files import write_atomic
 from natslab.errors import ServerError
 
 _EXPLANATIONS = {
-    errno.ENOSPC: ("the disk is full", "Free some space there, or give a folder on another disk."),
-    errno.EDQUOT: ("your quota is used up", "Free some space there, or give a folder on another disk."),
-    errno.EROFS: ("that disk is read-only", "Give a folder on a disk that can be written."),
-    errno.EACCES: ("you may not write there", "Give a folder that belongs to you."),
-    errno.EPERM: ("you may not write there", "Give a folder that belongs to you."),
-    errno.ENOTDIR: ("that is not a folder", "Give a folder."),
-    errno.EEXIST: ("that is not a folder", "Give a folder."),
-    errno.ENAMETOOLONG: ("that name is too long", "Give a shorter one."),
-    errno.EMFILE: ("too many files are open", "Close some, or raise the limit (ulimit -n)."),
+    errno.ENOSPC: ("the disk is full", "Free some space, or use a folder on another disk."),
+    errno.EDQUOT: ("your disk quota is exceeded", "Free some space, or use a folder on another disk."),
+    errno.EROFS: ("the file system is read-only", "Use a folder on a writable disk."),
+    errno.EACCES: ("permission denied", "Use a folder that you can write to."),
+    errno.EPERM: ("permission denied", "Use a folder that you can write to."),
+    errno.ENOTDIR: ("it is not a folder", "Specify a folder."),
+    errno.EEXIST: ("it is not a folder", "Specify a folder."),
+    errno.ENAMETOOLONG: ("the name is too long", "Use a shorter name."),
+    errno.EMFILE: ("too many files are open", "Close some files, or raise the limit (ulimit -n)."),
 }
 
 
 def write_error(path: str | Path, code: int) -> ServerError:
     """Return the ServerError for a write to `path` that failed with the errno `code`."""
-    reason, hint = _EXPLANATIONS.get(code, (os.strerror(code).lower(), "Give another folder."))
+    reason, hint = _EXPLANATIONS.get(code, (os.strerror(code).lower(), "Use another folder."))
     return ServerError(f"{path} cannot be written: {reason}.", hint)
 
 

@@ -139,7 +139,7 @@ class Server:
                 "up",
                 "frozen",
                 "lame duck",
-                hint=f"`%natslab restart {self.name}` starts it anew.",
+                hint=f"To restart it, run `%natslab restart {self.name}`.",
             )
             await self._start()
 
@@ -170,7 +170,7 @@ class Server:
         """
         async with self._lock:
             self._reject_states("down", hint=self._start_hint)
-            self._reject_states("frozen", hint=f"`%natslab thaw {self.name}` lets it go on.")
+            self._reject_states("frozen", hint=f"Resume it with `%natslab thaw {self.name}`.")
             await self._signal(signal.SIGSTOP)
             await self._wait_for_state("frozen", "down", timeout=_SIGNAL_TIMEOUT)
 
@@ -179,7 +179,10 @@ class Server:
         async with self._lock:
             self._reject_states("down", hint=self._start_hint)
             self._reject_states(
-                "up", "lame duck", "starting", hint=f"`%natslab freeze {self.name}` freezes it."
+                "up",
+                "lame duck",
+                "starting",
+                hint=f"Only a frozen server can be thawed. To freeze it, run `%natslab freeze {self.name}`.",
             )
             await self._signal(signal.SIGCONT)
             await self._wait_for_state("up", "lame duck", "down", timeout=_SIGNAL_TIMEOUT)
@@ -193,7 +196,7 @@ class Server:
         async with self._lock:
             self._reject_states("down", hint=self._start_hint)
             self._reject_states(
-                "frozen", "lame duck", "starting", hint="Only a server that is up can say goodbye."
+                "frozen", "lame duck", "starting", hint="Only a server that is up can enter lame duck mode."
             )
             self._stop_reason = "lame duck"
             await self._signal(signal.SIGUSR2)
@@ -225,7 +228,9 @@ class Server:
         except ServerError as e:
             self.program = old
             await self.restart()
-            raise ServerError(e.what, f"It runs {self.version} again; choose another version.") from None
+            raise ServerError(
+                e.what, f"The server is running {self.version} again. Choose another version."
+            ) from None
 
     async def reload(self, new: Config | str | None = None, *, overlay: Settings | None = None) -> None:
         """Reload the running server with a new configuration (1 to 3 ms); None rereads its file.
@@ -249,7 +254,7 @@ class Server:
 
     def mark_removed(self) -> None:
         """Set the state to "removed" and call `on_change`, because the server has left its lab for good."""
-        self._set_state("removed", "taken out of the lab")
+        self._set_state("removed", "removed from the lab")
 
     async def wait_started(self) -> None:
         """Wait until the server's state is no longer "starting"."""
@@ -312,7 +317,7 @@ class Server:
 
     @property
     def _start_hint(self) -> str:
-        return f"`%natslab restart {self.name}` starts it."
+        return f"Start it with `%natslab restart {self.name}`."
 
     @property
     def _conf_path(self) -> Path:
@@ -340,9 +345,9 @@ class Server:
         result = await asyncio.to_thread(config_check.check_file, program, self._conf_path)
         if result.errors:
             raise Refused(
-                f"That version refuses the configuration of {self.name}: "
+                f"That version rejects the configuration of {self.name}: "
                 f"{self._strip_paths(result.errors[0])}.",
-                f"Take that setting out first; `%natslab conf {self.name}` shows it.",
+                f"Remove that setting first. To see the configuration, run `%natslab conf {self.name}`.",
             )
 
     async def _restart(self) -> None:
@@ -403,9 +408,9 @@ class Server:
             ports = await self._wait_for_ports()
         except BaseException as e:  # also an interrupt
             if self.pid:
-                await asyncio.shield(asyncio.ensure_future(self._kill("start given up")))
+                await asyncio.shield(asyncio.ensure_future(self._kill("startup aborted")))
             elif self.state == "starting":
-                self._set_state("down", e.what if isinstance(e, ServerError) else "start given up")
+                self._set_state("down", e.what if isinstance(e, ServerError) else "startup aborted")
             raise
         self.config = dataclasses.replace(self.config, port=_first_port(ports["nats"]))
         self.http = _first_port(ports["monitoring"]) if "monitoring" in ports else None
@@ -429,7 +434,7 @@ class Server:
             if time.monotonic() > deadline:
                 raise ServerError(
                     f"Server {self.name} did not start within {_START_TIMEOUT:.0f} s.",
-                    f"`%natslab log {self.name}` shows how far it came.",
+                    f"See `%natslab log {self.name}` for how far it got.",
                 )
             await asyncio.sleep(_POLL_INTERVAL)
         raise self._startup_error()
@@ -452,16 +457,17 @@ class Server:
             port = re.search(r":(\d+)", reason)
             return ServerError(
                 f"Server {self.name} cannot start: {PORT_IN_USE} {port[1] if port else self.port}.",
-                "End that process, or let the system pick a port: give none.",
+                "Stop that process, or omit the port so that a free one is chosen.",
             )
         if "no space left on device" in reason:
             return ServerError(
-                f"Server {self.name} cannot start: the disk of {self.config.store} is full.",
-                "Free some space there, or give a folder on another disk.",
+                f"Server {self.name} cannot start because the disk that holds {self.config.store} is full.",
+                "Free some space, or use a folder on another disk.",
             )
         return ServerError(
-            f"Server {self.name} did not start: {reason or 'it said nothing'}.",
-            f"`%natslab conf {self.name}` shows its configuration, `%natslab log {self.name}` its log.",
+            f"Server {self.name} did not start: {reason or 'it printed no error'}.",
+            f"Check its configuration with `%natslab conf {self.name}` and its log with `%natslab log "
+            f"{self.name}`.",
         )
 
     def _strip_paths(self, message: str) -> str:
@@ -522,7 +528,7 @@ class Server:
         except TimeoutError:
             raise ServerError(
                 f"Server {self.name} is still {_STATE_PHRASES[self.state]} after {timeout:.0f} s.",
-                f"`%natslab kill {self.name}` ends it at once.",
+                f"Stop it immediately with `%natslab kill {self.name}`.",
             ) from None
 
     def _on_process_event(self, event: str, code: int) -> None:
@@ -584,8 +590,10 @@ class Server:
                 await self._signal(signal.SIGHUP)
                 if overlay is not None:
                     raise ServerError(
-                        f"With this configuration {self.name} no longer answered, so it is taken back.",
-                        "Leave room for natslab's own connections: put such limits on an account.",
+                        f"{self.name} stopped responding with this configuration, so the change was rolled "
+                        "back.",
+                        "natslab needs its own connections to the server, so set such limits on an "
+                        "account instead.",
                     ) from None
             raise
         self.config, self._text, self.overlay = config, custom, new_overlay
@@ -605,7 +613,7 @@ class Server:
             message = f"{match[2]}, in `{line[:120]}`"
         kind = NeedsRestart if "reload" in message and "not support" in message else Refused
         return kind(
-            f"Server {self.name} refused the new configuration: {message}.", refusals.suggest_fix(message)
+            f"Server {self.name} rejected the new configuration: {message}.", refusals.suggest_fix(message)
         )
 
 
@@ -622,8 +630,8 @@ _STATE_PHRASES = {
 def _describe_exit(code: int) -> str:
     """Return a phrase for a process's exit code; a negative code is a signal number."""
     if code < 0:
-        return f"ended by {signal.Signals(-code).name}"
-    return f"ended by itself, code {code}"
+        return f"terminated by {signal.Signals(-code).name}"
+    return f"exited with code {code}"
 
 
 def _first_port(urls: list[str]) -> int:
@@ -637,9 +645,7 @@ def _level_index(level: str) -> int:
     stripped = level.strip()
     name = _LEVELS.get(stripped.upper(), {"warning": "warn"}.get(stripped.lower(), stripped.lower()))
     if name not in names:
-        raise ServerError(
-            f"{level!r} is not a level of a server's log.", f"The levels are {', '.join(names)}."
-        )
+        raise ServerError(f"{level!r} is not a valid log level.", f"The levels are {', '.join(names)}.")
     return names.index(name)
 
 

@@ -108,8 +108,8 @@ class Supervisor:
         if holder is not None:
             owner = "this notebook" if holder == self._owner_pid else f"process {holder or 'unknown'}"
             raise LabError(
-                f"The store folder {store} is in use by another lab, of {owner}.",
-                "Run `%natslab down` there first, or give another folder.",
+                f"The store folder {store} is in use by another lab in {owner}.",
+                "Run `%natslab down` there first, or use another folder.",
             )
 
     async def unlock(self, store: Path) -> None:
@@ -186,7 +186,7 @@ class Supervisor:
                 reply = await future
         except TimeoutError:
             raise ServerError(
-                "The process that looks after the servers of this lab does not answer.",
+                "The supervisor process for this lab's servers is not responding.",
                 "Run `%natslab down`, then `%natslab up`.",
             ) from None
         except (OSError, ValueError):
@@ -250,7 +250,7 @@ class Supervisor:
 def _died_error() -> ServerError:
     """Return the error that the supervisor has died."""
     return ServerError(
-        "The process that looks after the servers of this lab has died, and the servers with it.",
+        "The supervisor process for this lab has died, and its servers stopped with it.",
         "Run `%natslab down`, then `%natslab up`.",
     )
 
@@ -267,8 +267,8 @@ def supervisor() -> Supervisor:
     global _instance
     if not hasattr(os, "fork"):
         raise LabError(
-            "natslab runs on Linux, macOS or WSL, and this is Windows itself.",
-            "Install WSL (wsl --install), and natslab in it.",
+            "natslab runs on Linux, macOS or WSL, but not on native Windows.",
+            "Install WSL (wsl --install), then install natslab inside it.",
         )
     with _lock:
         # Poll too: a supervisor's death goes unnoticed until it has been sent a request.

@@ -65,7 +65,7 @@ class Frame:
                 # SUBJECT REPLY, or with queue groups: SUBJECT + REPLY QUEUE..., SUBJECT | QUEUE...
                 self.reply = args[2] if args[1] == "+" else "" if args[1] == "|" else args[1]
         except IndexError:
-            raise ValueError("a line that lacks words") from None
+            raise ValueError("the protocol line has too few arguments") from None
         self.header, self.payload = body[:header_size], body[header_size:]
 
     def __repr__(self) -> str:
@@ -124,7 +124,7 @@ class Framer:
                 continue
             stop = end + 4 + int(data[rfind(b" ", pos, end) + 1 : end])
             if stop < end:
-                raise ValueError("a size below nothing")
+                raise ValueError("negative message size")
             if stop > length:
                 if starts(prefixes, pos + 5):
                     self._save_partial(data[pos:], stop - pos)

@@ -51,8 +51,8 @@ class Link:
 
     @property
     def description(self) -> str:
-        """A phrase for messages, such as "the wire between n1 and n2"."""
-        return f"the wire between {self.a} and {self.b}"
+        """A phrase for messages, such as "the link between n1 and n2"."""
+        return f"the link between {self.a} and {self.b}"
 
     @property
     def ports(self) -> dict[str, int]:
@@ -129,7 +129,7 @@ class Link:
     async def heal(self) -> None:
         """End a cut, hold or delay, and forward the queued data. Raises LabError if the link is open."""
         async with self._lock:
-            self._reject_states("open", hint="Nothing has to be healed there.")
+            self._reject_states("open", hint="There is nothing to heal.")
             await self._proxy.set_state(self, "open")
 
     async def remove(self) -> None:
@@ -153,13 +153,13 @@ class Link:
 
     @property
     def _heal_hint(self) -> str:
-        return f"`%natslab heal {self.a} {self.b}` makes it whole again."
+        return f"Restore it with `%natslab heal {self.a} {self.b}`."
 
     def _reject_states(self, *states: State, hint: str) -> None:
         """Raise LabError with `hint` if the link is in one of these states."""
         if self.state in states:
-            phrase = {"open": "whole"}.get(self.state, self.state)
-            raise LabError(f"{self.description[0].upper()}{self.description[1:]} is {phrase} already.", hint)
+            phrase = {"open": "intact"}.get(self.state, self.state)
+            raise LabError(f"{self.description[0].upper()}{self.description[1:]} is already {phrase}.", hint)
 
     # called by the proxy
 
@@ -184,5 +184,5 @@ class Link:
                 listener(frame)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
-                    {"message": "a listener of a link raised", "exception": e}
+                    {"message": "a link listener raised an exception", "exception": e}
                 )

@@ -140,11 +140,9 @@ class ProxyProcess(asyncio.BufferedProtocol):
         async with self._start_lock:
             if self._closed or (link is not None and link not in self._link_ids):
                 subject = (
-                    "A wire of this lab"
-                    if link is None
-                    else f"{link.description[0].upper()}{link.description[1:]}"
+                    "The link" if link is None else f"{link.description[0].upper()}{link.description[1:]}"
                 )
-                raise LabError(f"{subject} is no more.", "See: %natslab status")
+                raise LabError(f"{subject} no longer exists.", "Check the lab with %natslab status.")
             if self._transport is None:
                 await self._start()
         self._last_request_id += 1
@@ -157,7 +155,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
                 return await reply
         except TimeoutError:
             raise ServerError(
-                "The process that carries the wires of this lab does not answer.",
+                "The proxy process for this lab's server links is not responding.",
                 "Run `%natslab down`, then `%natslab up --servers 3`.",
             ) from None
         finally:
@@ -185,8 +183,8 @@ class ProxyProcess(asyncio.BufferedProtocol):
             server = await loop.create_unix_server(lambda: self, str(path))
         except OSError as e:
             raise ServerError(
-                f"The wires of this lab cannot be reached in {self._folder}: {e}.",
-                "Let TMPDIR be a folder with a shorter name, and try again.",
+                f"The socket for this lab's link proxy cannot be created in {self._folder}: {e}.",
+                "Set TMPDIR to a folder with a shorter path, and try again.",
             ) from None
         self._decoder = FrameDecoder(self._handle_frame)
         try:
@@ -201,8 +199,9 @@ class ProxyProcess(asyncio.BufferedProtocol):
                 await self._stop()
                 output = (self._folder / "wires").read_text(errors="replace").strip().split("\n")[-1]
                 raise ServerError(
-                    f"The process that carries the wires did not start: {output or 'it does not answer'}.",
-                    "End other programs, and try again.",
+                    "The proxy process for the server links did not start: "
+                    f"{output or 'it is not responding'}.",
+                    "Close some other programs and try again.",
                 )
         finally:
             server.close()
@@ -260,8 +259,8 @@ class ProxyProcess(asyncio.BufferedProtocol):
             if not reply.done():
                 reply.set_exception(
                     ServerError(
-                        "The process that carries the wires of this lab has died.",
-                        "Another takes over; try again.",
+                        "The proxy process for this lab's server links has died.",
+                        "A new one is starting. Try again.",
                     )
                 )
         for link in tuple(self._link_ids):

@@ -13,7 +13,7 @@ from natslab.servers.config.topology import LinkSpec
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import ProxyProcess
 
-_NO_LINKS_HINT = "Start a lab that has some: %natslab down, then %natslab up --servers 3"
+_NO_LINKS_HINT = "Start a lab with links between servers: %natslab down, then %natslab up --servers 3"
 
 
 @dataclass(frozen=True)
@@ -78,11 +78,9 @@ class Wiring:
             return match
         self.links_of()
         if a == b:
-            raise LabError(f"{a} has no wire to itself.", "Name two servers.")
+            raise LabError(f"{a} has no link to itself.", "Specify two different servers.")
         peers = [link.b if link.a == a else link.a for link in self.links_of(LinkEnd.for_server(a))]
-        raise LabError(
-            f"No wire joins {a} and {b}.", f"From {a} one can cut what leads to {join_names(peers)}."
-        )
+        raise LabError(f"There is no link between {a} and {b}.", f"{a} is linked to {join_names(peers)}.")
 
     def between(self, a: LinkEnd, b: LinkEnd) -> list[Link]:
         """Return all links between two ends. Raises LabError if there is none."""
@@ -91,23 +89,30 @@ class Wiring:
         self.links_of()
         if a == b:
             raise LabError(
-                f"{a.name} has no wires to itself.", "Name two clusters, or a cluster and a server."
+                f"{a.name} has no links to itself.",
+                "Specify two different clusters, or a cluster and a server.",
             )
         links = [
             link for (x, y), link in self.links.items() if (a.has(x) and b.has(y)) or (a.has(y) and b.has(x))
         ]
         if not links:
-            raise LabError(f"No wire joins {a.name} and {b.name}.", "See: %natslab view topology")
+            raise LabError(
+                f"There is no link between {a.name} and {b.name}.",
+                "See the links with %natslab view topology.",
+            )
         return links
 
     def links_of(self, end: LinkEnd | None = None) -> list[Link]:
         """Return the links that leave `end`, or all of the lab's. Raises LabError if there is none."""
         links = [link for (x, y), link in self.links.items() if end is None or end.has(x) != end.has(y)]
         if not links and end is not None and end.cluster and self.links:
-            raise LabError(f"No wire leads away from {end.name}.", "It is the only cluster; name a server.")
+            raise LabError(
+                f"{end.name} has no links to other clusters.",
+                "It is the only cluster, so specify a server instead.",
+            )
         if not links:
             raise LabError(
-                f"{end.name if end else 'This lab'} has no wires that can be changed.", _NO_LINKS_HINT
+                f"{end.name if end else 'This lab'} has no links that can be changed.", _NO_LINKS_HINT
             )
         return links
 
@@ -126,7 +131,8 @@ class Wiring:
         faulty = [link for link in links if link.state != "open"]
         if not faulty:
             raise LabError(
-                f"{_describe_links(links, ends)} is whole: there is nothing to heal.", "See: %natslab status"
+                f"{_describe_links(links, ends)} is intact, so there is nothing to heal.",
+                "Check the lab with %natslab status.",
             )
         for link in faulty:
             await link.heal()
@@ -144,9 +150,7 @@ class Wiring:
         if not targets:
             state = links[0].state
             heal = " ".join(["%natslab heal", *(end.name for end in ends)])
-            raise LabError(
-                f"{_describe_links(links, ends)} is {state} already.", f"Make it whole first: {heal}"
-            )
+            raise LabError(f"{_describe_links(links, ends)} is already {state}.", f"Heal it first: {heal}")
         for link in targets:
             await action(link)
         return targets
@@ -154,7 +158,7 @@ class Wiring:
     def _select(self, *ends: LinkEnd) -> list[Link]:
         """Return the links between two ends, those of one end, or all. Raises LabError if there is none."""
         if len(ends) > 2:
-            raise LabError("A wire has two ends.", "Name two servers or clusters, one, or none.")
+            raise LabError("A link has only two ends.", "Specify at most two servers or clusters.")
         return self.between(*ends) if len(ends) == 2 else self.links_of(*ends)
 
     def _notify(self, link: Link) -> None:
@@ -164,12 +168,12 @@ class Wiring:
                 listener(link)
             except Exception as e:
                 asyncio.get_running_loop().call_exception_handler(
-                    {"message": "a listener of wires raised", "exception": e}
+                    {"message": "a link listener raised an exception", "exception": e}
                 )
 
 
 def _describe_links(links: list[Link], ends: tuple[LinkEnd, ...]) -> str:
-    """Return a phrase for these links that can begin a sentence, such as "Every wire of n1"."""
+    """Return a phrase for these links that can begin a sentence, such as "Every link of n1"."""
     if len(ends) == 2:
-        return f"{'The' if len(links) == 1 else 'Every'} wire between {ends[0].name} and {ends[1].name}"
-    return f"Every wire of {ends[0].name}" if ends else "Every wire"
+        return f"{'The' if len(links) == 1 else 'Every'} link between {ends[0].name} and {ends[1].name}"
+    return f"Every link of {ends[0].name}" if ends else "Every link"

@@ -111,7 +111,10 @@ class Certificates:
         Raises LabError for an invalid name or period, or if the lab is down.
         """
         if not (0 < valid <= 50 * _YEAR and abs(starts) <= 50 * _YEAR):
-            raise LabError("A certificate cannot be valid for that time.", "Give a second to 50 years.")
+            raise LabError(
+                "The certificate's validity period is out of range.",
+                "Use a duration between one second and 50 years.",
+            )
         names = (sans,) if isinstance(sans, str) else tuple(sans) or _LOOPBACK
         self._issued[name] = self._sign("issued", name, names, valid, starts, ca)
         return self._issued[name]
@@ -175,8 +178,10 @@ class Certificates:
             if "does not match" not in e.what:
                 raise
             raise ServerError(
-                f"{server.name} refused to reload: the key of {key} does not match the certificate {name}.",
-                "It goes on with its old certificate. Replace certificate and key together.",
+                f"{server.name} rejected the reload because the key of {key} does not match the "
+                f"certificate {name}.",
+                "The server is still using its old certificate. Replace the certificate and the key "
+                "together.",
             ) from None
         self.served[server.name] = self[name]
 
@@ -193,10 +198,13 @@ class Certificates:
         """
         if not _NAME.fullmatch(name):
             raise LabError(
-                f"{name[:70]!r} cannot name a certificate or a CA.", "Use a short word of letters and digits."
+                f"{name[:70]!r} is not a valid name for a certificate or a CA.",
+                "Use a short name of letters and digits.",
             )
         if not self._folder.parent.is_dir():
-            raise LabError("This lab is down, and its certificates are gone.", "Start one: %natslab up --tls")
+            raise LabError(
+                "This lab is down, and its certificates have been deleted.", "Start one: %natslab up --tls"
+            )
         disk.make_folder(self._folder / kind)
         return self._folder / kind / f"{name}.pem", self._folder / kind / f"{name}.key"
 

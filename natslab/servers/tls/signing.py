@@ -88,8 +88,8 @@ def _parse_san(text: str) -> x509.GeneralName:
         return x509.IPAddress(ipaddress.ip_address(text))
     if len(text) > 253 or not _SAN.fullmatch(text):
         raise LabError(
-            f"{text[:60]!r} cannot be a subject alternative name.",
-            "Give a host name, an IP address, an e-mail address or a URI.",
+            f"{text[:60]!r} is not a valid subject alternative name.",
+            "Use a host name, an IP address, an email address or a URI.",
         )
     if "://" in text:
         return x509.UniformResourceIdentifier(text)
