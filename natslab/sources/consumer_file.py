@@ -37,7 +37,7 @@ class ConsumerState(NamedTuple):
 def decode(data: bytes) -> ConsumerState:
     """Decode the bytes of a consumer's state file. Raises ValueError if truncated or in another format."""
     if len(data) < 2 or data[0] != MAGIC or data[1] != VERSION:
-        raise ValueError("not a consumer's state in the format that was measured")
+        raise ValueError("not a consumer state file in a known format")
     offset = 2
 
     def uv() -> int:
@@ -70,9 +70,9 @@ def decode(data: bytes) -> ConsumerState:
             seq = (uv() + floor[1]) & _MASK
             redelivered[seq] = uv()
     except IndexError:
-        raise ValueError("half of a consumer's state") from None
+        raise ValueError("the consumer state is truncated") from None
     if offset != len(data):
-        raise ValueError("more than a consumer's state")
+        raise ValueError("the consumer state has trailing data")
     return ConsumerState(floor, delivered, pending, redelivered)
 
 
@@ -97,7 +97,7 @@ class StateFile:
         except OSError:
             return None  # not written yet, or just being replaced
         if data and (data[0] != MAGIC or data[1:2] != bytes([VERSION])):
-            raise ValueError("a consumer's state in another format")
+            raise ValueError("the consumer state is in an unknown format")
         try:
             state = decode(data)
         except ValueError:

@@ -276,7 +276,9 @@ def _plausible_reason(attempt: Attempt, reason: Reason | None) -> Reason | None:
         return reason
     if reason is None or reason.label not in (NOT_PUSHED, UNKNOWN_ACCOUNT):
         return None
-    return dataclasses.replace(reason, why=f"{reason.why}, and a server looks for such an account for 1.9 s")
+    return dataclasses.replace(
+        reason, why=f"{reason.why}, and the server spends 1.9 s looking for an unknown account"
+    )
 
 
 def _fault_field(reason: Reason | None) -> Data:

@@ -271,7 +271,7 @@ def _parse_records(chunk: bytes, records: list[RawRecord]) -> tuple[int, int]:
         head, number, stamp, subject_length = _HEAD.unpack_from(chunk, pos)
         length = head & 0x7FFFFFFF
         if not _MIN_RECORD + subject_length <= length <= _MAX_RECORD:
-            raise ValueError(f"a record of {length} bytes")
+            raise ValueError(f"invalid record length of {length} bytes")
         if pos + length > end:
             return pos, length
         size = length - _MIN_RECORD - subject_length
@@ -281,7 +281,7 @@ def _parse_records(chunk: bytes, records: list[RawRecord]) -> tuple[int, int]:
         elif head >> 31:
             size -= 4 + struct.unpack_from("<I", chunk, pos + _HEAD.size + subject_length)[0]
             if size < 0:
-                raise ValueError("headers larger than their record")
+                raise ValueError("the headers are larger than their record")
         records.append(RawRecord(number & _SEQ, kind, stamp, size, length, chunk, pos))
         pos += length
     return pos, _MIN_RECORD

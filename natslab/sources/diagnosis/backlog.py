@@ -70,11 +70,11 @@ def _check_filter(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Ca
     """
     if not entry.filters or key.stream.startswith("$MQTT"):  # the server creates these itself
         return None
-    subjects, advice = stream.stored_patterns, "Correct the consumer's filter, or the stream's subjects."
+    subjects, advice = stream.stored_patterns, "Correct the consumer's filter or the stream's subjects."
     dead = [f for f in entry.filters if not any(overlaps(f, subject) for subject in subjects)]
     if dead:
-        evidence = Evidence(dead[0], "is its filter", f"{key.stream} takes {', '.join(subjects)}"[:200])
-        sentence = f"Its filter {dead[0]} can match no subject of the stream."
+        evidence = Evidence(dead[0], "is its filter", f"{key.stream} captures {', '.join(subjects)}"[:200])
+        sentence = f"Its filter {dead[0]} cannot match any of the stream's subjects."
         finding = asset_finding(poll, key, entry, "filter matches nothing", sentence, evidence, advice)
         # It may still be reading what the stream stored under its former subjects.
         finding.level = "note" if len(dead) < len(entry.filters) or entry.get("num_pending") else "trouble"
@@ -127,10 +127,12 @@ def _check_past_end(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> 
         return None
     bars = [Bar([(position, "done")], key.consumer), Bar([(end, "stored")], key.stream)]
     evidence = Evidence(
-        f"sequence {format_int(position)}", f"while the stream ends at {format_int(end)}", bars=bars
+        f"sequence {format_int(position)}", f"but the stream ends at {format_int(end)}", bars=bars
     )
-    sentence = "Is positioned beyond the end of its stream, and skips new messages until it gets there."
-    advice = "Recreate the consumer at a sequence that the stream has."
+    sentence = (
+        "It is positioned past the end of its stream and skips new messages until the stream catches up."
+    )
+    advice = "Recreate the consumer at a sequence number that exists in the stream."
     finding = asset_finding(poll, key, entry, "past the end", sentence, evidence, advice)
     if entry.get("config.opt_start_seq") > end and not stream.delta("state.last_seq"):
         finding.level = "note"
@@ -187,12 +189,16 @@ def _check_evicted(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> C
         if anywhere or position > first + 0.02 * stream.get("state.messages"):
             return None
         evidence = Evidence(
-            format_int(entry.get("num_pending")), "messages wait at the stream's old end", limit
+            format_int(entry.get("num_pending")), "messages pending, next to be removed", limit
         )
     else:
         return None
-    sentence = f"Loses messages: {limit} removes them from {key.stream} before they are delivered."
-    advice = f"Start or speed up its workers, or raise {limit}. Delete the consumer if nobody needs it."
+    sentence = (
+        f"It is losing messages, because {limit} removes them from {key.stream} before they are delivered."
+    )
+    advice = (
+        f"Start or speed up its workers, or raise {limit}. Delete the consumer if it is no longer needed."
+    )
     return Candidate(asset_finding(poll, key, entry, "messages evicted", sentence, evidence, advice))
 
 
@@ -209,10 +215,11 @@ def _check_deliver_group(poll: PollResult, key: Key, entry: Entry, stream: Entry
         for sub in connection.subscriptions if connection.get("account") == key.account else ():
             queue = sub.get("qgroup", "")
             if sub["subject"] == subject and queue != group:
-                evidence = Evidence(format_int(entry.get("num_pending")), "messages wait", f"on {subject}")
+                evidence = Evidence(format_int(entry.get("num_pending")), "messages pending", f"on {subject}")
                 sentence = (
-                    f"Delivers to {_describe_group(group)}, but {connection.get('name') or 'its client'} "
-                    f"subscribes in {_describe_group(queue)}."
+                    f"It delivers to {_describe_group(group)}, but "
+                    f"{connection.get('name') or 'its client'} subscribes with "
+                    f"{_describe_group(queue)}."
                 )
                 advice = "Use the consumer's deliver_group as the subscription's queue group."
                 return Candidate(
@@ -223,7 +230,7 @@ def _check_deliver_group(poll: PollResult, key: Key, entry: Entry, stream: Entry
 
 def _describe_group(name: str) -> str:
     """Return "the queue group NAME", or "no queue group" for an empty name."""
-    return f"the queue group {name}" if name else "no queue group"
+    return f"queue group {name}" if name else "no queue group"
 
 
 def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> Candidate | None:
@@ -237,7 +244,9 @@ def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> C
     if not all(_has_reader(report) and report.get("num_pending") for report in (entry, entry.before)):
         return None
     evidence = Evidence(
-        format_int(entry.get("num_pending")), "messages wait", f"no delivery for {format_elapsed(entry.span)}"
+        format_int(entry.get("num_pending")),
+        "messages pending",
+        f"no delivery for {format_elapsed(entry.span)}",
     )
     paced = (
         entry.get("paused")
@@ -247,9 +256,10 @@ def _check_stalled(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> C
     at_limit = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
     if paced or at_limit or entry.get("config.priority_groups") or has_threshold(entry, *_BACKLOG_THRESHOLDS):
         return None
-    sentence = "Delivers nothing, although messages and a client are waiting."
+    sentence = "It delivers nothing, although messages are pending and a client is waiting."
     advice = (
-        "Check that the client answers flow control, and restart it. Then step down the consumer's leader."
+        "Check that the client replies to flow control messages, and restart it. If that does not "
+        "help, step down the consumer's leader."
     )
     return Candidate(asset_finding(poll, key, entry, "not delivering", sentence, evidence, advice))
 
@@ -269,10 +279,10 @@ def _check_blocked(poll: PollResult, key: Key, entry: Entry, stream: Entry) -> C
         return None
     bars = [Bar([(unacked, "retry" if failing else "flight"), (entry.get("num_pending"), "stored")])]
     evidence = Evidence(
-        format_int(entry.get("num_pending")), f"wait behind {pluralize(unacked, 'pending ack')}", bars=bars
+        format_int(entry.get("num_pending")), f"waiting behind {pluralize(unacked, 'pending ack')}", bars=bars
     )
-    sentence = "Is at max_ack_pending and gets no ack, while its backlog grows."
-    advice = "Raise max_ack_pending. Messages that wait for a delayed retry count towards it."
+    sentence = "It has reached max_ack_pending and receives no acks, so its backlog is growing."
+    advice = "Raise max_ack_pending. Messages that are waiting for a delayed retry count towards the limit."
     finding = asset_finding(poll, key, entry, "blocked", sentence, evidence, advice)
     finding.level = "trouble" if failing >= unacked / 2 else "note"
     return Candidate(finding)
@@ -289,15 +299,16 @@ def _check_falling_behind(poll: PollResult, key: Key, entry: Entry, stream: Entr
     growth = entry.delta("num_pending") if entry.span >= MIN_SPAN else 0
     if delivered > 0 and growth > max(10, 0.25 * delivered):
         rates = (
-            f"{(growth + delivered) / entry.span:.0f}/s arrive, {delivered / entry.span:.0f}/s are delivered"
+            f"{(growth + delivered) / entry.span:.0f}/s arriving, {delivered / entry.span:.0f}/s delivered"
         )
-        evidence = Evidence(format_int(pending), "messages wait", rates)
+        evidence = Evidence(format_int(pending), "messages pending", rates)
         evidence.bars = [Bar([(pending - growth, "stored"), (growth, "used")])]
         limited = 0 < entry.get("config.max_ack_pending") <= entry.get("num_ack_pending")
         advice = (
-            "Add workers or make them faster." + " Raise max_ack_pending, which it has reached." * limited
+            "Add workers or make them faster."
+            + " It has also reached max_ack_pending, so raise that limit." * limited
         )
-        sentence = "Falls behind: messages arrive faster than it takes them."
+        sentence = "It is falling behind, because messages arrive faster than they are consumed."
         return Candidate(
             asset_finding(poll, key, entry, "falling behind", sentence, evidence, advice), note_for=BURST
         )
@@ -321,26 +332,40 @@ def check_unread(poll: PollResult) -> Iterator[Candidate]:
             ):
                 paused.append((waiting, key))
         elif _is_unread(entry) and (limits := _request_limits(entry)):
-            evidence = Evidence(format_int(waiting), "messages wait", limits)
+            evidence = Evidence(format_int(waiting), "messages pending", limits)
             sentence = (
-                f"Delivers nothing: nobody pulls, or the pull requests exceed {limits} and are refused."
+                "It delivers nothing: either no client is pulling, or the pull requests exceed "
+                f"{limits} and are rejected."
             )
-            advice = "Check the worker's log for status 409, and ask for less; or start the worker."
+            advice = (
+                "Start the worker. If it is running, check its log for status 409 and lower the "
+                "limits in its pull requests."
+            )
             yield as_summary(asset_finding(poll, key, entry, "unread", sentence, evidence, advice), 1)
         elif _is_unread(entry):
             idle.append((waiting, key))
         elif entry.get("num_pending") > BACKLOG:
             large.append((waiting, key))
-    advice = "Start its worker, or delete the consumer if nobody needs it."
+    advice = "Start its worker, or delete the consumer if it is no longer needed."
     if idle:
-        yield _summarize_backlogs(poll, idle, "unread", "Nobody reads, while messages come.", advice)
+        yield _summarize_backlogs(
+            poll, idle, "unread", "Messages are arriving, but no client is consuming them.", advice
+        )
     if paused:
         yield _summarize_backlogs(
-            poll, paused, "paused", "Is paused, while messages wait.", "Resume it when the work is done."
+            poll,
+            paused,
+            "paused",
+            "It is paused while messages are pending.",
+            "Resume it once the pause is no longer needed.",
         )
     if large:
         yield _summarize_backlogs(
-            poll, large, "backlog", "Has a large backlog.", "Check that it shrinks in time."
+            poll,
+            large,
+            "backlog",
+            "It has a large backlog.",
+            "Check that the backlog is shrinking fast enough.",
         )
 
 
@@ -373,7 +398,7 @@ def _summarize_backlogs(
     bars = [Bar([(pending, "stored")], key.consumer) for pending, key in backlogs[:2]]
     others = join_names(key.consumer for _, key in backlogs[1:6])
     total = sum(pending for pending, _ in backlogs)
-    evidence = Evidence(format_int(total), "messages wait", others and f"also {others}", bars)
+    evidence = Evidence(format_int(total), "messages pending", others and f"also {others}", bars)
     key = backlogs[0][1]
     return as_summary(
         asset_finding(poll, key, poll.consumers[key], rule, sentence, evidence, advice), len(backlogs)
@@ -405,7 +430,7 @@ def check_uncovered_subjects(poll: PollResult) -> Iterator[Candidate]:
             stored = [
                 s for s in (counts and counts.get("state.subjects")) or {} if not _matches_any(s, filters)
             ]
-            coverage = f"consumers take only {', '.join(filters)}" if filters else "it has no consumer"
+            coverage = f"consumers cover only {', '.join(filters)}" if filters else "it has no consumer"
             finding.evidence.more = (f"on {', '.join(stored[:3])}" if stored else coverage)[:200]
             finding.advice = "Add a consumer for those subjects, or correct the publisher's subject."
             yield Candidate(finding)
@@ -459,7 +484,7 @@ def _check_stranded(poll: PollResult, key: Key, entry: Entry, readers: list[Entr
     evicting = not readers and entry.span >= MIN_SPAN and entry.delta("state.first_seq") > 0
     bars = [Bar([(count, "missing"), (entry.get("state.messages") - count, "stored")])]
     evidence = Evidence(pluralize(count, "message"), "without a consumer", bars=bars)
-    sentence = "Holds jobs that no consumer will get."
+    sentence = "It holds messages that no consumer will receive."
     finding = asset_finding(poll, key, entry, "no consumer", sentence, evidence)
     # A queue without any consumer may be waiting for a batch job that creates its own.
     if not (evicting or (growing and (readers or _has_failing_puller(poll, key)))):
@@ -480,7 +505,7 @@ def _check_dropped(poll: PollResult, key: Key, entry: Entry, readers: list[Entry
     evidence = Evidence(
         f"{format_int(arrived - wanted)} of {format_int(arrived)}", "new messages dropped", bars=bars
     )
-    sentence = "Has interest retention, and drops messages for which there is no consumer."
+    sentence = "It has interest retention and is dropping messages that match no consumer."
     finding = asset_finding(poll, key, entry, "no consumer", sentence, evidence)
     if readers or not _has_failing_puller(poll, key):  # dropping unwanted messages is its purpose
         finding.level = "note"

@@ -56,10 +56,11 @@ def check_flapping(poll: PollResult) -> Iterator[Candidate]:
                 format_int(len(sessions)), "connections in a minute", moments=moments, span=60
             )
             reason = statistics.mode(str(entry.get("reason")) for entry in sessions)
-            sentence = f"Connects again and again, and ends with: {reason}."
+            sentence = f"It keeps reconnecting, and its connections close with the reason: {reason}."
             finding = client_finding(poll, sessions[-1], "reconnects", sentence, evidence)
             finding.advice = (
-                "Keep one connection for the life of the process, and check that it does not crash."
+                "Keep one connection open for the life of the process, and check that the process is "
+                "not crashing."
             )
             # A script that connects, publishes and leaves every few seconds does no harm.
             infrequent = ends[-1] - ends[0] >= SCRIPT_INTERVAL * (len(ends) - 1)
@@ -98,15 +99,20 @@ def check_unanswered(poll: PollResult) -> Iterator[Candidate]:
         e for e in poll.connections.values() if is_waiting(e) and e.get("account") not in explained
     ):
         sent = sum(entry.get("in_msgs") for entry in group)
-        bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "answers")]
-        evidence = Evidence(format_int(sent), "messages sent, no answer ever", bars=bars)
+        bars = [Bar([(sent, "flight")], "sent"), Bar([(sent, "missing")], "replies")]
+        evidence = Evidence(format_int(sent), "messages sent without any reply", bars=bars)
         finding = client_finding(
-            poll, group[0], "never answered", "Asks, and has never got an answer.", evidence
+            poll, group[0], "never answered", "It sends requests but has never received a reply.", evidence
         )
-        finding.advice = "Compare its subject with the responder's, and check imports and permissions."
+        finding.advice = (
+            "Compare its request subject with the responder's, and check imports and permissions."
+        )
         requesters = poll.sample.inboxes if poll.sample else set()
         if not any(sub["subject"] in requesters for entry in group for sub in entry.subscriptions):
-            finding.level, finding.sentence = "note", "Sends, and has got no answer since it connected."
+            finding.level, finding.sentence = (
+                "note",
+                "It sends messages but has received no reply since it connected.",
+            )
         if finding.account == poll.account and poll.sample is None:
             finding.line = "%natslab sample"
         yield Candidate(finding)
@@ -128,13 +134,16 @@ def check_slow_members(poll: PollResult) -> Iterator[Candidate]:
         usual = statistics.median(peer[0] for peer in others) if others else backlog
         # Two readings of six can catch any member at work; three, with the others idle, rarely do.
         if backlog >= 0.5 and usual <= backlog / 10:
-            bars = [Bar([(backlog, "flight")], "it"), Bar([(usual, "flight")], "others")]
+            bars = [Bar([(backlog, "flight")], "this"), Bar([(usual, "flight")], "others")]
             evidence = Evidence(
-                f"about {format_elapsed(latency)}", "for an answer", "requests that wait, on average", bars
+                f"about {format_elapsed(latency)}", "per reply", "average requests waiting", bars
             )
-            sentence = f"Answers {subject} far slower than the rest of its queue group."
+            sentence = f"It replies on {subject} much more slowly than the rest of its queue group."
             finding = client_finding(poll, entry, "slow member", sentence, evidence)
-            finding.advice = "Restart or drain that instance: the server keeps giving it an equal share."
+            finding.advice = (
+                "Restart or drain that instance, because the server keeps sending it an equal share "
+                "of the requests."
+            )
             yield Candidate(finding)
 
 
@@ -174,11 +183,18 @@ def check_service_errors(poll: PollResult) -> Iterator[Candidate]:
             )
             line = command("%nats service stats", name)
             finding = Finding(
-                "service errors", name, "service", "Answers with errors.", line, evidence, "", poll.account
+                "service errors",
+                name,
+                "service",
+                "It is replying with errors.",
+                line,
+                evidence,
+                "",
+                poll.account,
             )
-            finding.advice = "Start with the last error in its statistics."
+            finding.advice = "Start by looking at the last error in its statistics."
             if all(
                 e.span >= MIN_SPAN and not e.delta("num_errors") for e in instances if e.get("num_errors")
             ):
-                finding.level, finding.sentence = "note", "Has answered with errors, but not lately."
+                finding.level, finding.sentence = "note", "It has replied with errors, but not recently."
             yield Candidate(finding)

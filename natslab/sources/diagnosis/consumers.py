@@ -102,7 +102,7 @@ def _check_nak_loop(poll: PollResult, key: Key, entry: Entry) -> Candidate | Non
         f"of {pluralize(unacked, 'message')}",
         bars,
     )
-    sentence = "Naks the same messages for ever, and they come back at once."
+    sentence = "Its worker naks the same messages endlessly, and they are redelivered immediately."
     advice = "Terminate messages that cannot succeed, nak with a delay, and set max_deliver."
     return Candidate(asset_finding(poll, key, entry, "nak loop", sentence, evidence, advice))
 
@@ -123,11 +123,11 @@ def _check_no_acks(poll: PollResult, key: Key, entry: Entry) -> Candidate | None
     if unacked >= limit > 0 and pending and overdue:
         evidence = Evidence(
             f"{format_int(unacked)} of {format_int(limit)}",
-            f"out, no ack for {format_elapsed(silence, hours=True)}",
-            f"{format_int(pending)} more behind them",
+            f"ack pending, no ack for {format_elapsed(silence, hours=True)}",
+            f"{format_int(pending)} more waiting",
             [Bar([(unacked, "flight"), (pending, "stored")])],
         )
-        sentence = "Acks nothing. It gets no new message until it does."
+        sentence = "Its worker is not acking, so no new messages are delivered until it does."
         return Candidate(asset_finding(poll, key, entry, "never acks", sentence, evidence, advice))
     repeated, deliveries = entry.get("num_redelivered"), _above_floor(entry, "consumer_seq")
     if not repeated or count_exhausted(entry) or deliveries < unacked + 2 * repeated:
@@ -140,7 +140,7 @@ def _check_no_acks(poll: PollResult, key: Key, entry: Entry) -> Candidate | None
         f"no ack for {format_elapsed(silence, hours=True)}",
         [Bar([(unacked, "flight"), (deliveries - unacked, "retry")])],
     )
-    sentence = "Acks nothing, and gets the same messages again and again."
+    sentence = "Its worker is not acking, so the same messages keep being redelivered."
     # A new leader has forgotten the time of the last ack.
     forgotten = entry.get("ack_floor.stream_seq") and not entry.get("ack_floor.last_active")
     hold = min(2 * wait, MIN_SPAN) if forgotten else 0.0
@@ -188,8 +188,8 @@ def _check_expires_unacked(poll: PollResult, key: Key, entry: Entry) -> Candidat
     evidence = Evidence(
         pluralize(removed, "message"), "removed without an ack", f"in {format_elapsed(entry.span)}"
     )
-    sentence = f"Acks nothing before {key.stream} removes the messages, so none is delivered again."
-    advice = "Make the worker ack, and let the stream keep messages for longer than ack_wait."
+    sentence = f"{key.stream} removes the messages before they are acked, so none of them is redelivered."
+    advice = "Make the worker ack each message, and have the stream keep messages for longer than ack_wait."
     return Candidate(asset_finding(poll, key, entry, "never acks", sentence, evidence, advice))
 
 
@@ -214,8 +214,10 @@ def _check_max_deliver(poll: PollResult, key: Key, entry: Entry) -> Candidate | 
         f"{format_int(dropped)} in the last {format_elapsed(entry.span)}" if recent and dropped > 0 else "",
         [Bar([(max(0, dropped), "dead"), (succeeded, "done")])],
     )
-    sentence = "Fails on messages until max_deliver, and they are not delivered again."
-    advice = "Find out why the worker fails. Subscribe to the MAX_DELIVERIES advisory to keep such messages."
+    sentence = "Messages keep failing until they reach max_deliver, after which they are not redelivered."
+    advice = (
+        "Find out why the worker fails. Subscribe to the MAX_DELIVERIES advisory to capture these messages."
+    )
     finding = asset_finding(poll, key, entry, "gives up", sentence, evidence, advice)
     if not serious:
         finding.level, finding.sentence = "note", "Some messages reached max_deliver without an ack."
@@ -241,14 +243,22 @@ def _check_redeliveries(poll: PollResult, key: Key, entry: Entry) -> Candidate |
         return None
     bars = [Bar([(messages, "done"), (repeats, "retry")])]
     evidence = Evidence(format_int(deliveries), f"deliveries for {pluralize(messages, 'message')}", bars=bars)
-    sentence = f"Does its work twice: it naks, or {format_interval(wait)} of ack_wait is too short."
-    advice = "Raise ack_wait above the longest job, fetch fewer messages at once, or fix what it naks."
+    sentence = (
+        "Messages are processed more than once: either the worker naks them, or the ack_wait of "
+        f"{format_interval(wait)} is too short."
+    )
+    advice = (
+        "Raise ack_wait above the longest processing time, fetch fewer messages at once, or fix the "
+        "cause of the naks."
+    )
     # By Little's law, how long a message is pending before it comes back. Neither at once nor at the end of
     # ack_wait: that is a nak with a delay, with which programs schedule work on purpose.
     delay = entry.get("num_ack_pending") * (entry.span if recent else entry.age("created")) / repeats
     if MIN_NAK_DELAY <= delay < 0.6 * wait:
-        sentence = f"Puts messages off by about {format_elapsed(delay)}, probably with a delayed nak."
-        advice = "If that is not how it schedules work, find out why the first attempt fails."
+        sentence = (
+            f"Messages are redelivered after about {format_elapsed(delay)}, probably because of delayed naks."
+        )
+        advice = "Unless the worker schedules work this way on purpose, find out why the first attempt fails."
         return as_summary(asset_finding(poll, key, entry, "redelivers", sentence, evidence, advice), 1)
     # One burst, as after a redeploy, leaves the window again; a pattern also shows in lifetime counters.
     lifetime = _first_deliveries(poll, key, entry, recent=False)
@@ -316,12 +326,12 @@ def _check_stuck_floor(poll: PollResult, key: Key, entry: Entry) -> Candidate | 
     evidence = Evidence(
         f"sequence {format_int(floor)}", "is its ack floor", f"{pluralize(unacked, 'ack')} pending"
     )
-    sentence = "Its oldest message is not acked, so the ack floor stands still."
-    advice = "Read the first message above the ack floor. Ack or terminate it, and set max_deliver."
+    sentence = "Its oldest pending message has not been acked, so the ack floor is stuck."
+    advice = "Inspect the first message above the ack floor. Ack or terminate it, and set max_deliver."
     finding = asset_finding(poll, key, entry, "ack floor stuck", sentence, evidence, advice)
     if repeated > 0 and extra >= 5 * repeated and entry.span >= min(2 * wait, MIN_SPAN):
         evidence.more = f"{format_int(extra)} redeliveries of {pluralize(repeated, 'message')}"
-        finding.sentence = "Gets the same message again and again, so the ack floor stands still."
+        finding.sentence = "The same message keeps being redelivered, so the ack floor is stuck."
         # A backoff or max_deliver shows that retries are intended, and a delayed nak looks the same.
         planned = entry.get("config.backoff") or entry.get("config.max_deliver") > 0
         return Candidate(finding, note_for=0.0 if entry.span >= 2 * wait and not planned else STUCK_AFTER)

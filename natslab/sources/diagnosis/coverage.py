@@ -5,7 +5,7 @@ from __future__ import annotations
 from natslab._util.text import join_names
 from natslab.sources.diagnosis.reports import MIN_SPAN, PollResult
 
-TRENDS = "growth, stalls and error rates, which need two reports 10 s apart"
+TRENDS = "growth, stalls and error rates, which require two reports 10 s apart"
 
 
 def list_checked(poll: PollResult) -> list[str]:
@@ -31,23 +31,23 @@ def list_unchecked(poll: PollResult) -> list[str]:
     """Return a phrase for each thing that the poll could not check, with the reason."""
     phrases = list(poll.unchecked)
     if not poll.varz:
-        phrases.append("servers, their links and refused logins, which need the system account")
+        phrases.append("servers, their links and refused logins, which require the system account")
     if unreached := sorted(
         {link.peer for link in poll.links if link.peer} - poll.servers.keys() - poll.silent.keys()
     ):
         names = join_names(unreached) if len(unreached) < 4 else f"{len(unreached)} servers"
-        phrases.append(f"{names}, which this system account does not reach")
+        phrases.append(f"{names}, which this system account cannot reach")
     if not poll.services_polled:
-        phrases.append("services, which need an account's login that may ask $SRV.STATS")
+        phrases.append("services, which require an account user that may publish to $SRV.STATS")
     filtered = {
         key._replace(consumer="") for key, entry in poll.consumers.items() if entry.is_filtered_and_read
     }
     if filtered - poll.subject_counts.keys():
-        phrases.append("redeliveries behind some filters, which need the stream's subject counts")
+        phrases.append("redeliveries on some filtered consumers, which require the stream's subject counts")
     if "streams" in poll.seen:
-        phrases.append("terminated messages and refused publishes, which no report counts")
+        phrases.append("terminated messages and rejected publishes, which the server does not count")
     if poll.sample is None:
-        phrases.append("subjects without a subscriber, which need a sample")
+        phrases.append("subjects without a subscriber, which require a traffic sample")
     if poll.observed_for < MIN_SPAN:
         phrases.append(TRENDS)
     return phrases

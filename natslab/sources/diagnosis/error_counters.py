@@ -29,29 +29,35 @@ _ORDINARY = (
 )  # fmt: skip
 #: Every other reason is an error too, also one that a newer server adds.
 _REASONS = {
-    "Authentication Failure": CloseReason("Check the client's credentials; the server's log names the user."),
+    "Authentication Failure": CloseReason(
+        "Check the client's credentials. The server log shows the user name."
+    ),
     "Maximum Connections Exceeded": CloseReason(
-        "Raise max_connections, or find the client that leaks them.", 1
+        "Raise max_connections, or find the client that is leaking connections.", 1
     ),
     "Maximum Account Connections Exceeded": CloseReason("Raise the account's max_connections.", 1),
     "Maximum Message Payload Exceeded": CloseReason(
-        "Send smaller messages, or raise max_payload everywhere.", 2
+        "Send smaller messages, or raise max_payload on every server.", 2
     ),
     "Maximum Control Line Exceeded": CloseReason("Raise max_control_line, or shorten subjects and JWTs.", 2),
-    "Maximum Subscriptions Exceeded": CloseReason("Raise max_subscriptions, or unsubscribe.", 2),
-    "Stale Connection": CloseReason(
-        "It did not answer pings: look for a blocked event loop, or an idle timeout."
+    "Maximum Subscriptions Exceeded": CloseReason(
+        "Raise max_subscriptions, or remove unused subscriptions.", 2
     ),
-    "Duplicate Client ID": CloseReason("Give each MQTT client an ID of its own."),
+    "Stale Connection": CloseReason(
+        "The client did not respond to pings. Look for a blocked event loop or an idle timeout."
+    ),
+    "Duplicate Client ID": CloseReason("Give each MQTT client a unique ID."),
     "Credentials Revoked": CloseReason("Issue new credentials, or stop the client."),
     # Short-lived credentials are closed on purpose, and a load balancer's TCP probe never logs in.
     "Authentication Expired": CloseReason("Check that the client renews its credentials.", 0),
-    "Authentication Timeout": CloseReason("Unless it is a TCP probe, raise the authorization timeout.", 0),
+    "Authentication Timeout": CloseReason(
+        "Unless the client is a TCP probe, raise the authorization timeout.", 0
+    ),
     "TLS Handshake Failure": CloseReason(
-        "Unless it is a TCP probe, check its TLS settings and certificate.", 0
+        "Unless the client is a TCP probe, check its TLS settings and certificate.", 0
     ),
 }
-_DEFAULT_REASON = CloseReason("The server's log has the details of each.")
+_DEFAULT_REASON = CloseReason("See the server log for details of each connection.")
 
 
 def is_error(connection: Entry) -> bool:
@@ -87,18 +93,28 @@ def _make_close_finding(poll: PollResult, reason: str, closes: list[Entry]) -> C
     evidence = Evidence(times, f"closed: {reason}", moments=moments[:40], span=600)
     if reason == "Slow Consumer":
         evidence.words = "closed as a slow consumer"
-        rule, sentence = "slow consumer", "Reads too slowly: the server cut it off, and messages are lost."
+        rule, sentence = (
+            "slow consumer",
+            "It reads too slowly, so the server disconnected it and messages were lost.",
+        )
         advice = "Read faster, share the load in a queue group, or use a JetStream consumer."
         serious = len(closes) >= 3
     else:
-        rule, sentence = "closed by the server", f"The server closes its connections: {reason}."
+        rule, sentence = (
+            "closed by the server",
+            f"The server closes its connections with the reason: {reason}.",
+        )
         advice, threshold = _REASONS.get(reason, _DEFAULT_REASON)
         servers_named = {entry.server for entry in closes}
         if closes[-1].get("type") == "mqtt" and reason == "Protocol Violation":
-            advice = "Check that its account has JetStream, which MQTT needs; the server's log has the cause."
+            advice = (
+                "Check that its account has JetStream enabled, which MQTT requires. The server log "
+                "shows the cause."
+            )
         elif reason == "Authentication Failure" and len(servers_named) == 1 < len(poll.varz):
             advice += (
-                f" Only {closes[-1].server} refuses it: compare its users or account JWTs with the others'."
+                f" Only {closes[-1].server} rejects it, so compare that server's users or account JWTs "
+                "with those of the others."
             )
         # A peer that does not speak NATS, such as a scanner or an HTTP probe, is harmless.
         is_nats = any(entry.get("lang") or entry.get("mqtt_client") or entry.is_leafnode for entry in closes)
@@ -128,8 +144,10 @@ def check_api_errors(poll: PollResult) -> Iterator[Candidate]:
             f"in {format_elapsed(entry.span)}",
             bars,
         )
-        finding = account_finding(poll, account, "API errors", "Its JetStream API requests fail.", evidence)
-        finding.advice = "The advisories name each request and its error: nats events --js-advisory"
+        finding = account_finding(
+            poll, account, "API errors", "Its JetStream API requests are failing.", evidence
+        )
+        finding.advice = "The advisories show each request and its error: nats events --js-advisory"
         finding.level = "trouble" if failed > 0.6 * total else "note"
         # Without direct get, a lookup of a missing key counts as an error, and a hit is not counted at all.
         lookups = [
@@ -141,7 +159,7 @@ def check_api_errors(poll: PollResult) -> Iterator[Candidate]:
         ]
         if lookups:
             finding.level = "note"
-            finding.sentence += f" They may be lookups of missing keys in {lookups[0]}."
+            finding.sentence += f" These may be lookups of missing keys in {lookups[0]}."
         yield Candidate(finding)
 
 
@@ -155,26 +173,26 @@ class ErrorCounter(NamedTuple):
     serious: bool = True
 
 
-_NETWORK = "Check the network between the servers, and the other server's load."
+_NETWORK = "Check the network between the servers and the load on the other server."
 _COUNTERS = (
     *(
         ErrorCounter(f"{stats}.{field}", f"{kind} {label}", f"{sentence} {kind}.", _NETWORK)
         for stats, label, sentence in (
-            ("slow_consumer_stats", "were slow consumers", "Cannot send fast enough over its"),
-            ("stale_connection_stats", "went stale", "Gets no answer to pings on its"),
+            ("slow_consumer_stats", "were slow consumers", "It cannot send fast enough over its"),
+            ("stale_connection_stats", "went stale", "It gets no response to pings on its"),
         )
         for field, kind in (("routes", "routes"), ("gateways", "gateways"), ("leafs", "leafnodes"))
     ),
     ErrorCounter(
         "pinned_account_fails",
         "logins refused",
-        "Refuses accounts that are not pinned.",
+        "It rejects logins from accounts that are not pinned.",
         "Add the account to resolver_pinned_accounts.",
     ),
     ErrorCounter(
         "stalled_clients",
         "stalls",
-        "Slows publishers down, because a subscriber does not keep up.",
+        "It is slowing publishers down because a subscriber cannot keep up.",
         "Look for the connection with the most pending bytes.",
         serious=False,
     ),
@@ -202,11 +220,11 @@ def check_slow_consumer_counts(poll: PollResult) -> Iterator[Candidate]:
         if total := entry.get("slow_consumers"):
             grown = entry.delta("slow_consumers")
             evidence = Evidence(
-                format_int(total), f"slow consumers on {entry.server}", f"{format_int(grown)} just now"
+                format_int(total), f"slow consumers on {entry.server}", f"{format_int(grown)} new"
             )
-            sentence = "Has had clients that read too slowly, and lost messages."
+            sentence = "Some of its clients have read too slowly and lost messages."
             finding = account_finding(poll, poll.account, "slow consumer", sentence, evidence)
             finding.line = "%nats account report statistics"
-            finding.advice = "The server's log names them, as does a login of the system account."
+            finding.advice = "To identify them, check the server log or log in to the system account."
             finding.level = "trouble" if grown > 0 else "note"
             yield Candidate(finding)

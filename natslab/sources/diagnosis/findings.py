@@ -83,7 +83,7 @@ def client_finding(poll: PollResult, entry: Entry, rule: str, sentence: str, evi
     """Return a finding about an open or closed connection of a client or leafnode."""
     name, account = entry.client_name, entry.get("account")
     kind = "leafnode" if entry.is_leafnode else "MQTT client" if entry.get("type") == "mqtt" else "client"
-    kind = kind if name else f"{kind}s without a name"
+    kind = kind if name else f"unnamed {kind}s"
     # A refused connection is in no account, which the server reports as the global one.
     if account != poll.account and not str(entry.get("reason")).startswith(("Authentication", "TLS")):
         kind += f" in {poll.account_name(account)}"

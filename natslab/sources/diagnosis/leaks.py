@@ -35,9 +35,15 @@ def check_subscriptions(poll: PollResult) -> Iterator[Candidate]:
             continue
         evidence = _growth_evidence(total, grown, "subscriptions", entry.span)
         finding = client_finding(
-            poll, entry, "subscription leak", "Keeps adding inboxes, and ends none.", evidence
+            poll,
+            entry,
+            "subscription leak",
+            "It keeps adding inbox subscriptions and never removes them.",
+            evidence,
         )
-        finding.advice = "Unsubscribe after each request, and stop each watcher or consumer that it starts."
+        finding.advice = (
+            "Unsubscribe after each request, and stop every watcher or consumer that the client starts."
+        )
         yield Candidate(finding)
 
 
@@ -47,9 +53,9 @@ def check_consumers(poll: PollResult) -> Iterator[Candidate]:
         total, grown = entry.get("state.consumer_count"), entry.delta("state.consumer_count")
         if total >= MIN_COUNT and grown >= _MIN_GROWTH and entry.span >= MIN_SPAN:
             evidence = _growth_evidence(total, grown, "consumers", entry.span)
-            advice = "Reuse consumers and watchers, or delete them; set an inactive_threshold."
+            advice = "Reuse or delete consumers and watchers, and set an inactive_threshold."
             finding = asset_finding(
-                poll, key, entry, "consumer leak", "Gets more and more consumers.", evidence, advice
+                poll, key, entry, "consumer leak", "Its number of consumers keeps growing.", evidence, advice
             )
             yield Candidate(finding, note_for=BURST)
 
@@ -70,9 +76,9 @@ def check_connections(poll: PollResult) -> Iterator[Candidate]:
         )
         if (grown := sum(entry.before is None for entry in entries)) >= _MIN_GROWTH and not ended:
             evidence = _growth_evidence(len(entries), grown, "open connections", span)
-            sentence = "Keeps opening connections, and closes none."
+            sentence = "It keeps opening connections and never closes them."
             finding = client_finding(poll, entries[0], "connection leak", sentence, evidence)
-            finding.advice = "Share one connection in each process, or close each after use."
+            finding.advice = "Share one connection per process, or close each connection after use."
             yield Candidate(finding, note_for=BURST)
 
 
@@ -94,10 +100,10 @@ def check_unlimited_streams(poll: PollResult) -> Iterator[Candidate]:
         grown = max(0, entry.delta("state.bytes"))
         detail = f"{format_size(grown)} more in {format_elapsed(entry.span)}"
         evidence = Evidence(
-            format_size(stored), "kept", detail, [Bar([(stored - grown, "stored"), (grown, "used")])]
+            format_size(stored), "stored", detail, [Bar([(stored - grown, "stored"), (grown, "used")])]
         )
-        sentence = "Grows, and has no limit of size, count or age."
-        advice = "Set max_age or max_bytes, unless it has to keep everything."
+        sentence = "It is growing and has no size, count or age limit."
+        advice = "Set max_age or max_bytes, unless the stream must keep everything."
         yield as_summary(
             asset_finding(poll, key, entry, "no limits", sentence, evidence, advice), len(growing)
         )

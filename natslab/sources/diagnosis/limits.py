@@ -88,32 +88,34 @@ def _allows_single_pull(poll: PollResult, resource: Resource, limit: Limit) -> b
     return bool(resource.entry.get(limit.allowed) == 1)
 
 
-_PUBLISHES, _NEW_STREAMS = "what is published", "new streams with max_bytes"
+_PUBLISHES, _NEW_STREAMS = "new messages", "new streams with max_bytes"
 _STATS, _CONFIG = "jetstream.stats", "jetstream.config"
 
 # max_ack_pending is not here: a healthy consumer often runs at it. `consumers.check_acks` covers it.
 # fmt: off
 LIMITS = (
     Limit("server", "max_file_store", f"{_STATS}.storage", f"{_CONFIG}.max_storage",
-          "what is published to file streams", _is_fully_reserved, "file"),
+          "new messages for file streams", _is_fully_reserved, "file"),
     Limit("server", "max_memory_store", f"{_STATS}.memory", f"{_CONFIG}.max_memory",
-          "what is published to memory streams", _is_fully_reserved, "memory"),
+          "new messages for memory streams", _is_fully_reserved, "memory"),
     Limit("server", "max_connections", "connections", "max_connections", "new connections"),
     Limit("server", "max_ha_assets", f"{_STATS}.ha_assets", "jetstream.limits.max_ha_assets",
           "new replicated streams and consumers", creation=True),
-    Limit("server", "max_file_store, by reservations", f"{_STATS}.reserved_storage", f"{_CONFIG}.max_storage",
+    Limit("server", ("max_file_store, "
+"including reservations"), f"{_STATS}.reserved_storage", f"{_CONFIG}.max_storage",
           _NEW_STREAMS, storage="file", creation=True),
-    Limit("server", "max_memory_store, by reservations", f"{_STATS}.reserved_memory", f"{_CONFIG}.max_memory",
+    Limit("server", ("max_memory_store, "
+"including reservations"), f"{_STATS}.reserved_memory", f"{_CONFIG}.max_memory",
           _NEW_STREAMS, storage="memory", creation=True),
     Limit("account", "max_file", "storage", "limits.max_storage",
-          "what is published to file streams", _is_fully_reserved, "file"),
+          "new messages for file streams", _is_fully_reserved, "file"),
     Limit("account", "max_mem", "memory", "limits.max_memory",
-          "what is published to memory streams", _is_fully_reserved, "memory"),
+          "new messages for memory streams", _is_fully_reserved, "memory"),
     Limit("account", "max_connections", "connections", "limits.max_connections", "new connections"),
     Limit("account", "max_streams", "streams", "limits.max_streams", "new streams", creation=True),
-    Limit("account", "max_file, by reservations", "reserved_storage", "limits.max_storage",
+    Limit("account", "max_file, including reservations", "reserved_storage", "limits.max_storage",
           _NEW_STREAMS, storage="file", creation=True),
-    Limit("account", "max_mem, by reservations", "reserved_memory", "limits.max_memory",
+    Limit("account", "max_mem, including reservations", "reserved_memory", "limits.max_memory",
           _NEW_STREAMS, storage="memory", creation=True),
     Limit("stream", "max_bytes", "state.bytes", "config.max_bytes",
           _PUBLISHES, _discards_old_or_sealed, "own"),
@@ -178,7 +180,7 @@ def _check_limit(poll: PollResult, resource: Resource, limit: Limit) -> Candidat
     if limit.by_design(poll, resource, limit):
         return None
     fmt = format_size if limit.storage else format_int
-    unit = "kept" if resource.scope == "stream" and not limit.creation else "used"
+    unit = "stored" if resource.scope == "stream" and not limit.creation else "used"
     bars = [Bar([(used, "used"), (max(0, allowed - used), "free")])]
     evidence = Evidence(f"{fmt(used)} of {fmt(allowed)}", unit, limit.setting, bars)
     free = allowed - used
@@ -186,24 +188,26 @@ def _check_limit(poll: PollResult, resource: Resource, limit: Limit) -> Candidat
     def make_finding(rule: str, sentence: str, level: Literal["trouble", "note"] = "trouble") -> Finding:
         """Return a finding about this resource and limit, with advice to raise the limit."""
         result = _resource_finding(poll, resource, rule, sentence, evidence)
-        result.level, result.advice = level, f"Raise {limit.setting.partition(',')[0]}, or use less of it."
+        result.level, result.advice = level, f"Raise {limit.setting.partition(',')[0]}, or reduce usage."
         if limit.used == "connections" and (busiest := _describe_top_client(poll, resource)):
             result.advice = f"{result.advice} {busiest}"
         return result
 
     if limit.creation:
-        sentence = f"Is at {limit.setting}, so {limit.refused} are refused."
+        sentence = f"It has reached {limit.setting}, so {limit.refused} are rejected."
         level: Literal["trouble", "note"] = "trouble" if _requests_fail(poll, resource) else "note"
         return Candidate(make_finding("at limit", sentence, level)) if free <= 0 else None
     if free < _unit_cost(poll, resource, limit):
         if resource.scope == "stream" and _is_drained(poll, resource):
             return Candidate(
-                make_finding("full", "Is full, and accepts only as much as is consumed.", "note")
+                make_finding(
+                    "full", "It is full and accepts new messages only as fast as they are consumed.", "note"
+                )
             )
         if resource.scope == "stream":
-            return Candidate(make_finding("full", f"Is full, and refuses {limit.refused}."))
+            return Candidate(make_finding("full", f"It is full and rejects {limit.refused}."))
         return Candidate(
-            make_finding("full", f"Is at {limit.setting}, and {limit.refused} {_is_or_are(limit)} refused.")
+            make_finding("full", f"It has reached {limit.setting}, so {limit.refused} are rejected.")
         )
     nearly = used > NEARLY_FULL * allowed
     rate = entry.delta(limit.used) / entry.span if entry.span >= MIN_RATE_SPAN else 0
@@ -211,10 +215,10 @@ def _check_limit(poll: PollResult, resource: Resource, limit: Limit) -> Candidat
     only_grows = entry.get("config.retention") == "limits" and not entry.get("config.max_age")
     if rate > 0 and free / rate < SOON and (nearly or only_grows) and not _is_drained(poll, resource):
         evidence.more = f"{limit.setting} in about {format_elapsed(free / rate)}"
-        sentence = f"Full within the hour. Then it refuses {limit.refused}."
+        sentence = f"It will be full within an hour and will then reject {limit.refused}."
         return Candidate(make_finding("filling", sentence), 0.0 if nearly else BURST)
     if nearly and resource.scope != "consumer":
-        sentence = f"Is close to {limit.setting}, at which {limit.refused} {_is_or_are(limit)} refused."
+        sentence = f"It is close to {limit.setting}, at which point {limit.refused} are rejected."
         return Candidate(make_finding("nearly full", sentence, "note"))
     return None
 
@@ -228,13 +232,10 @@ def _describe_top_client(poll: PollResult, resource: Resource) -> str:
         if resource.key.account in ("", entry.get("account"))
     )
     return "".join(
-        f"{name} has {format_int(count)} of them." for name, count in names.most_common(1) if count > 1
+        f"{name} has {format_int(count)} of the connections."
+        for name, count in names.most_common(1)
+        if count > 1
     )
-
-
-def _is_or_are(limit: Limit) -> str:
-    """Return "is" or "are", whichever agrees with `limit.refused`."""
-    return "is" if limit.refused.startswith("what") else "are"
 
 
 def _resource_finding(
@@ -329,12 +330,12 @@ def check_expiry(poll: PollResult) -> Iterator[Candidate]:
         if any(end for end, _ in ends):
             end, peers = min(pair for pair in ends if pair[0])
             finding = server_finding(entry.server, "expiry", "", Evidence("", ""))
-            finding.advice = "Renew the certificate, and reload the server."
+            finding.advice = "Renew the certificate and reload the server."
             yield from _check_expiring(finding, f"Its TLS certificate for {peers}", end - poll.at)
     for (account, _, _), entry in poll.accounts.items():
         if end := entry.get("expires"):
             finding = account_finding(poll, account, "expiry", "", Evidence("", ""))
-            finding.advice = "Issue the account's JWT with a later expiry, and push it."
+            finding.advice = "Reissue the account JWT with a later expiry, then push it."
             yield from _check_expiring(finding, "Its JWT", end - poll.at)
 
 
@@ -351,5 +352,5 @@ def _check_expiring(finding: Finding, subject: str, seconds_left: float) -> Iter
     if seconds_left > 0:  # short lifetimes with automatic renewal are common
         finding.level, finding.sentence = "note", f"{subject} expires within a week."
     else:
-        finding.sentence = f"{subject} has expired: new connections fail."
+        finding.sentence = f"{subject} has expired, so new connections fail."
     yield Candidate(finding)

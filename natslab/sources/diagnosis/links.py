@@ -50,10 +50,12 @@ def check_routes(poll: PollResult) -> Iterator[Candidate]:
             if (name, "route") in poll.link_reports
             else []
         )
-        far_end = join_names(unreached[:3]) if unreached else "a server that its configuration names"
-        sentence = f"Has no route to {far_end}, so some clients and streams of {cluster} are out of reach."
+        far_end = join_names(unreached[:3]) if unreached else "a server listed in its configuration"
+        sentence = f"It has no route to {far_end}, so some clients and streams in {cluster} are unreachable."
         finding = server_finding(name, "route down", sentence, evidence, "%nats server report routes")
-        finding.advice = "Check that each route's server runs, with the same cluster name and credentials."
+        finding.advice = (
+            "Check that each route's server is running and uses the same cluster name and credentials."
+        )
         yield Candidate(finding, servers.RESTART_GRACE)
 
 
@@ -86,13 +88,19 @@ def check_gateways(poll: PollResult) -> Iterator[Candidate]:
     for (cluster, remote), names in lacking.items():
         members = sum(server.get("cluster") == cluster for server in poll.servers.values())
         detail = f"gateway URLs: {', '.join(sorted(urls[remote]))}"
-        evidence = _link_evidence(members - len(names), members, f"servers of {cluster} reach it", detail)
-        sentence = f"No gateway connection from {join_names(sorted(names, key=natural_key)[:3])}: "
-        sentence += "its servers have stopped answering." if remote in down else "messages do not get there."
+        evidence = _link_evidence(members - len(names), members, f"servers in {cluster} reach it", detail)
+        sentence = (
+            f"There is no gateway connection to it from {join_names(sorted(names, key=natural_key)[:3])}"
+        )
+        sentence += (
+            ", because its servers have stopped responding."
+            if remote in down
+            else ", so messages do not reach it."
+        )
         line = "%nats server report gateways"
         finding = Finding("gateway down", remote, f"gateway of {cluster}", sentence, line, evidence, names[0])
         finding.advice = (
-            "Check the gateway's name, URLs, TLS and credentials; the server's log has the error."
+            "Check the gateway's name, URLs, TLS settings and credentials. The server log shows the error."
         )
         yield Candidate(finding, servers.RESTART_GRACE)
 
@@ -106,10 +114,10 @@ def check_gateway_members(poll: PollResult) -> Iterator[Candidate]:
     for name, varz in poll.varz.items():
         cluster = poll.servers[name].get("cluster")
         if cluster in joined and not (varz.get("gateway") or {}).get("name"):
-            evidence = Evidence("No gateway", "in its configuration", f"other servers of {cluster} have one")
-            sentence = "Is not part of the supercluster: its clients do not reach the other clusters."
+            evidence = Evidence("No gateway", "in its configuration", f"other servers in {cluster} have one")
+            sentence = "It is not part of the supercluster, so its clients cannot reach the other clusters."
             finding = server_finding(name, "gateway down", sentence, evidence, "%nats server report gateways")
-            finding.advice = "Give it the same gateway block as the rest of its cluster, and restart it."
+            finding.advice = "Give it the same gateway block as the rest of its cluster, then restart it."
             yield Candidate(finding, servers.RESTART_GRACE)  # during a rollout some have it and some do not
 
 
@@ -132,15 +140,18 @@ def check_duplicate_leafnodes(poll: PollResult) -> Iterator[Candidate]:
         if leaf not in reported and (certain or (len(set(names)) > 1 and not any(clusters))):
             reported.add(leaf)
             evidence = Evidence(
-                str(len(names)), f"links of {poll.account_name(account)}", f"to {join_names(sorted(names))}"
+                str(len(names)), f"links for {poll.account_name(account)}", f"to {join_names(sorted(names))}"
             )
             sentence = (
-                "Has several links for one account. Into one cluster, they deliver every message twice."
+                "It has several leafnode links for one account. If they lead to the same cluster, "
+                "every message is delivered twice."
             )
             finding = server_finding(
                 leaf, "leafnode loop", sentence, evidence, "%nats server report leafnodes"
             )
-            finding.advice = "Use one remote for each cluster, with all its servers under `urls`."
+            finding.advice = (
+                "Use one remote per cluster, and list all of that cluster's servers under `urls`."
+            )
             finding.level = "trouble" if certain else "note"
             yield Candidate(finding)
 
@@ -160,9 +171,12 @@ def check_leafnodes(poll: PollResult) -> Iterator[Candidate]:
         urls = sorted({url for remote in suspects for url in remote.get("urls") or []})
         accounts = sorted({poll.account_name(remote.get("local_account") or "$G") for remote in suspects})
         evidence = _link_evidence(connected, len(remotes), "remotes are connected", f"hub: {', '.join(urls)}")
-        sentence = f"A leafnode remote of {' or '.join(accounts[:3])} is not connected to its hub."
+        sentence = f"A leafnode remote for account {' or '.join(accounts[:3])} is not connected to its hub."
         finding = server_finding(name, "leafnode down", sentence, evidence, "%nats server report leafnodes")
-        finding.advice = "Check the remote's URL, TLS and credentials; this server's log has the hub's error."
+        finding.advice = (
+            "Check the remote's URL, TLS settings and credentials. This server's log shows the error "
+            "from the hub."
+        )
         yield Candidate(finding, servers.RESTART_GRACE)
 
 
@@ -174,10 +188,11 @@ def check_imports(poll: PollResult) -> Iterator[Candidate]:
             evidence = Evidence(
                 pluralize(len(subjects), "import"), "not in effect", ", ".join(subjects)[:200]
             )
-            sentence = f"Its import of {subjects[0]} does not work, so those messages do not arrive."
+            sentence = f"Its import of {subjects[0]} is not working, so those messages do not arrive."
             finding = account_finding(poll, account, "import broken", sentence, evidence)
             finding.advice = (
-                "Check that the other account exports it, and the activation token of a private one."
+                "Check that the other account exports the subject. For a private export, check the "
+                "activation token too."
             )
             yield Candidate(finding, servers.RESTART_GRACE)
 
@@ -197,11 +212,15 @@ def check_stalled_connections(poll: PollResult) -> Iterator[Candidate]:
         if read > entry.before.get("pending_bytes") or pending < 65536:
             continue
         evidence = Evidence(
-            format_size(pending), "wait in the server", f"max_pending is {format_size(limit)}" * bool(limit)
+            format_size(pending),
+            "buffered in the server",
+            f"max_pending is {format_size(limit)}" * bool(limit),
         )
-        sentence = "Does not keep up with what it is sent. The server will close it as a slow consumer."
+        sentence = (
+            "It is not keeping up with the messages sent to it. The server will close it as a slow consumer."
+        )
         finding = client_finding(poll, entry, "not reading", sentence, evidence)
-        finding.advice = "Check its process and the network path, or let it subscribe to less."
+        finding.advice = "Check its process and the network path, or have it subscribe to fewer subjects."
         yield Candidate(finding)
 
 

@@ -50,17 +50,21 @@ def _check_origin_lost(poll: PollResult, key: Key, entry: Entry, origin: Json) -
     if origin.get("error"):
         evidence = Evidence(name, "cannot be read", origin["error"].get("description", ""))
     elif active < 0:
-        evidence = Evidence(name, "has never answered", (origin.get("external") or {}).get("api", ""))
+        evidence = Evidence(name, "has never responded", (origin.get("external") or {}).get("api", ""))
     elif active > MAX_SILENCE:
         evidence, hold = Evidence(name, f"has been silent for {format_elapsed(active, hours=True)}"), 0.0
     elif poll.complete and not origin.get("external") and not poll.has_stream(key._replace(stream=name)):
         evidence = Evidence(name, "does not exist")
     else:
         return None
-    finding = asset_finding(poll, key, entry, "origin lost", f"Copies nothing from {name}.", evidence)
-    finding.advice = "Check the origin's name and domain, and the leafnode or imports that lead to it."
+    finding = asset_finding(
+        poll, key, entry, "origin lost", f"It is not copying any messages from {name}.", evidence
+    )
+    finding.advice = (
+        "Check the origin stream's name and domain, and the leafnode link or imports that lead to it."
+    )
     if origin.get("external"):
-        finding.advice += " Across accounts, the API, the deliver prefix and $JS.FC.> need an export each."
+        finding.advice += " Across accounts, the API, the deliver prefix and $JS.FC.> each need an export."
     return Candidate(finding, hold)
 
 
@@ -72,9 +76,9 @@ def _check_origin_filter(poll: PollResult, key: Key, entry: Entry, origin: Json)
     if not (upstream and filters) or any(overlaps(f, s) for f in filters for s in upstream.stored_patterns):
         return None
     evidence = Evidence(
-        filters[0], "is its filter", f"{origin['name']} takes {', '.join(upstream.stored_patterns)}"
+        filters[0], "is its filter", f"{origin['name']} captures {', '.join(upstream.stored_patterns)}"
     )
-    sentence = f"Its filter {filters[0]} can match no subject of {origin['name']}."
+    sentence = f"Its filter {filters[0]} cannot match any subject of {origin['name']}."
     advice = "Correct the filter of the mirror or source."
     return Candidate(asset_finding(poll, key, entry, "filter matches nothing", sentence, evidence, advice))
 
@@ -93,10 +97,13 @@ def _check_stored_twice(poll: PollResult, key: Key, entry: Entry, origin: Json) 
     if not shared or stored < 1.8 * copied:
         return None
     evidence = Evidence(
-        format_int(stored), f"stored, for {format_int(copied)} in {origin['name']}", shared[0]
+        format_int(stored), f"stored, versus {format_int(copied)} in {origin['name']}", shared[0]
     )
-    sentence = f"Stores messages twice: from its subject {shared[0]}, and from its source {origin['name']}."
-    advice = "Remove that subject from this stream, or keep it off the leafnode link."
+    sentence = (
+        f"It stores messages twice: once from its subject {shared[0]} and once from its source "
+        f"{origin['name']}."
+    )
+    advice = "Remove that subject from this stream, or block it on the leafnode link."
     return Candidate(asset_finding(poll, key, entry, "stored twice", sentence, evidence, advice))
 
 
@@ -116,11 +123,13 @@ def _check_copy_stalled(poll: PollResult, key: Key, entry: Entry, origin: Json) 
         end = upstream.get("state.last_seq")
         bars = [Bar([(copied, "stored")], key.stream), Bar([(end, "stored")], name)]
         evidence = Evidence(
-            f"sequence {format_int(copied)}", f"while {name} is at {format_int(end)}", bars=bars
+            f"sequence {format_int(copied)}", f"but {name} is at {format_int(end)}", bars=bars
         )
-        sentence = f"Is ahead of {name}, which was recreated or restored. It misses the new messages."
+        sentence = (
+            f"It is ahead of {name}, which was recreated or restored, so it is missing the new messages."
+        )
         finding = asset_finding(poll, key, entry, "mirror ahead", sentence, evidence)
-        finding.advice = "Save what the mirror holds, then delete and recreate it."
+        finding.advice = "Back up the mirror's messages, then delete and recreate it."
         return Candidate(finding, 0.0 if entry.before else RESTART_GRACE)
     if entry.span < MIN_SPAN or entry.delta("state.last_seq") or entry.before is None:
         return None
@@ -133,10 +142,14 @@ def _check_copy_stalled(poll: PollResult, key: Key, entry: Entry, origin: Json) 
     if missed <= 0:
         return None
     evidence = Evidence(
-        pluralize(missed, "message"), f"of {name} not copied", f"for {format_elapsed(entry.span)}"
+        pluralize(missed, "message"), f"from {name} not copied", f"for {format_elapsed(entry.span)}"
     )
-    finding = asset_finding(poll, key, entry, "copy stalled", f"Has stopped copying from {name}.", evidence)
-    finding.advice = "Check this stream's limits, and whether the origin was recreated since it was added."
+    finding = asset_finding(
+        poll, key, entry, "copy stalled", f"It has stopped copying from {name}.", evidence
+    )
+    finding.advice = (
+        "Check this stream's limits, and whether the origin stream was recreated after it was added."
+    )
     return Candidate(finding)
 
 
@@ -176,16 +189,16 @@ def _check_copy_behind(poll: PollResult, key: Key, entry: Entry, origin: Json) -
     if entry.get("mirror") and unix_time(entry.get("created")) < written < entry.before.at - MAX_SKEW:
         age = entry.at - written
         evidence = Evidence(
-            format_elapsed(age, hours=True), "is the age of its newest copy", moments=[age], span=1.2 * age
+            format_elapsed(age, hours=True), "is the age of its newest message", moments=[age], span=1.2 * age
         )
-        sentence = f"Is behind {name}: who reads the mirror reads the past."
+        sentence = f"It lags behind {name}, so clients that read the mirror get stale data."
     elif entry.span >= MIN_SPAN and origin.get("lag", 0) > _lag(entry.before, origin) >= MAX_LAG:
-        evidence = Evidence(format_int(origin["lag"]), f"messages of {name} not copied", "and growing")
-        sentence = f"Falls further behind {name}."
+        evidence = Evidence(format_int(origin["lag"]), f"messages from {name} not copied", "and growing")
+        sentence = f"It is falling further behind {name}."
     else:
         return None
     finding = asset_finding(poll, key, entry, "mirror behind", sentence, evidence)
-    finding.advice = "Check the bandwidth to the origin, and this server's disk."
+    finding.advice = "Check the bandwidth to the origin and this server's disk."
     return Candidate(finding)
 
 
@@ -206,13 +219,15 @@ def check_replicas(poll: PollResult) -> Iterator[Candidate]:
                 Bar([(total - lag, "done"), (lag, "missing")], name),
             ]
             rule, evidence = "replica lags", Evidence(format_int(lag), "operations are missing", bars=bars)
-            sentence = f"{name} lags. If another server stops, writing may wait for it."
+            sentence = (
+                f"The replica on {name} is lagging. If another server stops, writes may have to wait for it."
+            )
             advice = f"Check the disk, the network and the log of {name}."
         elif len(peers) + 1 < wanted and not has_threshold(entry, "peer-expect"):
             bars = [Bar([(len(peers) + 1, "done"), (wanted - len(peers) - 1, "missing")])]
             evidence = Evidence(f"{len(peers) + 1} of {wanted}", "replicas are assigned", bars=bars)
-            rule, sentence = "replica missing", "Has fewer replicas than its configuration asks for."
-            advice = "Add a server that matches its placement, or lower its number of replicas."
+            rule, sentence = "replica missing", "It has fewer replicas than its configuration specifies."
+            advice = "Add a server that matches its placement, or reduce its number of replicas."
         elif follower := _find_diverged_follower(poll, key, entry):
             on_leader, on_follower = entry.get("state.messages"), follower.get("state.messages")
             bars = [
@@ -224,9 +239,11 @@ def check_replicas(poll: PollResult) -> Iterator[Candidate]:
             )
             rule, sentence = (
                 "replica differs",
-                f"{follower.server} counts as current, but holds other messages.",
+                f"The replica on {follower.server} is reported as current but holds different messages.",
             )
-            advice = "Find the complete replica, make it the leader, and replace the other (peer-remove)."
+            advice = (
+                "Find the complete replica, make it the leader, and replace the other one with peer-remove."
+            )
         else:
             continue
         finding = asset_finding(poll, key, entry, rule, sentence, evidence)
@@ -273,9 +290,9 @@ def check_elections(poll: PollResult) -> Iterator[Candidate]:
     if elected:
         key, entry = elected[0]
         evidence = Evidence(
-            pluralize(len(elected), "stream"), f"had an election within {format_elapsed(entry.span)}"
+            pluralize(len(elected), "stream"), f"had an election in the last {format_elapsed(entry.span)}"
         )
-        sentence = "Has had an election, during which it stored nothing."
+        sentence = "It had a leader election, during which it stored no messages."
         advice = "Unless a leader was asked to step down, look for CPU starvation, pauses or packet loss."
         yield Candidate(
             asset_finding(poll, key, entry, "leader changes", sentence, evidence, advice), note_for=2 * BURST
@@ -292,10 +309,10 @@ def check_unresponsive_peers(poll: PollResult) -> Iterator[Candidate]:
                 if peer["name"] in poll.varz and not peer.get("current") and ELECTION_GRACE < seconds < 1e9:
                     quiet[peer["name"]] = max(seconds, quiet.get(peer["name"], 0))
     for name, seconds in quiet.items():
-        evidence = Evidence(format_elapsed(seconds, hours=True), "since a leader heard from it")
-        sentence = "Runs, but its JetStream replicas are silent."
+        evidence = Evidence(format_elapsed(seconds, hours=True), "since its last contact with a leader")
+        sentence = "It is running, but its JetStream replicas are not responding."
         finding = server_finding(name, "replica offline", sentence, evidence, "%nats server report jetstream")
-        finding.advice = "Read its log: a server turns JetStream off when its disk is full or fails."
+        finding.advice = "Check its log. A server disables JetStream when its disk is full or fails."
         yield Candidate(finding, RESTART_GRACE)
 
 
@@ -308,7 +325,7 @@ def check_leaderless_consumers(poll: PollResult) -> Iterator[Candidate]:
         if key not in poll.consumers and key._replace(consumer="") in poll.streams and poll.complete:
             evidence = Evidence(pluralize(len(entry.members), "replica"), "without a leader")
             finding = asset_finding(
-                poll, key, entry, "no leader", "Has no leader, and delivers nothing.", evidence
+                poll, key, entry, "no leader", "It has no leader and is not delivering messages.", evidence
             )
             finding.advice = "Bring back a majority of its servers, or recreate the consumer."
             yield Candidate(finding, ELECTION_GRACE)

@@ -56,10 +56,17 @@ def check_captured_requests(poll: PollResult) -> Iterator[Candidate]:
                 bars = [Bar([(sent, "flight")], "requests"), Bar([(replies, "retry")], "replies")]
                 caller_name = callers[0].client_name or "a client"
                 evidence = Evidence(
-                    format_int(replies), f"replies to {format_int(sent)} requests of {caller_name}", bars=bars
+                    format_int(replies),
+                    f"replies to {format_int(sent)} requests from {caller_name}",
+                    bars=bars,
                 )
-                sentence = f"Stores the requests on {subject}, so callers get its PubAck as the reply."
-                advice = "Take that subject out of the stream, or set no_ack if it has to record them."
+                sentence = (
+                    f"It stores the requests on {subject}, so requesters receive its PubAck as the reply."
+                )
+                advice = (
+                    "Remove that subject from the stream, or set no_ack if the stream must record the "
+                    "requests."
+                )
                 yield Candidate(
                     asset_finding(poll, key, stream, "requests captured", sentence, evidence, advice)
                 )
@@ -73,8 +80,8 @@ def check_no_ack_streams(poll: PollResult) -> Iterator[Candidate]:
         waiting = [c for c in clients if _only_requests(c) and not c.get("out_msgs")]
         if waiting and _is_close(sum(client.delta("in_msgs") for client in waiting), stored):
             name = waiting[0].client_name or "a client"
-            evidence = Evidence(format_int(stored), "messages stored", f"{name} has had no reply")
-            sentence = "Has no_ack: it stores each message, but a JetStream publish times out."
+            evidence = Evidence(format_int(stored), "messages stored", f"{name} has received no reply")
+            sentence = "It has no_ack set, so it stores each message but JetStream publishes time out."
             advice = "Turn no_ack off, or publish without waiting for a PubAck."
             yield Candidate(asset_finding(poll, key, stream, "no PubAck", sentence, evidence, advice))
 
@@ -115,17 +122,19 @@ def _check_caller(poll: PollResult, caller: Entry) -> Candidate | None:
         format_int(sent), f"requests, {format_int(replies)} replies", "no stream has grown", bars
     )
     if not replies and caller.get("out_msgs") >= max(10, 0.3 * caller.get("in_msgs")):
-        sentence = "Its requests used to be answered, and no longer are."
+        sentence = "Its requests used to receive replies but no longer do."
         finding = client_finding(poll, caller, "no longer answered", sentence, evidence)
         finding.advice = (
-            "Check that its responder runs; for a stream, read the server's log for storage errors."
+            "Check that its responder is running. If that is a stream, check the server log for "
+            "storage errors."
         )
     elif replies and _is_close(replies, sent) and caller.delta("out_bytes") / replies < _MAX_PUB_ACK_SIZE:
         sentence = (
-            "Gets short replies while nothing is stored: a stream may refuse or deduplicate its messages."
+            "It receives short replies but nothing is stored, so a stream may be rejecting or "
+            "deduplicating its messages."
         )
         finding = client_finding(poll, caller, "not stored", sentence, evidence)
-        finding.advice = "Log its PubAcks: look for an error, or for a repeated Nats-Msg-Id."
+        finding.advice = "Log its PubAcks, and look for an error or a repeated Nats-Msg-Id."
     else:
         return None
     # It may have switched to plain publishing, or use a service of another account.

@@ -64,12 +64,12 @@ def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
         ]
         for key in streams:
             del unexplained[key]
-        sentence = "Does not answer."
+        sentence = "It is not responding."
         if streams:
             names = _summarize_names([key.stream for key in streams])
-            sentence += f" {names} {'is' if len(streams) == 1 else 'are'} out of reach."
+            sentence += f" {names} {'is' if len(streams) == 1 else 'are'} unreachable."
         if absence.replicas:
-            sentence += f" {pluralize(absence.replicas, 'stream has', 'streams have')} one copy less."
+            sentence += f" {pluralize(absence.replicas, 'stream is', 'streams are')} missing a replica."
         parts = [
             (len(streams), "dead"),
             (absence.replicas, "retry"),
@@ -79,15 +79,17 @@ def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
             poll.at - unix_time(poll.silent[name].get("time")) if name in poll.silent else 0
         )
         evidence = Evidence(
-            format_elapsed(since, hours=True) if since else "No word",
-            "since it was heard" if since else "to its leader",
+            format_elapsed(since, hours=True) if since else "No contact",
+            "since last contact" if since else "with its leader",
         )
         if streams or absence.replicas:
             evidence.bars = [Bar([(float(n), state) for n, state in parts])]
-            evidence.more = "streams: {} away, {} short, {} whole".format(*(format_int(n) for n, _ in parts))
+            evidence.more = "streams: {} offline, {} degraded, {} healthy".format(
+                *(format_int(n) for n, _ in parts)
+            )
         line = "%nats server list" if poll.varz else "%js stream report"
         finding = Finding("server down", name, "server", sentence, line, evidence, name)
-        finding.advice = "Start it again. If it is gone for good, remove it from the cluster (peer-remove)."
+        finding.advice = "Restart it. If it is permanently gone, remove it from the cluster with peer-remove."
         if (
             not streams
             and poll.lame_ducks.get(poll.silent.get(name, {}).get("id", ""), LAME_DUCK_GRACE)
@@ -95,7 +97,7 @@ def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
         ):
             finding.level, finding.sentence = (
                 "note",
-                "Was told to leave, and hands over its clients (lame duck).",
+                "It is in lame duck mode and is moving its clients to other servers.",
             )
         yield Candidate(finding, 0.0 if absence.seconds > RESTART_GRACE else RESTART_GRACE)
     if unexplained:
@@ -103,7 +105,7 @@ def check_servers_down(poll: PollResult) -> Iterator[Candidate]:
             format_int(len(unexplained)), f"of {pluralize(len(unexplained) + len(poll.streams), 'stream')}"
         )
         evidence.bars = [Bar([(len(unexplained), "dead"), (len(poll.streams), "done")])]
-        sentence = "No server answers for it: nothing is stored or delivered."
+        sentence = "No server is responding for it, so nothing is stored or delivered."
         line = "%js stream report" if poll.account else "%nats server report jetstream"
         finding = Finding(
             "stream missing",
@@ -125,9 +127,9 @@ def check_meta_leader(poll: PollResult) -> Iterator[Candidate]:
             size = max(len(group), group[0].get("cluster.cluster_size"))
             bars = [Bar([(len(group), "done"), (size - len(group), "missing")])]
             evidence = Evidence(
-                f"{len(group)} of {size}", "servers answer", f"a leader needs {size // 2 + 1}", bars
+                f"{len(group)} of {size}", "servers responding", f"a leader needs {size // 2 + 1}", bars
             )
-            sentence = "Has no leader: no stream or consumer can be made or changed."
+            sentence = "It has no meta leader, so no stream or consumer can be created or changed."
             kind = f"domain {domain}" if domain else "meta group"
             finding = Finding(
                 "no meta leader", "JetStream", kind, sentence, "%nats server report jetstream", evidence

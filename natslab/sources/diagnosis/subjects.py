@@ -56,20 +56,24 @@ def check_unsubscribed_subjects(poll: PollResult) -> Iterator[Candidate]:
         lost, total = sum(sample.counts[subject] for subject in subjects), sum(sample.counts.values())
         evidence = Evidence(f"{format_int(lost)} of {format_int(total)}", "sampled messages", names=[first])
         opening = next(
-            (f"{requesters[subject]} asks there" for subject in subjects if subject in requesters),
-            "Is published",
+            (
+                f"{requesters[subject]} sends requests to this subject"
+                for subject in subjects
+                if subject in requesters
+            ),
+            "Messages are published to this subject",
         )
-        rule, sentence = "nobody hears", f"{opening}, and nobody in this account hears it."
+        rule, sentence = "nobody hears", f"{opening}, but it has no subscriber in this account."
         edits, closest = min(
             ((_distance(first, pattern), pattern) for pattern in idle), default=(MAX_EDITS + 1, "")
         )
         if edits <= MAX_EDITS:
-            rule, sentence = "near miss", f"{opening}, but {idle[closest]} waits for {closest} instead."
+            rule, sentence = "near miss", f"{opening}, but {idle[closest]} subscribes to {closest} instead."
             evidence.names.append(_fill_wildcards(closest, first))
         name = family if len(subjects) > 1 else first
         line = command("%nats trace", first)
         finding = Finding(rule, name, "subject", sentence, line, evidence, account=sample.account)
-        finding.advice = "Correct the subject on one side, or start the subscriber."
+        finding.advice = "Correct the subject in the publisher or the subscriber, or start the subscriber."
         yield Candidate(finding)
 
 

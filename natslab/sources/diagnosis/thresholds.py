@@ -47,9 +47,9 @@ def check_thresholds(poll: PollResult) -> Iterator[Candidate]:
                     format_int(round(value)), label, f"the threshold is {format_int(round(limit))}", bars
                 )
                 finding = asset_finding(
-                    poll, key, entry, "threshold", f"Is past your own threshold {name}.", evidence
+                    poll, key, entry, "threshold", f"It has crossed your threshold {name}.", evidence
                 )
-                finding.advice = f"The threshold is in its metadata: {PREFIX}{name}"
+                finding.advice = f"The threshold is set in its metadata: {PREFIX}{name}"
                 finding.level = "note" if name.endswith("warn") else "trouble"
                 yield Candidate(finding)
                 break
@@ -62,10 +62,10 @@ _Measures = dict[str, tuple[float, str, str]]
 def _measure_consumer(entry: Entry) -> _Measures:
     """Return {threshold name: (current value, comparison, label)} for a consumer."""
     return {
-        "outstanding-ack-critical": (entry.get("num_ack_pending"), ">=", "wait for an ack"),
-        "unprocessed-critical": (entry.get("num_pending"), ">=", "are not handed out"),
-        "redelivery-critical": (entry.get("num_redelivered"), ">=", "are redelivered"),
-        "waiting-critical": (entry.get("num_waiting"), ">=", "pulls wait"),
+        "outstanding-ack-critical": (entry.get("num_ack_pending"), ">=", "acks pending"),
+        "unprocessed-critical": (entry.get("num_pending"), ">=", "unprocessed messages"),
+        "redelivery-critical": (entry.get("num_redelivered"), ">=", "redelivered messages"),
+        "waiting-critical": (entry.get("num_waiting"), ">=", "waiting pull requests"),
         "last-ack-critical": (entry.age("ack_floor.last_active", "created"), ">=", "s without an ack"),
         "last-delivery-critical": (
             entry.age("delivered.last_active", "created"),
@@ -88,9 +88,13 @@ def _measure_stream(entry: Entry, thresholds: dict[str, float]) -> _Measures:
     return {
         "peer-expect": (len(peers) + 1, "<>", "replicas"),
         "peer-lag-critical": (max((p.get("lag", 0) for p in peers), default=0), ">=", "operations behind"),
-        "peer-seen-critical": (max((p.get("active", 0) for p in peers), default=0) / 1e9, ">=", "s unheard"),
+        "peer-seen-critical": (
+            max((p.get("active", 0) for p in peers), default=0) / 1e9,
+            ">=",
+            "s without contact",
+        ),
         "lag-critical": (max((o.get("lag", 0) for o in origins), default=0), ">=", "messages behind"),
-        "seen-critical": (max(silences, default=0), ">=", "s unheard"),
+        "seen-critical": (max(silences, default=0), ">=", "s without contact"),
         "min-sources": (len(sources), "<", "sources"),
         "max-sources": (len(sources), ">", "sources"),
         "msgs-critical": messages,

@@ -71,7 +71,7 @@ RULES = (
         Binary(Aggregate("nats_survey_expected_count"), "-", Aggregate("nats_survey_surveyed_count")),
         0,
         MINUTE,
-        "A server does not answer, or the surveyor is gone. Look: nats server list",
+        "A server is not responding, or the surveyor is down. Check with: nats server list",
         absent="nats_survey_surveyed_count",
     ),
     Rule(
@@ -79,28 +79,29 @@ RULES = (
         _spread(Aggregate("nats_core_route_count", ("server_cluster",))),
         0,
         10 * MINUTE,
-        "Some servers of a cluster have fewer routes than others. Look: nats server list",
+        "Some servers in a cluster have fewer routes than others. Check with: nats server list",
     ),
     Rule(
         "no-meta-leader",
         Binary(_PEERS, "unless", replace(_PEERS, only="is_meta_leader")),
         0,
         2 * MINUTE,
-        "No stream or consumer can be made or changed. Look: nats server report jetstream",
+        "There is no meta leader, so no stream or consumer can be created or changed. Check with: nats "
+        "server report jetstream",
     ),
     Rule(
         "stream-leaderless",
         Binary(_COPIES, "unless", replace(_COPIES, only="is_stream_leader")),
         0,
         2 * MINUTE,
-        "A stream has no leader, and stores nothing. Look: nats stream report",
+        "A stream has no leader and is not storing messages. Check with: nats stream report",
     ),
     Rule(
         "replica-behind",
         _spread(_LAST),
         10_000,
         2 * MINUTE,
-        "A copy of a stream lacks many messages. Look: nats stream info",
+        "A stream replica is missing many messages. Check with: nats stream info",
     ),
     Rule(
         "acks-stalled",
@@ -109,14 +110,15 @@ RULES = (
         ),
         0,
         STUCK_AFTER,
-        "The oldest message that a consumer handed out is not acknowledged. Look: nats consumer info",
+        "The oldest message that a consumer delivered is still unacknowledged. Check with: nats consumer "
+        "info",
     ),
     Rule(
         "unprocessed",
         _consumer_metric("num_pending"),
         BACKLOG,
         2 * MINUTE,
-        "Many messages wait for a consumer. Look: nats consumer report",
+        "A consumer has a large backlog of unprocessed messages. Check with: nats consumer report",
     ),
     Rule(
         "redelivered",
@@ -128,21 +130,22 @@ RULES = (
         ),
         100,
         MINUTE,
-        "A consumer handed out many messages again within 5 minutes. Look: nats consumer info",
+        "A consumer redelivered many messages within 5 minutes. Check with: nats consumer info",
     ),
     Rule(
         "slow-consumer",
         _growth(_server_metric("slow_consumer_count")),
         0,
         0,
-        "A connection did not read in time. Look: nats server report connections --state closed",
+        "A connection read too slowly. Check with: nats server report connections --state closed",
     ),
     Rule(
         "reconnects",
         _growth(_server_metric("total_connection_count")),
         300,
         MINUTE,
-        "Many connections were made within 5 minutes. Look: nats server report connections --state closed",
+        "Many connections were opened within 5 minutes. Check with: nats server report connections "
+        "--state closed",
     ),
     Rule(
         "storage",
@@ -153,7 +156,8 @@ RULES = (
         ),
         100 * NEARLY_FULL,
         2 * MINUTE,
-        "A server is near max_file_store, where it refuses messages. Look: nats server report jetstream",
+        "A server is close to max_file_store, at which point it rejects messages. Check with: nats server "
+        "report jetstream",
         unit="%",
     ),
     Rule(
@@ -161,7 +165,8 @@ RULES = (
         Binary(_CLIENTS, "/", replace(_CLIENTS, metric="gnatsd_varz_max_connections")),
         100 * NEARLY_FULL,
         2 * MINUTE,
-        "A server is near max_connections, where it refuses clients. Look: nats server report connections",
+        "A server is close to max_connections, at which point it rejects clients. Check with: nats server "
+        "report connections",
         unit="%",
     ),
 )

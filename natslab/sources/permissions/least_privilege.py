@@ -49,10 +49,11 @@ class Needs:
         )
         return "\n".join(
             [
-                f"{self.client} needs {pluralize(len(self.without), 'permission')} for what it did.\n",
+                f"{self.client} needs {pluralize(len(self.without), 'permission')} for its recorded "
+                "activity.\n",
                 f"{self.config}\n",
                 f"{self.line}\n",
-                "What it did, sent again to a server of its own:",
+                "Replaying that activity on a temporary server:",
                 "  accepted  with all of them",
                 *proof,
                 *(f"Note: {note}" for note in self.notes),
@@ -85,8 +86,8 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
     without = _leave_one_out(minimal)
     if len(without) > _MAX_PERMISSIONS:
         raise LabError(
-            f"{client} would need {len(without)} permissions, too many to try.",
-            "Give its subjects a common beginning, and allow that with a wildcard.",
+            f"{client} would need {len(without)} permissions, which is too many to verify.",
+            "Give its subjects a common prefix, and allow that prefix with a wildcard.",
         )
 
     async def works(trial: Trial) -> bool:
@@ -98,8 +99,9 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
     async with open_trials([minimal, *without.values()]) as (full, *others):
         if not await works(full):
             raise LabError(
-                f"The server refuses what {client} did, even with a permission for each subject on record.",
-                "Close it, and record it from its start under another name.",
+                f"The server rejects the activity of {client}, even with a permission for every recorded "
+                "subject.",
+                "Close the client, then record it again from the start under another name.",
             )
         spare = [name for name, trial in zip(without, others, strict=True) if await works(trial)]
     return Needs(client, minimal, without, spare, _notes(client, usage))
@@ -142,12 +144,14 @@ def _notes(client: str, usage: Usage) -> list[str]:
     if INBOX in usage.inboxes:
         prefix = private_inbox(User(client))
         notes.append(
-            f"{INBOX}.> lets it read everybody's answers. Better: connect with the inbox prefix {prefix}."
+            f"{INBOX}.> lets it read replies meant for other clients. It is safer to connect with the "
+            f"inbox prefix {prefix}."
         )
     if usage.max_responses > 1:
         notes.append(
-            "It answers a request more than once, which the configuration can allow and the line cannot."
+            "It replies more than once per request, which the configuration block can allow but the "
+            "command cannot."
         )
     if not usage.complete:
-        notes.append(f"Only its first {MAX_SUBJECTS} subjects are on record.")
+        notes.append(f"Only its first {MAX_SUBJECTS} subjects were recorded.")
     return notes

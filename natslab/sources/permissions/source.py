@@ -12,7 +12,7 @@ from collections.abc import Callable, Sequence
 import msgspec
 
 from natslab._util.subjects import matches
-from natslab._util.text import available_hint
+from natslab._util.text import available_hint, pluralize
 from natslab.clients.connection import BaseClient
 from natslab.clients.registry import ClientRegistry
 from natslab.clients.subject import check_subject
@@ -158,9 +158,9 @@ class Authorization:
         )
         if len(rows) * len(chosen) > MAX_CELLS:
             raise CommandError(
-                f"{len(chosen)} users times {len(rows)} subjects are more than the {MAX_CELLS} of "
-                f"one matrix.",
-                "Name fewer subjects, or some of the users: --user NAME",
+                f"{pluralize(len(chosen), 'user')} and {pluralize(len(rows), 'subject')} exceed the limit "
+                f"of {MAX_CELLS} cells in one matrix.",
+                "Specify fewer subjects, or select users with --user NAME.",
             )
         result = run(trial.run_matrix(chosen, rows))
         self._last_matrix_args = subjects, users
@@ -189,9 +189,15 @@ class Authorization:
             if violation.user == user and fix_permissions(before, violation) != before
         ]
         if not lacking:
-            raise LabError(f"{user} was refused nothing that it still lacks.", "Run what fails first.")
+            raise LabError(
+                f"{user} has no unresolved permissions violation.", "Run the operation that fails first."
+            )
         if not lab_user.editable:
-            raise LabError(f"The permissions of {user} are not those of %natslab user add.", lacking[-1].hint)
+            raise LabError(
+                f"The permissions of {user} were not set by %natslab user add, so this command cannot "
+                "change them.",
+                lacking[-1].hint,
+            )
         after = fix_permissions(before, lacking[-1])
         self.assign(user, after)
         self.again()
@@ -242,7 +248,7 @@ class Authorization:
             hint = (
                 available_hint(self._registry.usage)
                 if self._registry.usage
-                else "Let it work first, under that name."
+                else "Run a client with that name first."
             )
             raise CommandError(f"No client called {client[:60]!r} has connected to this lab.", hint)
         return self._registry.usage[client]

@@ -27,7 +27,7 @@ def parse_violation(error: str) -> Right:
     Raises AssertionError for any other text.
     """
     match = _VIOLATION.search(error)
-    assert match is not None, "clients keep only these"
+    assert match is not None, "clients record only matching errors"
     subject, queue = (unquote(text or '""') for text in match.groups()[1:])
     return Right("publish" if match[1].lower() == "publish" else "subscribe", subject, queue)
 
@@ -67,7 +67,9 @@ def _build_violation(error: str, user: User, client: str, usage: Usage, inbox_pr
         rule=rule and f"{rule}{user.origin}",
     )
     if exact.operation == "subscribe" and matches(TRACES, exact.subject):
-        return replace(violation, rule=f"a lab keeps {TRACES} for its traces", change="take another subject")
+        return replace(
+            violation, rule=f"a lab reserves {TRACES} for its message traces", change="use another subject"
+        )
     inbox = replace(exact, subject=inbox_pattern(exact.subject))
     unique = right != exact
     if exact.operation == "subscribe" and unique and exact.subject.startswith(f"{inbox_prefix}."):
@@ -91,17 +93,18 @@ def with_advice(violation: Violation, user: User) -> Violation:
     before, steps = user.permissions, []
     if violation.kind == "inbox" and violation.right.subject == f"{INBOX}.>":
         prefix = private_inbox(user)
-        avoid = f'"{INBOX}.>": with that {user.name} could read the answers to everybody in its account'
+        avoid = f'"{INBOX}.>", which would let {user.name} read the replies to every client in its account'
         violation = replace(violation, wanted=Right("subscribe", f"{prefix}.>"), avoid=avoid)
         steps = [f"connect with the inbox prefix {prefix}"]
     if violation.kind == "answer":
-        avoid = (
-            f'"{violation.right.subject}": with that {user.name} could send answers that it was not asked for'
-        )
+        avoid = f'"{violation.right.subject}", which would let {user.name} send unsolicited replies'
         violation = replace(violation, avoid=avoid)
         if before and before.responses:
-            rule = f"allow_responses has run out for this request (max: {before.responses}, or its time)"
-            return replace(violation, rule=rule, change="raise max or expires of allow_responses")
+            rule = (
+                "allow_responses no longer covers this request (it expired, or reached max: "
+                f"{before.responses})"
+            )
+            return replace(violation, rule=rule, change="raise max or expires in allow_responses")
         steps = ["set allow_responses"]
     if before is None:
         allow = [] if violation.kind == "answer" else [f"allow it to {violation.wanted}"]
@@ -137,10 +140,12 @@ def _describe_changes(before: Permissions, after: Permissions, right: Right) -> 
     operation = right.operation
     old, new = before.rules(operation), after.rules(operation)
     if ">" in old.deny and old != new:
-        return [f"replace that by {operation}: {new}"]
+        return [f"replace that rule with {operation}: {new}"]
     steps = [f'add "{entry}" to the {operation} allow list' for entry in new.allow if entry not in old.allow]
     for entry in old.deny:
         if entry not in new.deny:
-            wider = "" if entry == right.entry else " (and deny by name what else it kept closed)"
-            steps.append(f'take "{entry}" off the {operation} deny list{wider}')
+            wider = (
+                "" if entry == right.entry else " (and explicitly deny the other subjects that it covered)"
+            )
+            steps.append(f'remove "{entry}" from the {operation} deny list{wider}')
     return steps

@@ -94,7 +94,7 @@ async def read_claims(system: Observer, pager: Pager, poll: PollResult) -> None:
     if not any(varz.get("trusted_operators_jwt") for varz in poll.varz.values()):
         return
     if not system.may("$SYS.REQ.SERVER.PING.ACCOUNTZ"):
-        poll.unchecked.append("limits and expiry in account JWTs, which need ACCOUNTZ")
+        poll.unchecked.append("limits and expiry in account JWTs, which require ACCOUNTZ")
         return
     servers = {account: entry.server for (account, *_), entry in poll.accounts.items() if entry.server}
     servers |= {entry.get("account"): entry.server for entry in poll.connections.values()}

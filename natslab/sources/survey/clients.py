@@ -137,7 +137,7 @@ class ClientEvents:
         for key, client in tuple(self._open.items()):
             entry, closed = poll.connections.get(key), poll.closed.get((*key, client.start))
             if key[0] not in poll.servers:
-                self._emit_closed(key, why="its server does not answer", how="inferred")
+                self._emit_closed(key, why="its server is not responding", how="inferred")
             elif key[0] in poll.connz_times and (entry is None or entry.get("start") != client.start):
                 self._emit_closed(key, why=(closed and closed.get("reason")) or "")
 

@@ -55,11 +55,11 @@ class Collector:
         if last.sample and poll.at - last.sample.at < connections.RETENTION:
             poll.sample = last.sample
         if any(observer.client.is_closed for observer in self._observers):
-            poll.complete, poll.gaps = False, ["The server has ended this login. Attach again."]
+            poll.complete, poll.gaps = False, ["The server has closed this connection. Attach again."]
         elif not all(observer.client.is_connected for observer in self._observers):
-            poll.complete, poll.gaps = False, ["The connection is lost; natslab keeps trying."]
+            poll.complete, poll.gaps = False, ["The connection was lost. natslab is trying to reconnect."]
         elif not poll.seen:
-            poll.complete, poll.gaps = False, poll.gaps or ["No server answers."]
+            poll.complete, poll.gaps = False, poll.gaps or ["No server is responding."]
 
     async def _make_pager(
         self, observer: Observer, report: str, poll: PollResult, timeout: float = TIMEOUT
@@ -119,7 +119,7 @@ class Collector:
             enabled = "streams" in poll.seen
         else:
             poll.consumers_hidden = True
-            poll.gaps.append(f"No streams: this login may not ask {jetstream.JSZ}.")
+            poll.gaps.append(f"No streams: this user may not publish to {jetstream.JSZ}.")
             return
         if account and enabled and poll.complete:
             await asyncio.gather(

@@ -82,7 +82,7 @@ async def request_connz(observer: Observer, pager: Pager, poll: PollResult, body
     """
     subject = f"$SYS.REQ.{'SERVER' if observer.system else 'ACCOUNT'}.PING.CONNZ"
     if not observer.may(subject):
-        poll.gaps.append(f"No connections: this login may not ask {subject}.")
+        poll.gaps.append(f"No connections: this user may not publish to {subject}.")
         return []
     replies = await pager.request("CONNZ", {"auth": True, **body})
     return [reply for reply in replies if record_server(poll, reply) and reply.get("data")]
@@ -121,11 +121,12 @@ async def collect_connections(observer: Observer, pager: Pager, poll: PollResult
         poll.seen.add("connections")
     if truncated := [server_of(r) for r in replies if r["data"].get("total", 0) > MAX_CONNECTIONS]:
         poll.gaps.append(
-            f"Of {join_names(truncated)} only {format_int(MAX_CONNECTIONS)} connections are read."
+            f"Only {format_int(MAX_CONNECTIONS)} connections per server are read from "
+            f"{join_names(truncated)}."
         )
     if 0 < len(replies) < min_server_count(observer) and not observer.system:
         # After a reload, only one server replies to an account (2.10 to 2.15).
-        poll.gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} told of connections.")
+        poll.gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} reported connections.")
     all_entries = list(iter_connections(observer, replies))
     poll.names |= {
         entry.get("account"): entry.get("name_tag") for entry in all_entries if entry.get("name_tag")

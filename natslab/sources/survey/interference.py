@@ -38,9 +38,9 @@ def push_consumer_risk(poll: PollResult, account: str | None, subjects: Sequence
     if keys := push_consumers(poll, account, subjects):
         target = poll.consumers[keys[0]].get("config.deliver_subject")
         consumer = f"{keys[0].stream} > {keys[0].consumer}"
-        return f"a subscriber of {target} takes messages of the push consumer {consumer}"
+        return f"subscribing to {target} would take messages from the push consumer {consumer}"
     if poll.consumers_hidden or not poll.complete:
-        return "not all consumers can be seen, so the subscription might take a push consumer's messages"
+        return "not all consumers are visible, so the subscription might take messages from a push consumer"
     return ""
 
 
@@ -58,8 +58,12 @@ def retention_risk(poll: PollResult, account: str | None, stream: str | None, su
             matched = True
             if (retention := entry.config.get("retention")) != "limits":
                 return (
-                    f"a consumer changes what the {retention} stream {key.stream} keeps (--direct uses none)"
+                    f"creating a consumer would change which messages the {retention} stream "
+                    f"{key.stream} retains (--direct needs no consumer)"
                 )
     if matched or (poll.complete and not poll.consumers_hidden):
         return ""
-    return "the stream's retention cannot be seen, so a consumer might change what it keeps"
+    return (
+        "the stream's retention policy is not visible, so creating a consumer might change which "
+        "messages it retains"
+    )

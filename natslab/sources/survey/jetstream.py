@@ -72,7 +72,7 @@ async def collect_from_jsz(pager: Pager, poll: PollResult, last: PollResult, *, 
     poll.missing = {key: leaders.get(key, "") for key in (followed | lost) - poll.streams.keys()}
     if len(replies) < max(1, len(poll.varz)):
         poll.missing.clear()
-        _mark_incomplete(poll, "Not every server told of its streams in time.")
+        _mark_incomplete(poll, "Not every server reported its streams in time.")
     elif any(pager.is_partial(server, "consumers") for server in poll.servers):
         poll.missing.clear()
         poll.complete = False  # the pager names what it left out
@@ -130,7 +130,7 @@ async def collect_from_api(
     """
     subject = f"{prefix}.STREAM.LIST"
     if not account.may(subject):
-        poll.gaps.append(f"No streams: this login may not ask {subject}.")
+        poll.gaps.append(f"No streams: this user may not publish to {subject}.")
         poll.complete &= not account.info.get("jetstream")
         return
     async for page in _iter_pages(account, prefix, "STREAM.LIST", max_reply=max_reply):
@@ -139,7 +139,7 @@ async def collect_from_api(
             poll.gaps.append("No streams: JetStream is not enabled for this account.")
             return
         if why or not page:
-            _mark_incomplete(poll, f"No streams: {why or f'nobody answers {subject}'}.")
+            _mark_incomplete(poll, f"No streams: {why or f'no reply on {subject}'}.")
             return
         poll.seen |= {"streams", "consumers"}
         for info in page.get("streams") or []:
@@ -166,9 +166,12 @@ async def _collect_consumers(
     allowed = [key for key in with_consumers if account.may(f"{prefix}.CONSUMER.LIST.{key.stream}")]
     if len(allowed) < len(with_consumers):
         poll.consumers_hidden = True
-        poll.gaps.append(f"Not all consumers: this login may not ask {prefix}.CONSUMER.LIST.*")
+        poll.gaps.append(f"Some consumers are hidden: this user may not publish to {prefix}.CONSUMER.LIST.*")
     if len(allowed) > STREAMS_PER_POLL:
-        poll.gaps.append("Consumers are read in turns; with a login of the system account, all at once.")
+        poll.gaps.append(
+            "Consumers are polled a few streams at a time. With system account credentials, they are all "
+            "polled at once."
+        )
     listed = {key.stream: entry.at for key, entry in last.consumers.items()}
     allowed.sort(key=lambda key: listed.get(key.stream, 0.0))
     later = set() if full else {key.stream for key in allowed[STREAMS_PER_POLL:]}
@@ -185,7 +188,7 @@ async def _collect_consumers(
                 account, prefix, f"CONSUMER.LIST.{stream.stream}", max_reply=max_reply
             ):
                 if not page or page.get("missing"):
-                    _mark_incomplete(poll, "Not every consumer answered in time.")
+                    _mark_incomplete(poll, "Not every consumer responded in time.")
                 for info in page.get("consumers") or []:
                     key = stream._replace(consumer=info["name"])
                     _store_entry(

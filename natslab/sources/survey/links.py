@@ -30,7 +30,7 @@ async def collect(system: Observer, pager: Pager, poll: PollResult) -> None:
         Each reply is also recorded in `poll.link_reports`; the note goes to `poll.unchecked`.
         """
         if not system.may(f"$SYS.REQ.SERVER.PING.{report}"):
-            poll.unchecked.append(f"single {_KINDS[report]} connections, which need {report}")
+            poll.unchecked.append(f"individual {_KINDS[report]} connections, which require {report}")
             return
         for reply in await pager.request(report):
             if "data" in reply:

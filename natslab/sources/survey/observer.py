@@ -65,15 +65,17 @@ class Observer:
         if await self._flush_and_check():
             prefix = self._inbox.rpartition(".")[0]
             raise ClientError(
-                f"This login may not subscribe to {prefix}.>, where answers would come.",
-                "Name one that it may use with --inbox-prefix, or see the users in: %natslab attach --help",
+                f"This user may not subscribe to {prefix}.>, which is needed to receive replies.",
+                "Pass an allowed prefix with --inbox-prefix, or see the example users in %natslab attach "
+                "--help",
             )
         identifying = asyncio.ensure_future(self._identify())
         try:
             if await self._flush_and_check():
                 raise ClientError(
-                    f"This login may not ask {USER_INFO}, so natslab asks nothing else.",
-                    "Ask your admin for a read-only user; the lines for it: %natslab attach --help",
+                    f"This user may not publish to {USER_INFO}, so natslab sends no other requests.",
+                    "Ask your administrator for a read-only user. The configuration is shown in %natslab "
+                    "attach --help",
                 )
             await identifying
         finally:
@@ -143,8 +145,9 @@ class Observer:
         await self._identify()  # a reload may have allowed it
         if rule := self._permissions.rule(Right("publish", subject)):
             raise ClientError(
-                f"This login may not publish to {subject}: {rule}.",
-                "Nothing was sent there. Attach with one that may, or name it in the line: --context NAME",
+                f"This user may not publish to {subject}: {rule}.",
+                "Nothing was published. Attach as a user with that permission, or add --context NAME to "
+                "the command.",
             )
 
     @property

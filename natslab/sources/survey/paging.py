@@ -101,7 +101,7 @@ class Pager:
             )
             sentences.append(
                 f"Not read from {servers}: {description}. The reply could exceed max_payload and close a "
-                "leafnode connection; connect to that server directly."
+                "leafnode connection, so connect to that server directly."
             )
         return sentences
 
@@ -222,7 +222,7 @@ class Pager:
             body = options | filters | {"exact_match": True}
             replies = await self._send(self._ping_subject(report), body, [server["name"]])
         else:
-            self._omit(server, f"its {report}, because its name also selects another server")
+            self._omit(server, f"its {report}, because its name also matches another server")
             raise _NoReply(None)
         reply = next((reply for reply in replies if reply["server"].get("id") == server["id"]), None)
         if reply is None or not (reply.get("data") or reply.get("statsz")):

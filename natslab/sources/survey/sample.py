@@ -40,7 +40,8 @@ async def take_sample(
     """
     if not (0 < count <= MAX_COUNT and 0 < seconds <= MAX_SECONDS):
         raise CommandError(
-            f"A sample has at most {MAX_COUNT:,} messages and {MAX_SECONDS:g} s.", "Ask for less."
+            f"A sample is limited to {MAX_COUNT:,} messages and {MAX_SECONDS:g} s.",
+            "Use a positive count and duration within those limits.",
         )
     interest = await _fetch_interest(account, system, poll)
     interest |= {
@@ -51,7 +52,10 @@ async def take_sample(
     }
     chosen = _validate_patterns(account, patterns) if patterns else _choose_prefixes(account, interest, poll)
     if why := interference.push_consumer_risk(poll, account.account, chosen):
-        raise CommandError(f"A sample cannot be taken here: {why}.", "Name subjects that leave that one out.")
+        raise CommandError(
+            f"A sample cannot be taken here: {why}.",
+            "Specify subjects that exclude the delivery subjects of push consumers.",
+        )
     counts, requests = await _count_messages(account, chosen, count, seconds)
     interest |= await _fetch_interest(account, system, poll)
     wild = [pattern for pattern in interest if "*" in pattern or ">" in pattern]
@@ -74,13 +78,18 @@ def _validate_patterns(account: Observer, patterns: Sequence[str]) -> list[str]:
     for i, pattern in enumerate(patterns):
         if pattern[:1] in "*>_$":
             raise CommandError(
-                f"Listening to {pattern} would take in other clients' answers, or the server's own subjects.",
-                "Begin with a word of your own: %natslab sample 'orders.>'",
+                f"Subscribing to {pattern} would capture other clients' replies or the server's system "
+                "subjects.",
+                "Start the subject with one of your own tokens: %natslab sample 'orders.>'",
             )
         if any(overlaps(pattern, earlier) for earlier in patterns[:i]):
-            raise CommandError(f"{pattern} overlaps another of these subjects.", "Name each part once.")
+            raise CommandError(
+                f"{pattern} overlaps with another of the given subjects.", "Use subjects that do not overlap."
+            )
         if not account.may(pattern, "subscribe"):
-            raise ClientError(f"This login may not subscribe to {pattern}.", "Attach with one that may.")
+            raise ClientError(
+                f"This user may not subscribe to {pattern}.", "Attach as a user with that permission."
+            )
     return list(patterns)
 
 
@@ -98,7 +107,8 @@ def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) ->
     ]
     if not prefixes:
         raise CommandError(
-            "No subscription or stream tells where to listen.", "Say it: %natslab sample 'orders.>'"
+            "There is no subscription or stream from which to choose subjects to sample.",
+            "Specify the subjects: %natslab sample 'orders.>'",
         )
     allowed = [prefix for prefix in prefixes if account.may(prefix, "subscribe")]
     return _validate_patterns(account, sorted(allowed[:MAX_PREFIXES]) or prefixes)
@@ -114,11 +124,14 @@ async def _fetch_interest(account: Observer, system: Observer | None, poll: Poll
     pager = await observer.pager("CONNZ", poll.varz if system else None)
     replies = await connections.request_connz(observer, pager, PollResult(), body)
     if pager.omitted:
-        raise ClientError(f"A sample could accuse wrongly. {pager.omitted[0]}")
+        raise ClientError(
+            f"A sample could wrongly report subjects as having no subscriber. {pager.omitted[0]}"
+        )
     if len(replies) < (1 if system else connections.min_server_count(account)):
         raise ClientError(
-            "Not every server tells this login who subscribes, so a sample could accuse wrongly.",
-            "Attach with a login of the system account too: --system CONTEXT",
+            "Not every server reports its subscriptions to this user, so a sample could wrongly report "
+            "subjects as having no subscriber.",
+            "Attach with system account credentials too: --system CONTEXT",
         )
     return {
         sub["subject"]

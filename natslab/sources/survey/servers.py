@@ -77,7 +77,7 @@ class ServerEvents:
                     name=name,
                     state=state,
                     version=version,
-                    why="" if state == "up" else "it does not answer",
+                    why="" if state == "up" else "it is not responding",
                     # A leafnode outside any cluster reports its own name as its cluster.
                     cluster="" if report.get("cluster") == name else report.get("cluster", ""),
                     domain=report.get("domain", ""),

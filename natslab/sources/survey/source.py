@@ -80,7 +80,7 @@ class Survey:
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(self._has_overview.wait(), FIRST_POLL_WAIT)
         if not self._has_overview.is_set():
-            gaps = ["More reports are on their way."]
+            gaps = ["More reports are still arriving."]
             self._update_overview(dataclasses.replace(self._current, complete=False, gaps=gaps))
 
     async def stop(self) -> None:
@@ -97,7 +97,7 @@ class Survey:
                 await self.poll(full=not self.latest.seen, max_age=min(SECOND_POLL_DELAY, self.every) / 2)
             except Exception as e:  # old findings must not pass for current ones
                 self._update_overview(
-                    PollResult(complete=False, gaps=[f"A report was not understood: {e!r}."])
+                    PollResult(complete=False, gaps=[f"A report could not be parsed: {e!r}."])
                 )
             await self._sleep(pause)
             pause = self.every
@@ -155,9 +155,10 @@ class Survey:
         Polls before and after. Raises NatslabError if the subscribers are not fully known or sampling fails.
         """
         overview = await self.poll()
-        if not overview.complete or any(gap.startswith("No streams: this login") for gap in overview.gaps):
+        if not overview.complete or any(gap.startswith("No streams: this user") for gap in overview.gaps):
             raise ClientError(
-                f"It is not known who listens. {' '.join(overview.gaps)}", "See: %natslab doctor"
+                f"natslab cannot determine which subjects have subscribers. {' '.join(overview.gaps)}",
+                "Run %natslab doctor for details.",
             )
         reports = await self.with_all_consumers(self.latest)
         taken = await sample.take_sample(account, self.system, reports, patterns, count, seconds)
@@ -212,7 +213,9 @@ async def start_lab_survey(fleet: Fleet, tape: Tape) -> Survey:
     try:
         await asyncio.wait_for(observer.start(system=True), TIMEOUT)
     except (TimeoutError, nats.errors.Error):
-        raise ServerError("No server of this lab answers.", "See: %natslab status") from None
+        raise ServerError(
+            "None of this lab's servers is responding.", "Check the servers with %natslab status."
+        ) from None
     survey = Survey(tape, observer, None, every=LAB_POLL_INTERVAL, home=fleet.names.to_key(LEARNER))
     await survey.start()
     return survey
@@ -242,7 +245,11 @@ def _overview_nodes(poll: PollResult) -> list[Node]:
 def _old_version_gaps(poll: PollResult) -> list[str]:
     """Return a list with one sentence naming the servers too old for tracing (before 2.11), or []."""
     old = sorted(name for name, info in poll.servers.items() if major_minor(info.get("ver", "")) < (2, 11))
-    return [f"No traces on {join_names(old)}: they need nats-server 2.11."] if old else []
+    return (
+        [f"Message tracing is unavailable on {join_names(old)} because it requires nats-server 2.11."]
+        if old
+        else []
+    )
 
 
 def _describe_access(observer: Observer) -> str:

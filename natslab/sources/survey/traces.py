@@ -94,16 +94,19 @@ class TraceEvents:
             or tokens & {"_INBOX", "$JS"}
         ):
             raise CommandError(
-                f"{subject[:60]!r} cannot be a destination of traces.",
-                "Name the dest of the account's msg_trace, without wildcards: --traces ops.trace",
+                f"{subject[:60]!r} is not a valid trace destination.",
+                "Use the dest subject from the account's msg_trace setting, without wildcards: --traces "
+                "ops.trace",
             )
         if account is None:
             raise ClientError(
-                "The system account hears no traces of others.", "Attach with the account's login."
+                "The system account does not receive traces from other accounts.",
+                "Attach with credentials for the traced account.",
             )
         if not account.may(subject, "subscribe"):
             raise ClientError(
-                f"This login may not subscribe to {subject}.", "Ask your admin for it, or leave out --traces."
+                f"This user may not subscribe to {subject}.",
+                "Ask your administrator for that permission, or omit --traces.",
             )
         self._task = asyncio.create_task(self._run(account, await self._subscribe(account, subject)))
 

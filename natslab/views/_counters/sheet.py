@@ -13,6 +13,8 @@ from natslab.views._contract import Table
 from natslab.views._counters.state import State
 
 MAX_DRAWN, MAX_LISTED = 10, 100  # rows in the scene, and in the table
+#: Display names of the doctor's rules, where they differ from the stored names.
+_RULE_LABELS = {"gives up": "reaches max_deliver"}
 
 #: Style classes for bar segments and RAFT members.
 KEPT, USED, FREE, LACKING = "edge stored base-panel2", "fill ink2", "fill hair", "ghost"
@@ -47,7 +49,8 @@ class Row:
     def annotate(self, state: State, group: Group) -> Row:
         """Flag this row in place if `group` has a finding, a stale report or no leader; return it."""
         if not self.alarm and (finding := state.troubles.get(group.name)):
-            self.alarm, self.detail, self.finding = True, finding.rule, finding.sentence
+            self.alarm, self.finding = True, finding.sentence
+            self.detail = _RULE_LABELS.get(finding.rule, finding.rule)
         if group.stale:
             self.right, self.timed = "", f"as of {state.since(group.stale)} ago"
             self.kind = join_parts("stale report", self.kind)
