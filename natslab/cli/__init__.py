@@ -57,7 +57,7 @@ class MainGroup(click.Group):
 @click.group(cls=MainGroup, context_settings={"help_option_names": ["-h", "--help"]})
 @click.version_option(__version__, prog_name="natslab")
 def main() -> None:
-    """Learn NATS by running it: real servers in a notebook, drawn live."""
+    """Learn NATS by running real servers in a notebook, with live visualisations."""
     lazy_imports.skip_iri_validation()
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, io.TextIOWrapper):
@@ -78,11 +78,14 @@ def _require_module(name: str, label: str, extra: str) -> None:
 
 @main.command(context_settings={"ignore_unknown_options": True})
 @click.option("--folder", type=click.Path(path_type=Path, file_okay=False), default=Path("natslab-lessons"),
-              show_default=True, help="Where your copies of the lessons are.")  # fmt: skip
+              show_default=True, help="Folder for your copies of the lessons.")  # fmt: skip
 @click.option("--browser/--no-browser", default=True, help="Open a browser.")
 @click.argument("jupyter", nargs=-1, type=click.UNPROCESSED)
 def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
-    """Open the course in JupyterLab, with your own copies of the lessons. Other options go to JupyterLab."""
+    """Open the course in JupyterLab, with your own copies of the lessons.
+
+    Any other options are passed to JupyterLab.
+    """
     import json
     import signal
     import subprocess
@@ -96,7 +99,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     folder = folder.expanduser().absolute()
     problems: list[str] = []
     for name in lay_out(shipped(), folder, problems):
-        click.echo(f"Kept as you left it: {name}")
+        click.echo(f"Kept your modified copy: {name}")
     for problem in problems:
         click.echo(escape_line(problem), err=True)
     command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
@@ -130,14 +133,18 @@ for _command in authoring.COMMANDS:
 
 @main.command()
 @click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
 @click.option(
-    "--timeout", type=int, default=_CELL_TIMEOUT, show_default=True, help="Seconds that a cell may take."
+    "--timeout",
+    type=int,
+    default=_CELL_TIMEOUT,
+    show_default=True,
+    help="Time limit for each cell, in seconds.",
 )
 def run(notebook: Path, output: Path | None, timeout: int) -> None:
-    """Run a notebook from top to bottom and write it as one HTML page, pictures included.
+    """Run a notebook from top to bottom and save it as one HTML page, including its pictures.
 
-    A lesson may be named alone: natslab run 01-publish-subscribe.ipynb
+    A lesson can be specified by its file name alone: natslab run 01-publish-subscribe.ipynb
     """
     from natslab.authoring import execute
 
@@ -148,16 +155,21 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 
 @main.command()
 @click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="The page to write.")
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
 @click.option(
-    "--timeout", type=int, default=_CELL_TIMEOUT, show_default=True, help="Seconds that a cell may take."
+    "--timeout",
+    type=int,
+    default=_CELL_TIMEOUT,
+    show_default=True,
+    help="Time limit for each cell, in seconds.",
 )
 @click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
-              help="How the page looks.")  # fmt: skip
+              help="Colour theme of the page.")  # fmt: skip
 def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
-    """Run a notebook and write it as one HTML page whose pictures can be scrubbed, without kernel or network.
+    """Run a notebook and save it as one HTML page with interactive timelines.
 
-    A lesson may be named alone: natslab export 01-publish-subscribe.ipynb
+    The page works without a kernel or a network connection. A lesson can be specified by its file name alone:
+    natslab export 01-publish-subscribe.ipynb
     """
     from natslab.authoring import execute
 
@@ -183,7 +195,8 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     output = output or Path(path.with_suffix(".html").name)
     if not output.parent.is_dir():
         raise CommandError(
-            f"{output} cannot be written: there is no such folder.", "Name another: -o page.html"
+            f"{output} cannot be written because its folder does not exist.",
+            "Choose another path: -o page.html",
         )
     return path, output
 
@@ -193,30 +206,33 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
 
 @main.command()
 @click.argument("notebooks", nargs=-1, type=click.Path(path_type=Path))
-@click.option("--timeout", type=int, default=60, show_default=True, help="Seconds that a cell may take.")
+@click.option(
+    "--timeout", type=int, default=60, show_default=True, help="Time limit for each cell, in seconds."
+)
 @click.option(
     "--jobs",
     type=click.IntRange(1, 16),
     default=1,
     show_default=True,
     metavar="N",
-    help="Run so many notebooks at a time.",
+    help="Number of notebooks to run in parallel.",
 )
 @click.option(
     "--junit",
     type=click.Path(path_type=Path, dir_okay=False),
     metavar="FILE",
-    help="Write the results as JUnit XML too.",
+    help="Also write the results as JUnit XML.",
 )
-@click.option("--verbose", "-v", is_flag=True, help="A line for each cell.")
-@click.option("--retry", is_flag=True, help="Run what failed once more, alone.")
+@click.option("--verbose", "-v", is_flag=True, help="Print a line for each cell.")
+@click.option("--retry", is_flag=True, help="Rerun each failed notebook once, on its own.")
 def test(
     notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool, retry: bool
 ) -> None:
-    """Run notebooks as tests: every output must be what is stored. All lessons when none is named.
+    """Run notebooks as tests, and check each output against the stored one.
 
-    Of a notebook that stores no output at all, only the errors count. The tasks of your own lessons are
-    also tried with their gaps and their wrong solutions.
+    If no notebook is specified, all lessons are tested. A notebook without any stored output is checked only
+    for errors. Tasks in your own lessons are also run with their gaps unfilled and with their wrong
+    solutions.
     """
     _require_module("nbval", "nbval", "ci")
     from natslab.authoring.nbval_runner import run_notebook_tests
@@ -230,7 +246,10 @@ def test(
 @main.command()
 @click.argument("folders", nargs=-1, required=True, type=click.Path(path_type=Path, readable=False))
 def progress(folders: tuple[Path, ...]) -> None:
-    """Show learners by bets and tasks, and which bets split the room; each has a folder of lessons."""
+    """Show each learner's predictions and tasks, and the predictions on which the class disagreed.
+
+    Pass one folder of lessons per learner.
+    """
     from natslab.commands.common.results import one_line
     from natslab.commands.learning.roster_report import format_report
     from natslab.learning import roster
@@ -240,15 +259,20 @@ def progress(folders: tuple[Path, ...]) -> None:
     for problem in learners.partly_read + learners.unread:
         click.echo(one_line(problem, 999), err=True)
     if learners.unread:
-        raise CommandError("All else is shown above; ask for a copy.")
+        raise CommandError(
+            "Everything else is shown above. Ask the learners for a new copy of the unreadable files."
+        )
 
 
 @main.command()
 @click.argument("lessons", nargs=-1, type=click.Path(path_type=Path))
 @click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), default=Path("summary.html"),
-              show_default=True, help="The sheet to write, .html or .md.")  # fmt: skip
+              show_default=True, help="File to write (.html or .md).")  # fmt: skip
 def summary(lessons: tuple[Path, ...], output: Path) -> None:
-    """Write the terminal tables of lessons on one sheet: of numbers, notebooks, a folder, or of all."""
+    """Collect the lessons' tables of terminal commands into one reference sheet.
+
+    Specify lesson numbers, notebooks or a folder. By default, all lessons are included.
+    """
     from natslab._util.text import pluralize
     from natslab.learning.lessons import find_notebook, shipped
     from natslab.learning.summary import write_summary
@@ -274,7 +298,7 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
 @main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def doctor(words: tuple[str, ...]) -> None:
-    """Check this machine; with a URL or context, say what needs attention in that NATS."""
+    """Check this machine's setup, or diagnose the NATS system at a URL or context."""
     if words:
         from natslab.cli import nats_command
 
@@ -286,14 +310,14 @@ def doctor(words: tuple[str, ...]) -> None:
     click.echo(format_table(["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]))
     missing = [c.name for c in checks if c.essential and not c.ok]
     if missing:
-        raise NatslabError(f"Missing: {', '.join(missing)}.", "The table says what to do.")
-    click.echo("\nEverything natslab needs is there.")
+        raise NatslabError(f"Missing: {', '.join(missing)}.", "See the table above for how to fix this.")
+    click.echo("\nEverything that natslab needs is available.")
 
 
 @main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def metrics(words: tuple[str, ...]) -> None:
-    """Show or serve the Prometheus metrics of a NATS; --rules shows the alerting rules."""
+    """Show or serve Prometheus metrics for a NATS system. Use --rules to show the alerting rules."""
     from natslab.cli import nats_command
 
     nats_command.main(["natslab", "metrics", *words])
@@ -302,7 +326,10 @@ def metrics(words: tuple[str, ...]) -> None:
 @main.command("completion")
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def print_completion_script(shell: str) -> None:
-    """Print what lets a shell complete verbs, flags and names: eval "$(natslab completion bash)"."""
+    """Print a shell completion script for commands, flags and names.
+
+    To enable it, run: eval "$(natslab completion bash)"
+    """
     click.echo(_completer(shell).source(), nl=False)
 
 
@@ -344,9 +371,10 @@ class NatsCommand(click.Command):
 @click.argument("words", nargs=-1, type=click.UNPROCESSED,
                 shell_complete=lambda ctx, _, typed: ctx.command.shell_complete(ctx, typed))  # fmt: skip
 def nats(words: tuple[str, ...]) -> None:
-    """Run one line as %nats does; --server or NATS_URL says where, because a terminal has no lab.
+    """Run one %nats command in the terminal.
 
-    A subscription goes on until Ctrl-C, --count or --wait.
+    A terminal has no lab, so specify the server with --server or NATS_URL. A subscription runs until you
+    press Ctrl-C or it reaches --count or --wait.
     """
     lazy_imports.install()
     from natslab.cli import nats_command

@@ -46,7 +46,7 @@ _TERMINAL_WORDING = [
         (r"%natslab log", "the server's log"),
         (r"in the cell body of", "in a pipe to"),
         (r"the cell body", "a pipe"),
-        (r"leave out --server to use the lab of this notebook", "name another one: --server"),
+        (r"leave out --server to use the lab of this notebook", "specify another one with --server"),
         (r"on the lab of this notebook", "in a terminal"),
     )
 ]
@@ -101,8 +101,8 @@ def run_words(words: list[str]) -> int:
         if isinstance(e, ServerError):
             raise _reword_hint(e) from None
         raise LabError(
-            "A terminal has no lab of its own.",
-            "Say where: natslab nats --server nats://127.0.0.1:4222 rtt, or set NATS_URL",
+            "There is no lab in a terminal.",
+            "Set NATS_URL, or specify a server: natslab nats --server nats://127.0.0.1:4222 rtt",
         ) from None
     except NatslabError as e:
         raise _reword_hint(e) from None
@@ -184,7 +184,8 @@ def _read_stdin(by_line: bool) -> Iterator[str]:
             yield _decode(rest + read_stream(sys.stdin.buffer))
         except LimitError as e:
             raise CommandError(
-                f"Standard input cannot be one message: {e}.", "Store large data with: %nats object put"
+                f"Standard input cannot be sent as one message: {e}.",
+                "Store large data with: %nats object put",
             ) from None
 
 
@@ -222,7 +223,10 @@ def _follow_job(job: Handle) -> int:
     if job.broken:
         _print_stderr(escape_line(f"{job.what} ended: {job.why}."))
     if job.dropped:
-        _print_stderr(f"{job.dropped} messages were lost: they came faster than they could be written.")
+        _print_stderr(
+            f"{job.dropped} {'message was' if job.dropped == 1 else 'messages were'} dropped because "
+            "messages arrived faster than they could be written."
+        )
     return int(job.broken or job.dropped > 0)
 
 

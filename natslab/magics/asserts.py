@@ -47,7 +47,7 @@ def message_call(node: ast.Assert, function: Literal["why", "found"]) -> ast.exp
 def why(test: str, *operands: tuple[str, Callable[[], Any]]) -> str:
     """Return a failed assert's message from `found`, followed by advice to restart and run all cells."""
     message = found(test, *operands)
-    return f"{message} If a cell above ran twice, or not at all: restart the kernel and run all cells."
+    return f"{message} If an earlier cell was run twice or skipped, restart the kernel and run all cells."
 
 
 def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = "") -> str:
@@ -64,7 +64,7 @@ def found(test: str, *operands: tuple[str, Callable[[], Any]], said: object = ""
             continue
     remark = f" ({said})" if said else ""
     if not values:
-        return f"This does not hold: {_truncate(test)}{remark}."
+        return f"This assertion failed: {_truncate(test)}{remark}."
     return f"Expected {_truncate(test)}{remark}, but {' and '.join(values)}."
 
 

@@ -56,11 +56,18 @@ def _as_cancelled(ip: Any, error: BaseException | None, trace: TracebackType | N
         elif below is not None:
             below.append(str(frame.f_globals.get("__name__")))
     if below is None:
-        return Cancelled("Interrupted.", "What came before that is done; run the cell again for the rest.")
+        return Cancelled(
+            "Interrupted.", "The work before the interrupt was completed. Run the cell again to do the rest."
+        )
     if awaited:
-        return Cancelled(f"Interrupted: the cell waited in {line!r}.", "What came before that is done.")
+        return Cancelled(
+            f"Interrupted while the cell was waiting in {line!r}.",
+            "Everything before that line was completed.",
+        )
     if below and "display" in below[0]:
-        return Cancelled("Interrupted while the result was being shown.", "The line itself is done.")
+        return Cancelled(
+            "Interrupted while the result was being displayed.", "The command itself was completed."
+        )
     in_natslab = _MAGIC_CALL.search(line) or any(name.startswith("natslab.") for name in below)
     return Cancelled() if in_natslab else None
 

@@ -28,36 +28,38 @@ _TICK_MS = 200
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """Run one line of the `nats` command line on the lab of this notebook.
+    """Run a `nats` CLI command on the lab of this notebook.
 
-    %nats pub orders.new hello          publish
-    h = %nats sub 'orders.>'            subscribe; the messages gather in h.messages
-    %nats request help.please 'hello?'  ask, and show the answer
-    %nats reply help.please 'OK'        answer
-    %nats trace orders.new              the way a message takes
+    %nats pub orders.new hello          publish a message
+    h = %nats sub 'orders.>'            subscribe; messages are collected in h.messages
+    %nats request help.please 'hello?'  send a request and show the reply
+    %nats reply help.please 'OK'        reply to requests
+    %nats trace orders.new              show the path that a message takes
 
     %%nats pub orders.new               the cell body is the payload
     %%nats reply help.please            the cell body is Python: def handle(msg): return 'OK'
-    %%nats script                       the cell body is one line of the command line per line
+    %%nats script                       the cell body has one command per line
 
-    All verbs and flags: %nats --help, %nats pub --help
+    For all commands and flags, see %nats --help or, for example, %nats pub --help.
     """
     return _run_magic("nats", line, cell, local_ns)
 
 
 def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """JetStream: `%js stream ls` is `%nats stream ls`, and so for consumer, kv, object and counter.
+    """Run a JetStream command: stream, consumer, kv, object or counter.
 
-    %js stream add ORDERS --subjects 'orders.>'   a stream that stores what is published there
-    %js consumer add ORDERS billing --pull        who reads it, and how far
-    %js consumer next ORDERS billing --ack        read the next message
-    %js kv put CFG colour blue                    key and value
+    `%js stream ls` is the same as `%nats stream ls`.
 
-    %%js stream add ORDERS                        the cell body is the configuration, YAML or JSON
+    %js stream add ORDERS --subjects 'orders.>'   create a stream that stores those subjects
+    %js consumer add ORDERS billing --pull        create a pull consumer on the stream
+    %js consumer next ORDERS billing --ack        fetch and ack the next message
+    %js kv put CFG colour blue                    store a value under a key
+
+    %%js stream add ORDERS                        the cell body is the configuration in YAML or JSON
     %%js kv put CFG colour                        the cell body is the value
 
-    All verbs and flags: %js --help, %js stream add --help. A cell that begins with %%js and nothing
-    after it is JavaScript, as without natslab.
+    For all commands and flags, see %js --help or, for example, %js stream add --help.
+    A cell whose first line is just %%js still runs as JavaScript, as it does without natslab.
     """
     if cell is not None and not line.strip() and _loaded is not None:
         original = _loaded.original_magic("cell", "js")
@@ -67,15 +69,15 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
 
 
 def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """Start, stop and look at the lab of this notebook.
+    """Start, stop and inspect the lab of this notebook.
 
     %natslab up                         start a real nats-server
-    %natslab view routing               the live picture; all others: %natslab view --help
-    %natslab picture routing            a still that stays in the notebook
-    %natslab kill n1                    end a server like a crash; restart n1 starts it again
+    %natslab view routing               show a live view; %natslab view --help lists them all
+    %natslab picture routing            draw a static picture that is saved with the notebook
+    %natslab kill n1                    simulate a server crash; restart n1 starts it again
     %natslab down                       stop everything
 
-    All verbs: %natslab --help
+    For all commands, see %natslab --help.
     """
     return _run_magic("natslab", line, cell, local_ns)
 

@@ -195,7 +195,7 @@ def _subcommands(group: Group, typed: str) -> Iterator[Candidate]:
             if alias is not None:
                 yield alias, command.short_help or "group"
     if "help".startswith(typed):
-        yield "help", "what a verb does"
+        yield "help", "show help for a command"
 
 
 def _flags(command: Group | Verb, groups: list[Group], typed: str) -> list[Candidate]:
@@ -252,7 +252,7 @@ def _names(
     if param == "context" or (command, param, group) in _CONTEXT_PARAMS_IN:
         return [(name, "context") for name in stored_context.list_names()]
     if (command, group) == ("use", "natslab"):
-        attached = [(DEFAULT_SESSION.attached.name, "attached, not ours")] if DEFAULT_SESSION.attached else []
+        attached = [(DEFAULT_SESSION.attached.name, "attached, external")] if DEFAULT_SESSION.attached else []
         return [("lab", "the lab"), *attached] if DEFAULT_SESSION.lab else attached
     if (remote := DEFAULT_SESSION.remote) is not None:
         source = _AttachedNames(remote.survey.latest)

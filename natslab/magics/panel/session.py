@@ -401,7 +401,7 @@ def _error_fields(e: Exception) -> dict[str, str]:
     """Return an exception as "error" and "hint" for a panel; an unexpected one shows only its type."""
     if isinstance(e, NatslabError):
         return {"error": e.what, "hint": e.hint}
-    return {"error": f"This could not be done: {type(e).__name__}.", "hint": ""}
+    return {"error": f"The action failed with {type(e).__name__}.", "hint": ""}
 
 
 def _find_target(started: object) -> Attached | None:
@@ -410,7 +410,10 @@ def _find_target(started: object) -> Attached | None:
         return attached
     if (lab := DEFAULT_SESSION.lab) is not None and snapshot.start_time(lab) == started:
         return None
-    raise LabError("The NATS that this click was for is gone.", "Look at what the panel shows now.")
+    raise LabError(
+        "The lab or attached system that this action was for is no longer available.",
+        "Check the current state in the panel.",
+    )
 
 
 def _target_id() -> float:
