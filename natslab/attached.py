@@ -144,8 +144,9 @@ class Attached(Recording):
         """
         if self.survey.account is None:
             raise ClientError(
-                "The system account hears no messages of other accounts.",
-                "Attach with an account's login too: %natslab attach CONTEXT --system CONTEXT",
+                "The system account does not receive messages from other accounts.",
+                "Attach with credentials for an application account too: %natslab attach CONTEXT --system "
+                "CONTEXT",
             )
         return run(self.survey.sample(self.survey.account, subjects, count, seconds))
 

@@ -148,7 +148,7 @@ class Cancelled(KeyboardInterrupt):
     def __init__(
         self,
         what: str = "Interrupted: the command was cancelled.",
-        hint: str = "The lab is as it was; what was already sent is sent.",
+        hint: str = "The lab is still running, and anything that was already sent has not been undone.",
     ) -> None:
         super().__init__(what)
         self.what = what

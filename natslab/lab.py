@@ -311,7 +311,9 @@ class Lab:
                 if session.remote is not None:
                     session.select(None)
             else:
-                raise LabError("Another lab is up in this kernel.", "Stop it first: %natslab down")
+                raise LabError(
+                    "Another lab is already running in this kernel.", "Stop it first: %natslab down"
+                )
             return lab
 
     @classmethod
@@ -320,7 +322,7 @@ class Lab:
     ) -> Lab:
         """Start the servers and sources, and return the lab once it is ready; clean up on failure."""
         tape = Tape(lab=_display_name(name))
-        on_progress(f"nats-server {topology.version} is fetched" if topology.version else "")
+        on_progress(f"fetching nats-server {topology.version}" if topology.version else "")
         try:
             fleet = await Fleet.start(topology)
         except BaseException:
@@ -442,7 +444,10 @@ class Lab:
     def callout(self) -> Callout:
         """The auth callout service. Raises LabError unless the lab was started with auth="callout"."""
         if self.fleet.callout is None:
-            raise LabError("This lab has no auth callout.", "%natslab down, then: %natslab up --auth callout")
+            raise LabError(
+                "This lab has no auth callout.",
+                "Start a lab that has one: %natslab down, then %natslab up --auth callout",
+            )
         return self.fleet.callout
 
     @property
@@ -491,7 +496,7 @@ class Lab:
         """The lab's TLS certificates. Raises LabError without `tls`, `mutual` or `tls_first`."""
         if self.fleet.certificates is None:
             raise LabError(
-                "This lab has no TLS.", "Start one that has: %natslab down, then %natslab up --tls"
+                "This lab does not use TLS.", "Start a lab that does: %natslab down, then %natslab up --tls"
             )
         return self.fleet.certificates
 
@@ -690,7 +695,7 @@ class Lab:
         if client is None:
             servers = list(self.fleet.servers)
             names = available_hint([*servers, *sorted(self.hub.clients)], len(servers) + 6)
-            raise CommandError(f"There is neither a server nor a client called {label!r} here.", names)
+            raise CommandError(f"There is no server or client called {label!r} in this lab.", names)
         run(self._sever(client))
 
     async def _sever(self, client: Client) -> None:

@@ -50,8 +50,9 @@ class Loop:
         if os.getpid() != self._pid:
             coro.close()
             raise LabError(
-                "The lab belongs to the process that this one was forked from.",
-                "Connect from here as any client does: nats.connect(**lab.login), with lab.login from there.",
+                "The lab belongs to the parent process that this process was forked from.",
+                "Connect as an ordinary client with nats.connect(**lab.login), using lab.login from the "
+                "parent process.",
             )
         context = contextvars.Context()
         for variable in INHERITED_VARIABLES:

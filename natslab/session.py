@@ -80,12 +80,16 @@ class Session:
         """Return the lab. Raises LabError if there is none, or if commands go to an attached NATS."""
         if (remote := self.remote) is not None:
             raise LabError(
-                f"That needs a lab, and {remote.name} is not ours: it is attached.",
-                "Start one beside it: %natslab up" if self.lab is None else "Go to the lab: %natslab use lab",
+                f"This command needs a lab, but the current target is the external system {remote.name}.",
+                "Start a lab alongside it: %natslab up"
+                if self.lab is None
+                else "Switch to the lab: %natslab use lab",
             )
         if self.lab is None:
             alternative = (
-                command("; or go on with: %natslab use", self.attached.name) if self.attached else ""
+                command(", or switch to the attached system: %natslab use", self.attached.name)
+                if self.attached
+                else ""
             )
             raise LabError("There is no lab in this kernel.", f"Start one: %natslab up{alternative}")
         return self.lab

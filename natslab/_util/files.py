@@ -309,7 +309,7 @@ def load_yaml(text: str, loader: type[yaml.SafeLoader] | None = None) -> Any:
     try:
         return yaml.load(text, loader)
     except (LookupError, AttributeError, TypeError, OverflowError) as error:  # as in `!!bool maybe`
-        raise ValueError("a value does not fit its YAML type") from error
+        raise ValueError("a value does not match its YAML type") from error
 
 
 @dataclass
@@ -347,11 +347,11 @@ def _check_yaml_events(events: Iterable[Any]) -> None:
             anchor, node = stack.pop()
         elif isinstance(event, yaml.ScalarEvent):
             if not event.style and ":" in event.value and _LONG_NUMBER.match(event.value):
-                raise LimitError("it has a number of more than 4,300 digits")
+                raise LimitError("it contains a number with more than 4,300 digits")
             anchor, node = event.anchor, _Extent(characters=len(event.value))
         elif isinstance(event, yaml.AliasEvent):
             if any(event.anchor == open_anchor for open_anchor, _ in stack):
-                raise LimitError("it has an alias that contains itself")
+                raise LimitError("it contains an alias that refers to itself")
             anchor, node = None, anchors.get(event.anchor, _Extent())
         else:
             continue
@@ -359,9 +359,9 @@ def _check_yaml_events(events: Iterable[Any]) -> None:
             values += node.values
             characters += node.characters
         if values > MAX_YAML_VALUES:
-            raise LimitError(f"it has more than {MAX_YAML_VALUES:,} values, with aliases expanded")
+            raise LimitError(f"it has more than {MAX_YAML_VALUES:,} values once aliases are expanded")
         if characters > MAX_YAML_SIZE:
-            raise LimitError(f"it is larger than {MAX_YAML_SIZE // MB} MB, with aliases expanded")
+            raise LimitError(f"it is larger than {MAX_YAML_SIZE // MB} MB once aliases are expanded")
         if len(stack) - 1 + node.depth > MAX_DEPTH:
             raise _too_deep()
         anchors[anchor] = node

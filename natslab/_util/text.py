@@ -45,18 +45,16 @@ def natural_key(name: str) -> tuple[tuple[int, int, str], ...]:
 
 
 def available_hint(names: Iterable[str], limit: int = 8) -> str:
-    """Return a sentence that lists the valid names: "There is n1.", "There are n1 and n2.", "There is none."
+    """Return a sentence that lists the valid names: "Available: n1 and n2.", or "There are none."
 
     Names beyond the first `limit` are only counted.
     """
     choices = list(names)
     if not choices:
-        return "There is none."
+        return "There are none."
     if len(choices) > limit:
-        return f"There are {', '.join(choices[:limit])} and {len(choices) - limit} more."
-    if len(choices) == 1:
-        return f"There is {choices[0]}."
-    return f"There are {join_names(choices)}."
+        return f"Available: {', '.join(choices[:limit])} and {len(choices) - limit} more."
+    return f"Available: {join_names(choices)}."
 
 
 def closest(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:

@@ -29,18 +29,18 @@ class Curve(NamedTuple):
 PANELS = {
     "Consumers": [
         Curve("unprocessed", "jetstream_consumer_num_pending", "stored"),
-        Curve("in flight", "jetstream_consumer_num_ack_pending", "flight"),
+        Curve("ack pending", "jetstream_consumer_num_ack_pending", "flight"),
         Curve("redelivered", "jetstream_consumer_num_redelivered", "retry"),
     ],
-    "Messages a second": [
+    "Messages per second": [
         Curve("received", "nats_core_recv_msgs_count", rate=True),
         Curve("sent", "nats_core_sent_msgs_count", "flight", rate=True),
     ],
-    "Stored, with all copies": [
+    "Storage, all replicas": [
         Curve("in files", "nats_core_jetstream_filestore_used_bytes", "stored"),
         Curve("in memory", "nats_core_jetstream_memstore_used_bytes"),
     ],
-    "Servers": [Curve("answering", "nats_survey_surveyed_count")],
+    "Servers": [Curve("responding", "nats_survey_surveyed_count")],
     "Connections": [Curve("open", "nats_core_connection_count")],
     "Memory": [Curve("resident", "nats_core_mem_bytes")],
 }
@@ -85,7 +85,7 @@ class Dashboard:
         scene.lab, scene.servers, scene.foreign = board.lab, board.servers, board.foreign
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
         span = max(1, times[-1] - times[0])
-        scene.sentence = [(f"The last {format_elapsed(span)}, summed over all servers.", "")]
+        scene.sentence = [(f"Totals across all servers for the last {format_elapsed(span)}.", "")]
         for i, (title, curves) in enumerate(PANELS.items()):
             pen = Pen(f"panel/{i}")
             pen.label("title", 0, 0, title, "t13 w6")

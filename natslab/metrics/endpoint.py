@@ -30,7 +30,9 @@ class Endpoint(ThreadingTCPServer):
         try:
             super().__init__(("127.0.0.1", port), _Handler)
         except (OSError, OverflowError):
-            raise CommandError(f"Port {port} cannot be used.", "Name another, or leave out --port.") from None
+            raise CommandError(
+                f"Port {port} cannot be used.", "Choose another port, or omit --port."
+            ) from None
         self.pages, self.port = pages, self.server_address[1]
         self.token = redaction.register_secret(secrets.token_hex(16))
         threading.Thread(target=self.serve_forever, args=(0.1,), name="natslab metrics", daemon=True).start()
@@ -60,9 +62,11 @@ class _Handler(BaseHTTPRequestHandler):
         bearer = self.headers.get("Authorization", "").removeprefix("Bearer ")
         token = parse_qs(query).get("token", [bearer])[0]
         if not secrets.compare_digest(token.encode(), self.server.token.encode()):
-            self._respond(401, "The token is missing or wrong. It is in the files that --dir writes.\n")
+            self._respond(
+                401, "The token is missing or incorrect. You can find it in the files that --dir writes.\n"
+            )
         elif path not in self.server.pages:
-            self._respond(404, f"There is no such page. There are: {' '.join(self.server.pages)}\n")
+            self._respond(404, f"Page not found. Available pages: {' '.join(self.server.pages)}\n")
         else:
             media, render = self.server.pages[path]
             self._respond(200, render(), media)

@@ -37,10 +37,12 @@ def write_files(folder: Path, port: int, token: str, rules: str) -> None:
     try:
         for path in files:
             if path.exists() and _MARKER.encode() not in path.read_bytes():
-                raise CommandError(f"{path} is there already, and is not natslab's.", "Name another folder.")
+                raise CommandError(
+                    f"{path} already exists and was not written by natslab.", "Choose another folder."
+                )
         folder.mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:
             for path, text in files.items():
                 batch.write(path, text, 0o600 if token in text else 0o666)
     except OSError as e:
-        raise CommandError(f"{folder} cannot be written: {e.strerror}.", "Name another folder.") from None
+        raise CommandError(f"{folder} cannot be written: {e.strerror}.", "Choose another folder.") from None

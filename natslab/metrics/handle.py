@@ -52,8 +52,8 @@ class Metrics:
             poll = partial(reports.poll_attached, servers)
         else:
             raise ClientError(
-                "Metrics need a login of the system account that may ask for VARZ and JSZ.",
-                "Name one beside the address: --system CONTEXT",
+                "Metrics require a system account user that may request VARZ and JSZ.",
+                "Specify one in addition to the address: --system CONTEXT",
             )
         self._tape = tape
         self._scraper = Scraper(tape, poll, 1 if tape.foreign else LAB_SPEED)
@@ -74,9 +74,11 @@ class Metrics:
         """
         max_speed = MAX_ATTACHED_SPEED if self._tape.foreign else MAX_SPEED
         if speed is not None and not 1 <= speed <= max_speed:
-            raise CommandError(f"The speed cannot be {speed:g} here.", f"Name one from 1 to {max_speed}.")
+            raise CommandError(
+                f"A speed of {speed:g} is out of range.", f"Use a value from 1 to {max_speed}."
+            )
         if self._tape.over:
-            raise LabError(f"{self._tape.lab} is no longer there.", "Start a lab, or attach again.")
+            raise LabError(f"{self._tape.lab} is no longer available.", "Start a lab, or attach again.")
         if (previous := self._endpoint) is None or port not in (None, previous.port):
             pages = {
                 "/": ("text/html", self._render_page),
@@ -103,7 +105,7 @@ class Metrics:
     def _require_endpoint(self) -> Endpoint:
         """Return the HTTP endpoint. Raises LabError if the metrics are stopped."""
         if self._endpoint is None:
-            raise LabError("These metrics are stopped.", "Start them again: %natslab metrics")
+            raise LabError("The metrics endpoint is stopped.", "Start it again: %natslab metrics")
         return self._endpoint
 
     @property
@@ -175,7 +177,10 @@ class Metrics:
         _check_name("rule", name, rules)
         for value in (threshold, hold):
             if value is not None and not (isinstance(value, int | float) and 0 <= value < math.inf):
-                raise CommandError(f"{value!r} is no threshold or duration.", "Name a number from 0 on.")
+                raise CommandError(
+                    f"{value!r} is not a valid threshold or duration.",
+                    "Use a finite number that is 0 or greater.",
+                )
         if threshold is not None:
             rules[name] = replace(rules[name], threshold=threshold)
         if hold is not None:
@@ -207,7 +212,9 @@ class Metrics:
                 return firing
             if self._tape.over or self._tape.now() > deadline:
                 problem = f"{name} did not fire" if name else f"{join_names(firing)} did not clear"
-                raise Timeout(f"{problem} within {timeout:g} s.", "See why: %natslab view alerts")
+                raise Timeout(
+                    f"{problem} within {timeout:g} s.", "Check the alerts with %natslab view alerts."
+                )
             await asyncio.sleep(0.02)
 
     def rule_file(self, speed: float = 1) -> str:

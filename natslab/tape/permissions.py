@@ -39,7 +39,7 @@ class Right(Struct, frozen=True, order=True):
         return f"{self.subject} {self.queue}".strip()
 
     def __str__(self) -> str:
-        return f"{self.operation} to {self.subject}" + (f" in the queue {self.queue}" if self.queue else "")
+        return f"{self.operation} to {self.subject}" + (f" in queue group {self.queue}" if self.queue else "")
 
 
 class Rules(Struct, frozen=True):
@@ -133,18 +133,18 @@ class Permissions(Struct, frozen=True):
         operation, allow = right.operation, self.rules(right.operation).allow
         if denials := self.denials(right):
             return f"{operation} denies {_format_list(denials)}" + (
-                ", and deny wins over allow" if allow else ""
+                ", and deny takes precedence over allow" if allow else ""
             )
         if self.passes_allow_list(right):
             return ""
         if not allow:
-            return "with allow_responses and no allow list it may only answer"
+            return "with allow_responses and no allow list, it may only send replies"
         dots = right.subject.count(".")
         too_short = any(
             e.endswith("*") and e.count(".") < dots and matches(f"{e[:-1]}>", right.subject) for e in allow
         )
         allowed = _format_list(allow) if len(allow) <= 8 else f"{len(allow)} other subjects"
-        return f"{operation} allows only {allowed}" + (", and * is one token" if too_short else "")
+        return f"{operation} allows only {allowed}" + (", and * matches only one token" if too_short else "")
 
     def with_right(self, right: Right) -> Permissions:
         """Return a copy with the smallest change that allows `right`.
@@ -209,18 +209,18 @@ class Violation(Struct, frozen=True, kw_only=True):
         if self.kind == "inbox":
             return f"{self.user} may not subscribe to its inbox {self.right.subject}"
         if self.kind == "answer":
-            return f"{self.user} may not publish its answer to {self.right.subject}"
+            return f"{self.user} may not publish its reply to {self.right.subject}"
         return f"{self.user} may not {self.right}"
 
     @property
     def what(self) -> str:
         """A sentence that states which user may not do what, and the rule that refuses it."""
-        return f"{self.headline}: {self.rule or 'natslab cannot read the rule that refuses it'}."
+        return f"{self.headline}: {self.rule or 'natslab cannot read the rule that denies it'}."
 
     @property
     def hint(self) -> str:
         """A sentence with the smallest change that allows it, and the command for that if there is one."""
-        return f"Smallest change: {self.change}" + (f". In this lab: %{self.line}" if self.line else ".")
+        return f"Smallest fix: {self.change}" + (f". In this lab, run: %{self.line}" if self.line else ".")
 
     def is_fixed_by(self, permissions: Permissions) -> bool:
         """Return whether a user with `permissions` would no longer cause this violation."""

@@ -200,7 +200,10 @@ class Tape:
 
         with self._lock:
             if not self._journal.is_open:
-                raise LabError("This tape has no journal any more.", "Save a tape before its lab goes down.")
+                raise LabError(
+                    "This tape can no longer be saved because its journal has been closed.",
+                    "Save a tape before you stop its lab.",
+                )
             head = _Head(
                 FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign,
                 __version__, self.views,
@@ -211,7 +214,7 @@ class Tape:
                     out.write(_encoder.encode(_Last(self._journal.write_to(out))))
             except OSError as e:
                 raise LabError(
-                    f"The tape could not be saved to {target}: {e.strerror}.", "Choose another place."
+                    f"The tape could not be saved to {target}: {e.strerror}.", "Choose another path."
                 ) from None
         return target
 
@@ -240,8 +243,9 @@ class Tape:
             raise LabError(f"{source} is not a natslab tape.", "Save one with: %natslab save FILE")
         if head.format != FORMAT:
             raise LabError(
-                f"{source} has tape format {head.format}, this natslab reads format {FORMAT}.",
-                "Open it with the natslab that saved it.",
+                f"{source} uses tape format {head.format}, but this version of natslab reads format "
+                f"{FORMAT}.",
+                "Open it with the version of natslab that saved it.",
             )
         lines = (body if head.natslab else content).split(b"\n")
         tape = cls(head.lab, head.started, head.foreign)
@@ -260,8 +264,9 @@ class Tape:
                     break
                 if _UNKNOWN.match(str(e)):
                     raise LabError(
-                        f"{source} cannot be read: this natslab does not understand its line {number}.",
-                        "Open it with the natslab that saved it.",
+                        f"{source} cannot be read because this version of natslab does not recognise line "
+                        f"{number}.",
+                        "Open it with the version of natslab that saved it.",
                     ) from None
                 damaged.append(number)
                 if len(damaged) > MAX_DAMAGED_LINES:

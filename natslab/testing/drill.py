@@ -140,8 +140,8 @@ class Drill:
             except nats.errors.Error as e:
                 if time.monotonic() >= deadline:
                     raise ClientError(
-                        f"No stream served {self.subject} within {self._within:g} s ({e}).",
-                        "See whether one has that subject and a leader: %js stream report",
+                        f"No stream responded on {self.subject} within {self._within:g} s ({e}).",
+                        "Check that a stream captures that subject and has a leader: %js stream report",
                     ) from None
             await asyncio.sleep(0.05)
 
@@ -155,7 +155,9 @@ def compare(*drills: Drill) -> Text:
     """
     for drill in drills:
         if drill.downtime is None:
-            raise ClientError(f"The drill {drill.name} has no figures yet.", "Run it: with drill.outage(): …")
+            raise ClientError(
+                f"The drill {drill.name} has no results yet.", "Run an outage first: with drill.outage(): …"
+            )
     figures: dict[str, list[tuple[float, str]]] = {
         "Acknowledged messages that are lost (RPO)": [(d.lost, f"{d.lost} of {d.acked}") for d in drills],
         "Time until the next ack (RTO)": [(d.downtime or 0.0, f"{d.downtime:.1f} s") for d in drills],
@@ -193,12 +195,12 @@ def until(condition: Callable[[], object], within: float = 60) -> None:
     """
     deadline = time.monotonic() + within
     while True:
-        hint = "See what is down or cut: %natslab status"
+        hint = "Check for stopped servers and cut links with %natslab status."
         try:
             if condition():
                 return
         except NatslabError as e:
             hint = f"{e.what} {e.hint}"
         if time.monotonic() >= deadline:
-            raise ClientError(f"What was waited for did not happen within {within:g} s.", hint)
+            raise ClientError(f"The condition was not met within {within:g} s.", hint)
         time.sleep(0.1)

@@ -61,7 +61,10 @@ def _format_clock(at: float) -> str:
 
 
 @NATSLAB.verb(
-    "view", example="%natslab view routing", records="", help=available_hint(views.list_views(), 99)
+    "view",
+    example="%natslab view routing",
+    records="",
+    help=f"Available views: {', '.join(views.list_views())}.",
 )
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
