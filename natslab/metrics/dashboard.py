@@ -98,7 +98,10 @@ class Dashboard:
         lines = {curve: self._points(curve) for curve in curves}
         top, floor = max(1, *(v for points in lines.values() for _, v in points)), CHART_HEIGHT + 10
         formatter = format_size if curves[0].metric.endswith("bytes") else format_int
-        pen.label("top", CHART_WIDTH, 0, formatter(round(top)), "t11 ink3 num end")
+        pen.label("top", CHART_WIDTH, 0, f"scale: 0 to {formatter(round(top))}", "t11 ink3 num end")
+        if curves[0].rate:
+            note = "includes monitoring and other system traffic"
+            pen.label("note", 0, floor + 20 + 18 * len(curves), note, "t11 ink3", max_width=CHART_WIDTH)
         pen.path("frame", f"M0 10H{CHART_WIDTH}M0 {floor}H{CHART_WIDTH}", "edge line")
         for i, (curve, points) in enumerate(lines.items()):
             d = "L".join(
