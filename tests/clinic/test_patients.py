@@ -93,12 +93,44 @@ def test_hiding_the_symptom_is_not_a_cure():
     assert "lost messages" in symptoms()
 
     go(Patient(SEEDS["publish_denied"]).case.cure[0].partition(" --")[0])
-    until(lambda: "to everything" in symptoms())
+    until(lambda: "too broad" in symptoms())
+
+
+def test_every_stream_limit_must_last_an_hour():
+    stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
+    generous = "--max-msgs=-1 --max-msgs-per-subject=-1 --max-bytes 10MB --max-age 2h"
+    for limit in ("--max-bytes 2MB", "--max-msgs-per-subject 36000", "--max-age 1h"):
+        go(f"stream edit {stream} {generous} -f")
+        go(f"stream edit {stream} {limit} -f")
+        until(lambda: "within an hour" in symptoms())
+    go(f"stream edit {stream} {generous} -f")
+    assert not symptoms("30s")
+    go(f"stream rmm {stream} 2 -f")
+    assert "lost messages" in symptoms()
+
+
+def test_deploy_sets_and_resets_the_inbox_prefix():
+    patient = Patient(SEEDS["inbox_denied"])
+    name = patient.case.cure[1].split()[3]
+    user = patient.programs[name].user
+    go(f"natslab user add {user} --pub-allow '{user}.>' --sub-allow '_INBOX_{user}.>'")
+    for invalid in ("'_INBOX.*'", "'a b'", "a..b"):
+        with pytest.raises(NatslabError):
+            go(f"natslab clinic deploy {name} --inbox-prefix {invalid}")
+    assert "inbox_prefix" not in repr(go("natslab clinic programs"))
+
+    go(f"natslab clinic deploy {name} --inbox-prefix _INBOX_{user}")
+    go(f"natslab clinic deploy {name}")  # a restart keeps the prefix
+    assert f"inbox_prefix _INBOX_{user}" in repr(go("natslab clinic programs"))
+    assert not symptoms("30s")
+
+    go(f"natslab clinic deploy {name} --inbox-prefix ''")
+    assert "are failing" in symptoms()
 
 
 def test_invalid_commands_change_nothing():
     with Lab.up() as own:
-        with pytest.raises(NatslabError, match="yours is up"):
+        with pytest.raises(NatslabError, match="another lab is already running"):
             go("natslab clinic admit")
         assert current_session().lab is own
     patient = Patient(SEEDS["subject_typo"])
@@ -109,5 +141,5 @@ def test_invalid_commands_change_nothing():
     assert repr(go("natslab clinic programs")) == before
     until(lambda: "no responders" in repr(go("natslab clinic logs")))
     go("natslab down")
-    with pytest.raises(NatslabError, match="no patient"):
+    with pytest.raises(NatslabError, match="No patient"):
         symptoms()

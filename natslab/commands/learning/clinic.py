@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import inspect
 import random
 from typing import TYPE_CHECKING
 
@@ -19,8 +20,10 @@ if TYPE_CHECKING:
 NATSLAB_CLINIC = NATSLAB.group(
     "clinic",
     help="Practise troubleshooting on patients: labs with running programs and one hidden fault.",
-    why="A patient is a real lab. Its programs are clients in this kernel.",
+    why="A patient is a real lab, and its programs are NATS clients that run in this kernel.",
 )
+
+_ROLE_LABELS = {"asks": "requester", "answers": "responder", "writes": "publisher", "works": "worker"}
 
 
 class Admission(Text):
@@ -37,17 +40,20 @@ class Admission(Text):
         says so.
         """
         patient, seed = _patient_class().current(), self.facts["seed"]
-        return (
-            _symptoms(patient, wait) if patient.seed == seed else f"patient {seed} has left: admit it again"
-        )
+        if patient.seed != seed:
+            return f"patient {seed} is no longer running, so admit it again"
+        return _symptoms(patient, wait)
 
 
 @NATSLAB_CLINIC.verb("admit", example="%natslab clinic admit 7", records="")
 @click.argument("seed", required=False, type=COUNT)
 def admit(context: Context, seed: int | None) -> Admission:
-    """Start a patient in place of the last one. The same number gives the same patient; without one, any."""
+    """Start a patient, replacing the current one.
+
+    The same number always gives the same patient. Without a number, a patient is chosen at random.
+    """
     result = Admission(_patient_class()(random.randint(1, 9999) if seed is None else seed))
-    result.notes.append("Cure it, and keep what its streams hold. Then: %natslab clinic check")
+    result.notes.append("Fix the fault without losing stored messages, then run `%natslab clinic check`.")
     return result
 
 
@@ -58,7 +64,7 @@ def programs(context: Context) -> Rows:
     rows = [
         [
             program.name,
-            program.role,
+            _ROLE_LABELS[program.role],
             program.user,
             ", ".join(f"{k} {v}" for k, v in program.settings.items() if v),
         ]
@@ -68,12 +74,12 @@ def programs(context: Context) -> Rows:
         {"name": program.name, "role": program.role, "user": program.user, **program.settings}
         for program in deployed
     ]
-    return Rows("", ["Program", "Does", "User", "Settings"], rows, entries)
+    return Rows("", ["Program", "Role", "User", "Settings"], rows, entries)
 
 
 @NATSLAB_CLINIC.verb("logs", example="%natslab clinic logs", records="")
 def logs(context: Context) -> Rows:
-    """Show the last error of each program since it was started."""
+    """Show each program's most recent error since it was last started."""
     rows = [
         [program.name, program.log] for program in _patient_class().current().programs.values() if program.log
     ]
@@ -83,32 +89,43 @@ def logs(context: Context) -> Rows:
 
 @NATSLAB_CLINIC.verb("deploy", example="%natslab clinic deploy prices-2 --queue prices")
 @click.argument("program")
-@flag("--subject", help="where it publishes or listens")
-@flag("--queue", help="its queue group")
-@flag("--domain", help="the JetStream domain that it pulls from")
-@switch("--rollback", help="the release before: it undoes a bug in the code, and keeps the settings")
+@flag("--subject", help="subject that the program publishes or subscribes to")
+@flag("--queue", help="queue group that the program joins")
+@flag("--domain", help="JetStream domain that the program pulls messages from")
+@flag("--inbox-prefix", help="prefix of the program's inbox subjects, instead of _INBOX")
+@switch(
+    "--rollback", help="deploy the previous release, which removes a bug in the code but keeps the settings"
+)
 def deploy(context: Context, program: str, rollback: bool, **settings: str | None) -> Text:
-    """Restart one of the patient's programs, as it is or changed."""
+    """Restart one of the patient's programs, optionally with new settings or its previous release."""
     given = {key: value for key, value in settings.items() if value is not None}
     _patient_class().current().deploy(program, given, rollback=rollback)
-    return Text(f"{program} is restarted{' with the release before' if rollback else ''}.", program=program)
+    return Text(f"Restarted {program}{' with its previous release' if rollback else ''}.", program=program)
 
 
 @NATSLAB_CLINIC.verb("check", example="%natslab clinic check", records="")
-@flag("--wait", type=DURATION, default="5s", show_default=True, help="give it so long to recover")
+@flag(
+    "--wait",
+    type=DURATION,
+    default="5s",
+    show_default=True,
+    help="how long to wait for the patient to recover",
+)
 def check(context: Context, wait: float) -> Text:
-    """See on the servers whether the patient is cured; only then it names the disease."""
+    """Check whether the patient is cured, and show the diagnosis if it is."""
     patient = _patient_class().current()
     if symptoms := _symptoms(patient, wait):
         result = Text(f"Not cured: {symptoms}.", cured=False, symptoms=symptoms)
-        result.notes.append("An election or a backlog takes time; --wait gives it more.")
+        result.notes.append(
+            "A leader election or a backlog can delay recovery. Use --wait to allow more time."
+        )
         return result
     return Text(f"Cured. {_diagnosis(patient)}", cured=True, symptoms="")
 
 
 @NATSLAB_CLINIC.verb("reveal", example="%natslab clinic reveal", records="")
 def reveal(context: Context) -> Text:
-    """Give up: name the disease, and lines that cure it."""
+    """Show the diagnosis and the commands that fix the fault."""
     patient = _patient_class().current()
     return Text("\n".join([_diagnosis(patient), *patient.case.cure]), cure=patient.case.cure)
 
@@ -127,4 +144,5 @@ def _symptoms(patient: Patient, wait: float) -> str:
 
 def _diagnosis(patient: Patient) -> str:
     """Return the name of the patient's disease and its description."""
-    return f"The disease: {patient.disease.__name__.replace('_', ' ')}.\n{patient.disease.__doc__}"
+    description = (inspect.getdoc(patient.disease) or "").replace("\n\n", " ")
+    return f"Diagnosis: {patient.disease.__name__.replace('_', ' ')}.\n{description}"

@@ -46,7 +46,10 @@ class Case(NamedTuple):
 
 
 def subject_typo(plan: Plan) -> Case:
-    """The requester's subject has a typo. Any subject is valid, so NATS can only say: no responders."""
+    """The requester's subject has a typo.
+
+    The server accepts any valid subject, so the only sign is a "no responders" error.
+    """
     service = plan.service
     service.requester.settings["subject"] = service.subject[:-2] + service.subject[:-3:-1]
     return Case(
@@ -57,7 +60,10 @@ def subject_typo(plan: Plan) -> Case:
 
 
 def split_queue_group(plan: Plan) -> Case:
-    """One responder has another queue name. That is another group, and each group gets every request."""
+    """One responder uses a different queue name, which makes it a separate queue group.
+
+    Each queue group receives every request, so each request is handled twice.
+    """
     service = plan.service
     odd = plan.rng.choice(service.responders)
     odd.settings["queue"] = service.name.capitalize()
@@ -65,34 +71,43 @@ def split_queue_group(plan: Plan) -> Case:
 
 
 def hung_member(plan: Plan) -> Case:
-    """One member of the queue group never answers. It is connected, so it still gets its share."""
+    """One member of the queue group never replies.
+
+    It is still connected, so the server keeps delivering a share of the requests to it.
+    """
     hung = plan.rng.choice(plan.service.responders)
     hung.bug = "hangs"
     return Case(_error_complaint(plan.service), [_deploy_command(hung, "--rollback")])
 
 
 def publish_denied(plan: Plan) -> Case:
-    """The user may not publish there. The request only times out; the server's log has the violation."""
+    """The requester's user is not allowed to publish to the subject.
+
+    The request just times out, and the server logs a permissions violation.
+    """
     service = plan.service
     service.permissions = {"pub_allow": [service.other_subject], "sub_allow": ["_INBOX.>"]}
     return Case(_error_complaint(service), [_permit_command(service)])
 
 
 def inbox_denied(plan: Plan) -> Case:
-    """The user may not subscribe to its inbox, which has three tokens. The work is done, the answer lost."""
+    """The requester's user is not allowed to subscribe to its inbox, a subject with three tokens.
+
+    Each request is handled, but the reply never reaches the requester.
+    """
     service = plan.service
     service.permissions = {"pub_allow": [f"{service.name}.>"], "sub_allow": ["_INBOX.*"]}
     return Case(_error_complaint(service), [_permit_command(service), _deploy_command(service.requester)])
 
 
 def unknown_user(plan: Plan) -> Case:
-    """The requester logs in as a user that the server does not have."""
+    """The requester logs in as a user that does not exist on the server."""
     plan.service.permissions = None
     return Case(_error_complaint(plan.service), [_permit_command(plan.service)], "closed by the server")
 
 
 def connection_limit(plan: Plan) -> Case:
-    """The responders take all connections that the account may have, and the requester is refused."""
+    """The responders use up the account's connection limit, so the server refuses the requester."""
     service = plan.service
     service.use_own_account(connections=len(service.responders))
     return Case(
@@ -103,7 +118,10 @@ def connection_limit(plan: Plan) -> Case:
 
 
 def missing_import(plan: Plan) -> Case:
-    """The service is in another account. It is exported, but nothing crosses before it is imported."""
+    """The service is exported by another account, but the requester's account does not import it.
+
+    Requests cross between accounts only when there is both an export and an import.
+    """
     service = plan.service
     service.use_own_account()
     service.exports, service.requester.user = [Export("service", service.subject)], "app"
@@ -113,7 +131,10 @@ def missing_import(plan: Plan) -> Case:
 
 
 def stale_mapping(plan: Plan) -> Case:
-    """A subject mapping sends the requests to where nobody listens. Both programs are right."""
+    """A subject mapping redirects the requests to a subject that has no subscribers.
+
+    The requester and the responders are configured correctly.
+    """
     service = plan.service
     plan.conf = (
         f"accounts {{A {{mappings {{{quote_key(service.subject)}: {quote(service.other_subject)}}} }} }}"
@@ -122,21 +143,30 @@ def stale_mapping(plan: Plan) -> Case:
 
 
 def connection_churn(plan: Plan) -> Case:
-    """A program connects anew for each request. A connection is meant to last as long as its process."""
+    """A program opens a new connection for every request.
+
+    It should connect once and reuse that connection for as long as it runs.
+    """
     plan.service.requester.bug = "reconnects"
-    complaint = "Everything works, but the server is busier than it was with the same traffic."
+    complaint = "Everything works, but the server is busier than before, although the traffic is the same."
     return Case(complaint, [_deploy_command(plan.service.requester, "--rollback")], "reconnects")
 
 
 def subscription_leak(plan: Plan) -> Case:
-    """A program subscribes with each request and never unsubscribes. A restart helps only for a while."""
+    """A program creates a subscription for every request and never unsubscribes.
+
+    Restarting it frees the memory, but the leak then starts again.
+    """
     plan.service.requester.bug = "leaks"
-    complaint = "Everything works, but the server's memory creeps up."
+    complaint = "Everything works, but the server's memory usage keeps growing."
     return Case(complaint, [_deploy_command(plan.service.requester, "--rollback")])
 
 
 def full_stream(plan: Plan) -> Case:
-    """The stream is at its limit and discards what is new. Only the publisher is told."""
+    """The stream has reached its message limit, and its discard policy rejects new messages.
+
+    Only the publisher receives an error.
+    """
     pipeline = plan.pipeline
     pipeline.stream_config["max_msgs"] = len(pipeline.backlog)
     return Case(
@@ -145,7 +175,7 @@ def full_stream(plan: Plan) -> Case:
 
 
 def disk_quota(plan: Plan) -> Case:
-    """The account has used all the disk that it may, although the stream is far from its own limits."""
+    """The account has used up its JetStream disk quota, although the stream is far below its own limits."""
     pipeline = plan.pipeline
     pipeline.use_own_account(js_disk=plan.rng.randint(2, 4) * 1024)
     pipeline.backlog *= 8
@@ -155,27 +185,39 @@ def disk_quota(plan: Plan) -> Case:
 
 
 def repeated_message_id(plan: Plan) -> Case:
-    """All messages have the same Nats-Msg-Id. The stream confirms each as a duplicate, and drops it."""
+    """The publisher sets the same Nats-Msg-Id on every message.
+
+    The stream acknowledges each new message as a duplicate and does not store it.
+    """
     plan.pipeline.publisher.bug = "same id"
     return Case(_stall_complaint(plan.pipeline), [_deploy_command(plan.pipeline.publisher, "--rollback")])
 
 
 def wrong_filter(plan: Plan) -> Case:
-    """The consumer's filter matches no message. With nothing pending it looks as if it were up to date."""
+    """The consumer's filter subject matches none of the stored messages.
+
+    With no messages pending, the consumer appears to be up to date.
+    """
     pipeline = plan.pipeline
     pipeline.consumer_config["filter_subject"] = pipeline.other_subject
     return Case(_stall_complaint(pipeline), [_edit_command(pipeline, f"--filter {pipeline.subject}")])
 
 
 def missing_ack(plan: Plan) -> Case:
-    """The worker acks nothing. At max_ack_pending the consumer hands out no new message."""
+    """The worker never acknowledges its messages.
+
+    Once max_ack_pending is reached, the consumer stops delivering new messages.
+    """
     pipeline = plan.pipeline
     pipeline.worker.bug, pipeline.consumer_config["ack_wait"] = "no ack", 0.5
     return Case(_stall_complaint(pipeline), [_deploy_command(pipeline.worker, "--rollback")], "never acks")
 
 
 def poison_message(plan: Plan) -> Case:
-    """One message always fails. Without max_deliver it comes back for ever, and the others wait behind it."""
+    """The worker fails on one message every time.
+
+    Without a max_deliver limit, that message is redelivered forever and blocks the ones behind it.
+    """
     pipeline = plan.pipeline
     pipeline.backlog[plan.rng.randint(3, 12)] = b"%d,5" % plan.rng.randrange(100)
     pipeline.consumer_config["max_ack_pending"] = 1
@@ -183,14 +225,20 @@ def poison_message(plan: Plan) -> Case:
 
 
 def short_ack_wait(plan: Plan) -> Case:
-    """The work takes longer than ack_wait, so a message is handed out again while it is being done."""
+    """Processing takes longer than the consumer's ack wait.
+
+    Each message is redelivered while the worker is still processing it.
+    """
     pipeline = plan.pipeline
     pipeline.worker.seconds, pipeline.consumer_config["ack_wait"] = 0.3, plan.rng.randint(8, 12) / 100
     return Case(_repeat_complaint(pipeline), [_edit_command(pipeline, "--wait 5s")], "redelivers")
 
 
 def wrong_domain(plan: Plan) -> Case:
-    """The worker is on a leafnode and names no domain, so it asks the leafnode's own JetStream."""
+    """The worker connects to a leafnode and does not specify a JetStream domain.
+
+    Its requests go to the leafnode's own JetStream instead of the hub's.
+    """
     plan.start = Lab.leafnodes
     for pipeline in plan.pipelines:
         pipeline.worker.server, pipeline.worker.settings["domain"] = (
@@ -201,7 +249,10 @@ def wrong_domain(plan: Plan) -> Case:
 
 
 def lost_quorum(plan: Plan) -> Case:
-    """Two of three servers are down. Core NATS goes on, but JetStream needs a majority."""
+    """Two of the three servers are down.
+
+    Core NATS keeps working, but JetStream needs a quorum (a majority of the servers).
+    """
     plan.start, plan.down = lambda: Lab.up(3), sorted(plan.rng.sample(("n1", "n2", "n3"), 2))
     for pipeline in plan.pipelines:
         pipeline.stream_config["num_replicas"] = 3
@@ -227,17 +278,17 @@ def disease_of(seed: int) -> Callable[[Plan], Case]:
 
 def _error_complaint(service: Service) -> str:
     """Return the complaint that a service's customers get errors."""
-    return f"Customers of {service.name} get errors instead of answers."
+    return f"Requests to the {service.name} service are failing."
 
 
 def _stall_complaint(pipeline: Pipeline) -> str:
     """Return the complaint that a pipeline's new messages are not processed."""
-    return f"New {pipeline.name} are not getting done."
+    return f"New {pipeline.name} are not being processed."
 
 
 def _repeat_complaint(team: Team) -> str:
     """Return the complaint that a team's work is done more than once."""
-    return f"The team of {team.name} finds that work is done more than once."
+    return f"The {team.name} team reports that some work is done more than once."
 
 
 def _deploy_command(program: Program, flags: str = "") -> str:

@@ -37,7 +37,10 @@ class Patient:
         if self._clinic.patient is not None:
             self._clinic.patient.lab.down()
         if session.lab is not None:
-            raise LabError("A patient is a lab of its own, and yours is up.", "Stop it first: %natslab down")
+            raise LabError(
+                "A patient runs in its own lab, but another lab is already running.",
+                "Stop that lab first with `%natslab down`.",
+            )
         self.seed, self.disease = seed, disease_of(seed)
         self._plan = plan = Plan(Random(seed))
         self.case = self.disease(plan)
@@ -57,7 +60,7 @@ class Patient:
     def current(cls) -> Patient:
         """Return the current session's patient. Raises LabError if there is none."""
         if (patient := current_session().state(_Clinic).patient) is None:
-            raise LabError("There is no patient.", "Call one in: %natslab clinic admit")
+            raise LabError("No patient is running.", "Start one with `%natslab clinic admit`.")
         return patient
 
     async def _start(self) -> None:
@@ -86,15 +89,26 @@ class Patient:
     def deploy(self, name: str, settings: dict[str, str], *, rollback: bool = False) -> None:
         """Restart the program `name` with changed settings; `rollback` also removes its bug.
 
-        Raises CommandError for an unknown program or a bad setting, in which case nothing changes.
+        Every program accepts the setting "inbox_prefix"; "" restores the default. Raises CommandError for an
+        unknown program or a bad setting, in which case nothing changes.
         """
         if (program := self.programs.get(name)) is None:
-            raise CommandError(f"The patient has no program {name[:60]!r}.", "See: %natslab clinic programs")
+            raise CommandError(
+                f"The patient has no program named {name[:60]!r}.",
+                "List its programs with `%natslab clinic programs`.",
+            )
         for key, value in settings.items():
-            if key not in program.settings:
-                raise CommandError(f"{name} has no setting {key}.", available_hint(program.settings))
+            if key not in program.settings and key != "inbox_prefix":
+                raise CommandError(
+                    f"The program {name} has no {key} setting.", available_hint(program.settings)
+                )
             if value or key == "subject":
                 check_subject(value, wildcards=key == "subject" and "queue" in program.settings)
+            if key == "inbox_prefix" and ("*" in value or ">" in value):
+                raise CommandError(
+                    f"The inbox prefix {value[:60]!r} contains a wildcard.",
+                    "Use a literal subject, such as _INBOX_login.",
+                )
         run(program.stop())
         program.settings |= settings
         if rollback:
@@ -109,7 +123,7 @@ class Patient:
         deadline = time.monotonic() + timeout
         symptoms = await asyncio.gather(*(self._examine(team, deadline) for team in self._plan.teams))
         if not any(symptoms) and any(server.state != "up" for server in self.lab.fleet.servers.values()):
-            return ["everything works, but not every server does"]
+            return ["the programs work, but at least one server is not running"]
         return list(filter(None, symptoms))
 
     async def _examine(self, team: Team, deadline: float) -> str:

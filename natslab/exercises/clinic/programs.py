@@ -87,8 +87,9 @@ class Program:
             login = fleet.login(self.user if user_exists else "app", self.server)
             if not user_exists:
                 login |= {"user": self.user, "password": "unknown"}
+            inbox_prefix = self.settings.get("inbox_prefix") or "_INBOX"
             self._client = await self._lab.hub.connect(
-                self.name, login, allow_reconnect=False, error_cb=ignore
+                self.name, login, allow_reconnect=False, error_cb=ignore, inbox_prefix=inbox_prefix
             )
             await self._subscribe(self._client)
             await self._client.flush()
@@ -172,7 +173,7 @@ class Worker(Program):
             for msg in await self._subscription.fetch(1, timeout=1):
                 if not msg.data.isdigit():
                     await msg.nak()
-                    raise ValueError("not a number")
+                    raise ValueError("the payload is not a number")
                 if self.bug != "no ack":
                     task = asyncio.create_task(self._process(msg))
                     self._tasks.add(task)

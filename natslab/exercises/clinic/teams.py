@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import time
 from abc import ABC, abstractmethod
+from collections.abc import Sequence
 from random import Random
 from typing import TYPE_CHECKING, Any
 
@@ -91,7 +92,7 @@ class Service(Team):
             before = await _fetch_connections(lab)
             for _ in range(_REQUESTS):
                 if not await self.requester.attempt():
-                    return f"requests of {requester} fail"
+                    return f"requests from {requester} are failing"
             after = await _fetch_connections(lab)
         for name in (program.name for program in self.programs):
             if name not in before or before[name]["cid"] != after.get(name, {}).get("cid"):
@@ -101,16 +102,16 @@ class Service(Team):
             for responder in self.responders
         ]
         if sum(received) > _REQUESTS:
-            return f"requests of {requester} are carried out more than once"
+            return f"requests from {requester} are handled more than once"
         if not all(received):
-            return f"a program of {self.name} gets no work"
+            return f"one of the {self.name} responders receives no requests"
         if after[requester]["subscriptions"] > before[requester]["subscriptions"] + 1:
-            return "the server needs more memory with each request"
+            return "the server's memory usage grows with every request"
         user = lab.fleet.accounts.user(self.name)[1]
         if self.permissions and any(
-            not allowed or ">" in allowed for allowed in (user.publish_allow, user.subscribe_allow)
+            _is_unrestricted(allowed) for allowed in (user.publish_allow, user.subscribe_allow)
         ):
-            return f"the user {self.name} was restricted, and may now publish or subscribe to everything"
+            return f"the user {self.name} must stay restricted, but its permissions are now too broad"
         return ""
 
 
@@ -161,26 +162,31 @@ class Pipeline(Team):
         reached within an hour are symptoms too. Raises LabError if no server leads the consumer.
         """
         stream, first = await self._fetch_info(lab)
-        if stream["state"]["first_ts"] != self._first_ts:
-            return f"{self.stream} has lost messages for good, so admit this patient again"
-        goal, done, consumer = stream["state"]["last_seq"] + _MESSAGES, self.worker.done, first
+        before = stream["state"]
+        if self._has_lost_messages(before):
+            return f"{self.stream} has lost messages permanently, so admit this patient again to start over"
+        goal, done, consumer = before["last_seq"] + _MESSAGES, self.worker.done, first
         while consumer["ack_floor"]["stream_seq"] < goal or self.worker.done == done:
             if time.monotonic() > deadline:
                 if stream["state"]["last_seq"] < goal:
-                    return f"{self.stream} gets no new messages"
-                return f"new messages of {self.stream} are not done"
+                    return f"{self.stream} is not storing new messages"
+                return f"new messages in {self.stream} are not being processed"
             await asyncio.sleep(PAUSE / 2)
             stream, consumer = await self._fetch_info(lab)
         if _redeliveries(consumer) > _redeliveries(first):
-            return f"messages of {self.stream} are done more than once"
-        state, quota = stream["state"], lab.fleet.accounts.tenants[self.account].limits.js_disk
-        in_an_hour = state["messages"] + _MESSAGES_PER_HOUR
-        if (
-            0 < stream["config"]["max_msgs"] < in_an_hour
-            or 0 < quota < in_an_hour * state["bytes"] / state["messages"]
-        ):
-            return f"{self.stream} works, but at {1 / PAUSE:.0f} messages a second not for another hour"
+            return f"messages in {self.stream} are processed more than once"
+        quota = lab.fleet.accounts.tenants[self.account].limits.js_disk
+        if _reaches_limit_within_an_hour(stream, before, quota):
+            return (
+                f"{self.stream} works now, but at {1 / PAUSE:.0f} messages per second "
+                "it will reach a limit within an hour"
+            )
         return ""
+
+    def _has_lost_messages(self, state: Json) -> bool:
+        """Return whether a stream's state shows removed messages, beyond one for each poison message."""
+        poison = sum(not payload.isdigit() for payload in self.backlog)
+        return bool(state["first_ts"] != self._first_ts or state["last_seq"] - state["messages"] > poison)
 
     async def _fetch_info(self, lab: Lab) -> tuple[Json, Json]:
         """Return the jsz entries of stream and consumer from the consumer's leader. Raises LabError."""
@@ -196,7 +202,33 @@ class Pipeline(Team):
                     leads = consumer.get("cluster", {"leader": server}).get("leader") == server
                     if leads and (stream["name"], consumer["name"]) == (self.stream, self.consumer):
                         return stream, consumer
-        raise LabError(f"No server answers for {self.consumer} of {self.stream}.", "See: %natslab doctor")
+        raise LabError(
+            f"No server reports the consumer {self.consumer} of the stream {self.stream}.",
+            "Run `%natslab doctor` to find out why.",
+        )
+
+
+def _is_unrestricted(allowed: Sequence[str]) -> bool:
+    """Return whether an allow list is empty, or has a subject whose first token is a wildcard."""
+    return not allowed or any(subject.partition(".")[0] in ("*", ">") for subject in allowed)
+
+
+def _reaches_limit_within_an_hour(stream: Json, before: Json, quota: int) -> bool:
+    """Return whether a stream will reach one of its limits, or the account's `quota` of bytes, in an hour.
+
+    `before` is an earlier state of the stream. The messages stored since then give the size of future ones,
+    which have a header that the backlog lacks.
+    """
+    state, config = stream["state"], stream["config"]
+    size = (state["bytes"] - before["bytes"]) / max(1, state["last_seq"] - before["last_seq"])
+    messages, stored = state["messages"] + _MESSAGES_PER_HOUR, state["bytes"] + _MESSAGES_PER_HOUR * size
+    return bool(
+        0 < config["max_msgs"] < messages
+        or 0 < config["max_msgs_per_subject"] < messages
+        or 0 < config["max_bytes"] < stored
+        or 0 < quota < stored
+        or 0 < config["max_age"] <= 3600e9  # nanoseconds
+    )
 
 
 def _redeliveries(consumer: Json) -> int:
