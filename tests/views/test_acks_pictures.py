@@ -204,6 +204,14 @@ def test_shared_consumer_labels_cells_with_clients():
     assert marks["try/ORDERS/1@billing/to"].runs[0][0] == "ann" and "try/ORDERS/2@billing/to" not in marks
 
 
+def test_fetching_with_and_without_hold_is_one_worker():
+    story = Story(3)
+    story.deliver(1, client="you")
+    story.deliver(2, client="hold")
+    assert story.state.consumer("ORDERS", "billing").workers == ["you"]
+    assert "try/ORDERS/2@billing/to" not in keyed(story.draw(1))
+
+
 def test_several_lanes_and_streams():
     story = Story(6, filter_subjects=["a", "b"], max_deliver=5)
     story.store(*"abcabc")

@@ -39,6 +39,14 @@ def test_an_alert_is_pending_then_fires_then_clears_its_marked_fault():
     )
 
 
+def test_axis_starts_shortly_before_the_incident():
+    replay = evaluate(Replay(alerts))
+    evaluate(replay, after=100)
+    evaluate(replay, 90)
+    marks = evaluate(replay, 95, ["n1"], after=5).check("storage")
+    assert marks["rule/storage/0/pending"].w > 300 and "rule/storage/peak" in marks
+
+
 def test_faults_of_servers_and_links_last_until_they_are_healed():
     replay = evaluate(Replay(alerts, servers=("n1", "n2")))
     replay.server("n1", "down", after=1).server("n1", "down").add(Link(a="n1", b="n2", state="cut"), after=2)

@@ -347,7 +347,7 @@ def test_many_lines_are_counted_and_the_state_stays_small() -> None:
     assert len(story.state.entries) == MAX_ENTRIES and len(story.state.lives) <= MAX_LIVES
     scene = check(events, story.state)
     assert story.state.total == 7 + 3 * (MAX_ENTRIES + 200)
-    assert f"{story.state.total - 18} before" in texts(scene)
+    assert f"{story.state.total - 18} earlier" in texts(scene)
 
 
 def test_legend_counts_entries_by_kind() -> None:

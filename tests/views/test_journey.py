@@ -84,7 +84,7 @@ def test_delivery_denied_by_subscribe_permission(lab: Lab, wait_for: Callable[..
     state = traced(lab, "eu.*", "nats pub eu.new x --as shop")
     assert outcome(state) == refused and mentions(described(state), "eu.new", "edge", "printer")
     table = journey.table(state).text()
-    assert "subscription denies this subject" in table and table.count("guilty") == 1
+    assert "subscription denies this subject" in table and table.count("the cause") == 1
     state = traced(lab, "eu.*", "nats pub eu.paid x")
     assert outcome(state) == (["audit", "desk", "printer"], [])
     assert len(journey.case_of(state).columns) == 4 and mentions(described(state), "eu.paid")

@@ -31,7 +31,7 @@ def test_denied_inbox_is_detected_and_fixed(lab: Lab, go: Any) -> None:
         ["orders.>", "allowed"],
         ["orders.paid", "allowed"],
         ["prices", "allowed"],
-        ["_INBOX.>", "refused"],
+        ["_INBOX.>", "denied"],
     ]
     scene = check(permissions, state)
     assert scene.servers == [("n1", "up")]

@@ -40,7 +40,7 @@ def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
     assert mentions(snapshotted(queue.describe(story.state)), "workers", 48, 17, 12, 6)
     rows = {row[1]: row for row in queue.table(story.state).rows}
     assert rows["w1"][2:5] == ["17", "", "14 ± 6"]
-    assert snapshotted(rows["w3"][2:])[:3] == ["6", "23", "6 ± 4"]
+    assert snapshotted(rows["w3"][2:])[:3] == ["6", "1 (#23)", "6 ± 4"]
 
     scene = check(queue, story.state)
     marks = keyed(scene)

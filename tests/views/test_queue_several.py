@@ -101,7 +101,7 @@ def test_real_routes_share_but_leafnodes_prefer_local() -> None:
         group = state.groups["workers"]
         # One fair distribution in a thousand is reported as unfair, so this limit is far lower.
         assert group.total == 90 and group.p > 1e-7
-        assert queue.table(state).rows[1][-1] == "at n1"
+        assert queue.table(state).rows[1][-1] == "on n1"
     with Lab.leafnodes() as lab:
         lab.do(go(lab, [("w1", "hub"), ("w2", "edge1")], "edge1"))
         state = lab.view("queue").state

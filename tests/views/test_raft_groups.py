@@ -57,7 +57,7 @@ def test_problem_in_another_group_is_mentioned() -> None:
     assert mentions(snapshotted(raft.describe(rig.state)), "n1", 1, "n2", 2, 3)
     scene = look(rig)
     snapshotted([row[:2] for row in raft.table(rig.state).rows])
-    assert "nobody" in texts(scene)
+    assert "none" in texts(scene)
     rig.state.selection = "group/_meta_"
     snapshotted(raft.describe(rig.state)[1])
     look(rig)

@@ -95,7 +95,7 @@ def test_message_without_subscribers_is_shown_as_lost() -> None:
     assert story.state.last is not None and story.state.last.outcome == "nobody"
     assert mentions(snapshotted(story.words), "orders.new", 2)
     (flight,) = story.check().flights
-    assert flight.end == "lost" and flight.label == "gone"
+    assert flight.end == "lost" and flight.label == "lost"
     alone = Story()
     alone.pub("shop", "orders.new")
     assert mentions(snapshotted(alone.words), "orders.new")
@@ -165,7 +165,7 @@ def test_message_dropped_by_a_mapping_is_lost() -> None:
     assert mentions(snapshotted(story.words), "a.b")
     scene = story.check()
     assert scene.flights[0].label == "lost"
-    assert "nowhere: lost" in texts(scene)
+    assert "dropped" in texts(scene)
 
 
 def test_denied_publish_quotes_the_server_error() -> None:

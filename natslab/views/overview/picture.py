@@ -110,7 +110,7 @@ def _draw_totals(scene: Scene, overview: Overview, top: float) -> float:
         else "No problems in"
     )
     pen.label("words", 56, y, text, "t14 w6")
-    x = 212.0
+    x = max(212.0, 56 + runs_width([(text, "t14 w6")]) + 14)
     for noun, count in {"servers": len(overview.servers), **overview.counts}.items():
         runs = [(format_int(count), "t20 w6"), (f"\u2002{noun[:-1] if count == 1 else noun}", "t12 ink2")]
         if x + runs_width(runs) > scene.width - 24:

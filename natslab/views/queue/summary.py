@@ -94,7 +94,7 @@ def _describe_group(group: Group) -> str:
         verdict = "That is unlikely to be random."
     elif group.fair:
         verdict = (
-            "That is normal random variation."
+            "That is normal variation."
             if (group.p or 0) >= P_UNEVEN
             else "That is uneven, but can happen at random."
         )

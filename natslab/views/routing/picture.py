@@ -486,7 +486,7 @@ def _flights(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str, float
     end = _dead_end_x(plan, shown, message)
     if end is not None:
         entry = simplify_polyline(_truncate(entry, end))
-        outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "dropped")
+        outcome = {"refused": "refused", "lost": "lost"}.get(message.outcome, "lost")
         return [
             Flight(
                 key=f"fly/{message.id}",
