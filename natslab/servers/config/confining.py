@@ -121,7 +121,7 @@ class ConfinedSettings:
         if system != SYS and system in accounts and SYS in accounts:
             self.notes.append(
                 f"In a lab, {SYS} is the system account, so {system} is an ordinary account. To make "
-                f"{system} the system account, rename your account {SYS}."
+                f"{system} the system account, give your account {SYS} a different name."
             )
         elif system != SYS and system in accounts:
             _rename_account(settings, system, SYS)

@@ -229,7 +229,7 @@ def _check_deliver_group(poll: PollResult, key: Key, entry: Entry, stream: Entry
 
 
 def _describe_group(name: str) -> str:
-    """Return "the queue group NAME", or "no queue group" for an empty name."""
+    """Return "queue group NAME", or "no queue group" for an empty name."""
     return f"queue group {name}" if name else "no queue group"
 
 

@@ -63,7 +63,7 @@ def raft_sheet(state: State) -> Sheet:
         leader, name = short_name(groups[0].leader), short_name(sheet.rows[0].name)
         sheet.sentence = f"{leader} leads {name}, and every replica is current."
     else:
-        sheet.sentence = f"All {count} have a leader, and every replica is current."
+        sheet.sentence = f"Each of the {count} has a leader, and every replica is current."
     return sheet
 
 

@@ -139,7 +139,9 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         names = (
-            f" by {join_names([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+            f" on the way to {join_names([short_name(lane.label, 12) for _, lane in lossy])}"
+            if len(lossy) < 5
+            else ""
         )
         yield f"{total} messages were lost{names}; core NATS does not redeliver."
     external = sorted({lane.client for _, lane in lanes if lane.foreign})

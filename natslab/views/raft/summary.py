@@ -375,7 +375,7 @@ def _describe_list(state: State) -> Summary:
     elif len(groups) == 1:
         sentence = "There is one RAFT group, and it has a leader."
     else:
-        sentence = f"All {pluralize(len(groups), 'RAFT group')} have a leader."
+        sentence = f"Each of the {pluralize(len(groups), 'RAFT group')} has a leader."
     note = "For details, click a row or run %natslab view raft STREAM."
     return sentence, f"{note} To sort the groups, press T for the table." if len(groups) > 1 else note
 
