@@ -49,7 +49,7 @@ def new(name: Path) -> None:
     for lesson in catalogue():
         if lesson[:2] == path.name[:2]:
             click.echo(f"{lesson} has the same number. In a folder with both, refer to yours as {path.stem}.")
-    click.echo(f"Edit it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
+    click.echo(f"Change it in JupyterLab, then run: natslab store {shlex.quote(str(path))}")
 
 
 @click.command()

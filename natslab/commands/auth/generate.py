@@ -46,7 +46,7 @@ def generate(context: Context, target: Path, source: str | None, operator: str |
     if operator is not None or Operator.all(nsc_home()):
         trusted = find_operator(operator)
         lines = [*base, *trust_lines(trusted, folder / "accounts")]
-        summary = f"The server trusts the operator {trusted.name}."
+        summary = f"It trusts the operator {trusted.name}."
         if trusted.nats.get("system_account"):
             lines.insert(len(base), jetstream)
         else:

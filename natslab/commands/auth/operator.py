@@ -219,7 +219,7 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     store.write(output, data)
     result = Text(f"Backed up the operator {name} to {one_line(str(output), 200)}.")
     if key is None:
-        result.warn("the file contains secret keys and is not encrypted. Use --key to encrypt it.")
+        result.warn("the file holds secret keys and is not encrypted: --key encrypts it.")
     return result
 
 

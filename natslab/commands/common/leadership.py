@@ -168,7 +168,7 @@ async def transfer_leadership(
         )
     result = Led(label, before.leader, after.leader, time.monotonic() - started)
     if preferred and after.leader != preferred:
-        result.notes.append(f"{preferred} was preferred, but the servers elected {after.leader}.")
+        result.notes.append(f"{preferred} was preferred, and the servers elected {after.leader}.")
     return result
 
 

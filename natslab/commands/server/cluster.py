@@ -143,7 +143,7 @@ async def step_down(
         )
     result = Led("the meta group", before.leader, after.leader, time.monotonic() - started)
     if host and after.leader != host:
-        result.notes.append(f"{host} was preferred, but the servers elected {after.leader}.")
+        result.notes.append(f"{host} was preferred, and the servers elected {after.leader}.")
     return result
 
 

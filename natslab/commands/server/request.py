@@ -354,7 +354,7 @@ async def send_admin_request(
             reply = await system.request(subject, data, timeout=context.timeout)
         except nats.errors.NoRespondersError:
             raise ClientError(
-                f"{name} is not responding.", "To see which servers are, run: %nats server list"
+                f"{name} is not responding.", "To list the servers that respond, run: %nats server list"
             ) from None
         if context.tracing:
             context.trace.append(f"<<< {one_line(reply.data)}")

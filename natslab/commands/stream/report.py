@@ -369,7 +369,7 @@ async def gaps(context: Context, stream: str | None, force: bool, progress: bool
     )
     missing = info.state.num_deleted - sum(b - a + 1 for a, b in ranges)
     if missing > 0:
-        result.notes.append(f"{missing:,} more were removed, but the server does not report which ones.")
+        result.notes.append(f"{missing:,} more were removed; the server does not say which.")
     return result
 
 
