@@ -43,6 +43,12 @@ test('a section that lists its needs gets only those, unless one of them was del
   assert.deepEqual(needed('gap', lesson.map(cell => (cell.id === 'load' ? { ...cell, id: 'mine' } : cell))), ['mine', 'publish', 'proof', 'setup']);
 });
 
+test('cells that the learner added, and commands for a class, are not rerun', () => {
+  const cells = [text('01-title', '# A'), code('01-up'), code('scratch'), code('01-push', '%natslab class push kill n2'), code('01-here')] as ICell[];
+  assert.deepEqual(neededCells(cells, 4, '01-'), [1]);
+  assert.deepEqual(neededCells(cells, 4, '02-'), [1, 2], 'a lesson that was never stored has no such ids');
+});
+
 test('a check belongs to the solution above it in its section', () => {
   assert.equal(solutionIndex(lesson, at('check')), at('gap'));
   assert.equal(solutionIndex(lesson, at('down')), at('down'));

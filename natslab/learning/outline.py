@@ -75,6 +75,8 @@ def build_outline(source: Path, notebooks: Mapping[str, dict[str, Any]]) -> Outl
         for fields in description.get("tracks", [])
     ]
     complete = [track for track in tracks if set(track.lessons) <= set(lessons)]
+    for track in complete:
+        track.after = track.after if any(other.title == track.after for other in complete) else ""
     return Outline(description.get("introduction", ""), complete, list(lessons.values()))
 
 

@@ -107,6 +107,13 @@ def test_solution_unlocks_after_two_failed_attempts(lesson_folder, snapshot):
     assert "\n".join(cards).replace(name, "TASK") == snapshot
 
 
+def test_failed_attempts_still_count_in_a_new_kernel(lesson_folder):
+    check(1)
+    check(1, name="other")
+    current_session().state(task.TaskCards).clear()
+    assert check(1).task.tries == 2
+
+
 def test_task_without_hints():
     check(1, "assert copies == 5")
     assert mentions(go("natslab hint count"), "count")

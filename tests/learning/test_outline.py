@@ -55,6 +55,14 @@ def test_outline_of_a_selection_has_its_lessons_and_only_complete_tracks(tmp_pat
     assert (garage.title, garage.chapter) == ("Parking garage", "") and garage.minutes > 0
 
 
+def test_track_has_no_prerequisite_that_the_selection_lacks(tmp_path):
+    track = COURSE.tracks[-1]
+    (alone,) = outline.build_outline(
+        lessons.shipped(), {name: {"cells": []} for name in track.lessons}
+    ).tracks
+    assert (alone.title, alone.after) == (track.title, "") and track.after
+
+
 def test_next_link_in_a_selection_has_the_lessons_title(tmp_path):
     handout.hand_out(tmp_path, ["00", "33"], [], [])
     text = (tmp_path / "00-meet-the-lab.ipynb").read_text(encoding="utf-8")

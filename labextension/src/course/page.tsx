@@ -65,12 +65,12 @@ function TrackCard(props: { trans: TranslationBundle; track: Track; members: Les
       <strong>{track.title}</strong>
       <span className="nlc-about">{track.about}</span>
       <small>
-        {trans._n('%1 lesson', '%1 lessons', members.length)} · {formatDuration(members, trans)}
+        {trans._n('%1 lesson', '%1 lessons', track.lessons.length)} · {formatDuration(members, trans)}
         <br />
         {track.after ? trans.__('After “%1”', track.after) : trans.__('No prerequisites')}
       </small>
-      <ProgressBar fraction={finished / (members.length || 1)} />
-      <small>{trans.__('%1 of %2 finished', finished, members.length)}</small>
+      <ProgressBar fraction={finished / (track.lessons.length || 1)} />
+      <small>{trans.__('%1 of %2 finished', finished, track.lessons.length)}</small>
     </button>
   );
 }

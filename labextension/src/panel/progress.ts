@@ -39,6 +39,11 @@ export function folderOf(path: string): string {
   return path.slice(0, path.lastIndexOf('/') + 1);
 }
 
+/** Return the prefix of the ids of a lesson's original cells: its number and a hyphen. */
+export function idPrefixOf(path: string): string {
+  return `${path.slice(folderOf(path).length).slice(0, 2)}-`;
+}
+
 /** Return whether a cell succeeded, or is tagged `raises-exception` and so is meant to fail. */
 export function ranAsExpected(success: boolean, tags: unknown): boolean {
   return success || (Array.isArray(tags) && tags.includes('raises-exception'));
@@ -62,7 +67,7 @@ export function positionOf(notebook: Notebook, path: string): Position {
  * number; cells that the learner adds get ids from Jupyter, and do not count.
  */
 function originalCells(notebook: Notebook, path: string): { ids: string[]; ran: string[] } {
-  const idPrefix = `${path.slice(folderOf(path).length).slice(0, 2)}-`;
+  const idPrefix = idPrefixOf(path);
   const ids = notebook.cells
     .filter(({ cell_type, id }) => cell_type === 'code' && String(id).startsWith(idPrefix))
     .map(cell => String(cell.id));

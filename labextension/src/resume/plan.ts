@@ -4,7 +4,7 @@ import type { ICell } from '@jupyterlab/nbformat';
 import { sourceOf } from '../panel/progress';
 
 const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
-const RECALL = /^%natslab recall\b/;
+const NOT_REPEATED = /^%natslab (recall|class|lesson)\b/m; // these act outside the lab
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */
@@ -32,9 +32,11 @@ export function solutionIndex(cells: ICell[], index: number): number {
  *
  * These are the cells that the heading of its section lists as `natslab.needs` or, without that list, those of all
  * earlier sections that cannot be skipped; then the section's own. Predictions and checks change nothing, so only a
- * prediction whose answer is still to come is included.
+ * prediction whose answer is still to come is included. The lesson's own cells have ids that start with `idPrefix`; those
+ * that the learner added are left out.
  */
-export function neededCells(cells: ICell[], target: number): number[] {
+export function neededCells(cells: ICell[], target: number, idPrefix = ''): number[] {
+  const prefix = cells.some(({ id }) => String(id).startsWith(idPrefix)) ? idPrefix : '';
   const start = cells.slice(0, target + 1).map(beginsSection).lastIndexOf(true);
   const needs = (cells[start]?.metadata.natslab as { needs?: unknown } | undefined)?.needs;
   // The learner may have deleted or replaced one of the listed cells.
@@ -48,6 +50,6 @@ export function neededCells(cells: ICell[], target: number): number[] {
     }
     const [kind, id] = exerciseOf(cell);
     const needed = kind ? kind === 'predict' && unanswered.includes(id) : i > start || (listed ? listed.includes(cell.id) : !skippable);
-    return cell.cell_type === 'code' && needed && !RECALL.test(sourceOf(cell)) ? [i] : [];
+    return cell.cell_type === 'code' && needed && String(cell.id).startsWith(prefix) && !NOT_REPEATED.test(sourceOf(cell)) ? [i] : [];
   });
 }

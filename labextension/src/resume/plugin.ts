@@ -1,7 +1,7 @@
 // "Resume here", which a lesson offers when its kernel has lost the lab, and "Reset this task".
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
-import { ICommandPalette, Notification } from '@jupyterlab/apputils';
+import { Dialog, ICommandPalette, Notification, showDialog } from '@jupyterlab/apputils';
 import type { Cell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { BoxPanel, Widget } from '@lumino/widgets';
@@ -11,7 +11,7 @@ import { isLesson } from '../panel/progress';
 import { h } from '../stage/dom';
 import { IWorkbench } from '../tokens';
 import { solutionIndex } from './plan';
-import { cellsOf, resumeIndex, runUpTo } from './run';
+import { cellsOf, positionIn, resumeIndex, runUpTo } from './run';
 
 const BAR_HEIGHT = 44; // pixels
 
@@ -31,13 +31,13 @@ class ResumeBar extends Widget {
     super();
     this.addClass('natslab-resume');
     this.button = h('button', { type: 'button', class: 'jp-mod-styled jp-mod-accept' }, workbench.trans.__('Resume here'));
-    this.button.addEventListener('click', () => this.resume());
+    this.button.addEventListener('click', () => runInBackground(this.resume()));
     this.node.append(this.text, this.button);
     this.hide();
     workbench.links.kernelsChanged.connect(this.refresh, this);
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
       if (notebook === panel.content) {
-        this.failure = success ? null : { cell, selected: notebook.activeCell };
+        this.failure = success || this.isAtTop(notebook.widgets.indexOf(cell)) ? null : { cell, selected: notebook.activeCell };
         this.refresh();
       }
     }, this);
@@ -54,13 +54,32 @@ class ResumeBar extends Widget {
     );
   }
 
-  /** Rerun what the selected cell needs; at the top of the notebook, what the cell at which the learner stopped needs. */
-  resume(): void {
+  /**
+   * Rerun what the selected cell needs; at the top of the notebook, what the cell at which the learner stopped needs.
+   * If natslab is loaded, ask before restarting the kernel.
+   */
+  async resume(): Promise<void> {
+    const { trans } = this.workbench;
+    const restart = !this.needsKernel;
+    if (restart) {
+      const { button } = await showDialog({
+        title: trans.__('Restart the kernel and resume here?'),
+        body: trans.__('The lab and your variables are discarded, and the cells that the selected cell needs are run again.'),
+        buttons: [Dialog.cancelButton(), Dialog.warnButton({ label: trans.__('Restart and resume') })]
+      });
+      if (!button.accept) {
+        return;
+      }
+    }
     const { content } = this.panel;
     const failed = this.failure?.selected === content.activeCell ? content.widgets.indexOf(this.failure.cell) : -1;
     const selected = failed >= 0 ? failed : content.activeCellIndex;
-    const isAtTop = selected <= content.widgets.findIndex(({ model }) => model.type === 'code');
-    this.rerun(isAtTop ? resumeIndex(this.panel) : selected, !this.needsKernel);
+    this.rerun(!restart && this.isAtTop(selected) ? resumeIndex(this.panel) : selected, restart);
+  }
+
+  /** Return whether no code cell is above the cell at `index`. */
+  private isAtTop(index: number): boolean {
+    return index <= this.panel.content.widgets.findIndex(({ model }) => model.type === 'code');
   }
 
   /** Restart the kernel, and rerun what the task around the cell at `index` needs. The learner's code stays. */
@@ -79,8 +98,9 @@ class ResumeBar extends Widget {
     if (this.progress) {
       return;
     }
-    const { trans } = this.workbench;
+    const { trans, lessons } = this.workbench;
     const run = async (): Promise<void> => {
+      lessons.replaying.add(this.panel);
       try {
         const ready = await runUpTo(this.panel, target, restart, (done, total) => {
           this.progress = trans.__('Rerunning the cells that this section needs: %1 of %2', done, total);
@@ -90,6 +110,7 @@ class ResumeBar extends Widget {
           Notification.error(trans.__('The selected cell failed, so the cells after it were not run.'), { autoClose: 10_000 });
         }
       } finally {
+        lessons.replaying.delete(this.panel);
         this.progress = '';
         this.failure = null;
         this.refresh();
@@ -98,7 +119,7 @@ class ResumeBar extends Widget {
     runInBackground(run(), trans.__('Resume here'));
   }
 
-  /** Show the bar while resuming, or if a lesson that was begun has no lab to continue with. */
+  /** Show the bar while resuming, or if an unfinished lesson has no lab to continue with. */
   private refresh(): void {
     const { panel, progress } = this;
     if (panel.isDisposed || !panel.context.isReady) {
@@ -106,7 +127,8 @@ class ResumeBar extends Widget {
     }
     const lesson = isLesson(panel.context.path);
     panel.toggleClass('natslab-lesson', lesson);
-    const offer = lesson && this.needsKernel && (!!this.failure || resumeIndex(panel) > 0);
+    const isUnfinished = ({ lastRun, finished } = positionIn(panel)): boolean => !!lastRun && !finished;
+    const offer = lesson && this.needsKernel && (!!this.failure || isUnfinished());
     this.text.textContent = progress || this.workbench.trans.__('The lab and your variables are gone. Select the cell at which you want to continue.');
     this.button.hidden = !!progress;
     const visible = offer || !!progress;
@@ -136,7 +158,7 @@ export const resumePlugin: JupyterFrontEndPlugin<void> = {
     tracker.widgetAdded.connect((_, panel) => addBar(panel));
 
     commands.addCommand(COMMANDS.resume, {
-      label: trans.__('Resume here'),
+      label: trans.__('Resume here\u2026'),
       caption: trans.__('Restart the kernel, and rerun the cells that the selected cell needs'),
       describedBy: { args: null },
       isEnabled: () => isLesson(tracker.currentWidget?.context.path ?? ''),

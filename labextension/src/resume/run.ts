@@ -2,7 +2,7 @@
 
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
-import { positionOf, ranAsExpected } from '../panel/progress';
+import { idPrefixOf, positionOf, ranAsExpected, type Position } from '../panel/progress';
 import { isSolution, neededCells } from './plan';
 
 /** Return a notebook's cells without their outputs, which may be large. */
@@ -15,10 +15,15 @@ export function cellsOf({ content }: NotebookPanel): ICell[] {
   })) as ICell[];
 }
 
+/** Return how far the learner has come in an open lesson. */
+export function positionIn(panel: NotebookPanel): Position {
+  return positionOf({ cells: cellsOf(panel), metadata: panel.context.model.metadata } as INotebookContent, panel.context.path);
+}
+
 /** Return the index of the cell after the last one that the learner has run in this lesson; 0 if none has run. */
 export function resumeIndex(panel: NotebookPanel): number {
   const cells = cellsOf(panel);
-  const { lastRun } = positionOf({ cells, metadata: panel.context.model.metadata } as INotebookContent, panel.context.path);
+  const { lastRun } = positionIn(panel);
   return Math.min(cells.findIndex(({ id }) => id === lastRun) + 1, cells.length - 1);
 }
 
@@ -42,7 +47,7 @@ export async function selectResumeCell(panel: NotebookPanel): Promise<void> {
 export async function runUpTo(panel: NotebookPanel, target: number, restart: boolean, onProgress: (done: number, total: number) => void): Promise<boolean> {
   const { content, sessionContext, context } = panel;
   const cells = cellsOf(panel);
-  const steps = neededCells(cells, target).map(i => ({ cell: cells[i], widget: content.widgets[i] }));
+  const steps = neededCells(cells, target, idPrefixOf(context.path)).map(i => ({ cell: cells[i], widget: content.widgets[i] }));
   const targetWidget = content.widgets[target];
   onProgress(0, steps.length);
   const kernel = sessionContext.session?.kernel;

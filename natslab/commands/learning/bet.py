@@ -92,7 +92,8 @@ class BetCard(Card):
         """
         votes = self._poll.html() if self._poll and live else ""
         if live and self.has_answer_card:
-            return f'{self._title_html()}<p class="nl-soft">The question and its result are below.</p>{votes}'
+            text = inline_markdown(self.bet.question) if votes else "The question and its result are below."
+            return f'{self._title_html()}<p class="nl-soft">{text}</p>{votes}'
         return self.without_votes(live) + votes
 
     def without_votes(self, live: bool) -> str:

@@ -149,6 +149,8 @@ def check(context: Context, name: str) -> TaskCard:
             previous.task.hints_shown,
             previous.task.saw_solution,
         )
+    else:
+        _restore_attempts(task)
     verdict = _judge_when_settled(task, context.variables)
     if verdict.state == "not yet":
         task.tries += 1
@@ -166,6 +168,17 @@ def check(context: Context, name: str) -> TaskCard:
         # A failing cell earns no points in nbgrader.
         raise CommandError(f"{verdict.state.capitalize()}: {verdict.sentence}.", verdict.detail)
     return card
+
+
+def _restore_attempts(task: Task) -> None:
+    """Set the task's failed attempts and `saw_solution` from the progress file, which outlives a kernel."""
+    if (lesson := progress.current_lesson()) is None:
+        return
+    with contextlib.suppress(CommandError):  # reported when the result is saved
+        for record in progress.read_records(lesson.parent):
+            if (record.lesson, record.kind, record.id) == (lesson.name[:2], "task", task.id):
+                task.tries += not record.right
+                task.saw_solution |= record.seen == "solution"
 
 
 def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:

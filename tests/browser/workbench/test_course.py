@@ -88,6 +88,8 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
     expect(resume).to_be_hidden()
     assert_task_is_set_up()
 
+    assert page.evaluate(f"() => {CURRENT}.model.getMetadata('natslab').ran") == ["70-look"]
+
     for index in (2, 5, 6):
         lesson.run(index)
     lesson.cell(6).get_by_role("button", name="Reset this task").click()
