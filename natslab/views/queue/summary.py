@@ -94,7 +94,7 @@ def _describe_group(group: Group) -> str:
         verdict = "That is unlikely to be random."
     elif group.fair:
         verdict = (
-            "That is normal random variation."
+            "That is normal variation."
             if (group.p or 0) >= P_UNEVEN
             else "That is uneven, but can happen at random."
         )
@@ -139,7 +139,9 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     elif lossy:
         total = join_names([format_int(g.losses) for g in groups if g.losses])
         names = (
-            f" by {join_names([short_name(lane.label, 12) for _, lane in lossy])}" if len(lossy) < 5 else ""
+            f" on the way to {join_names([short_name(lane.label, 12) for _, lane in lossy])}"
+            if len(lossy) < 5
+            else ""
         )
         yield f"{total} messages were lost{names}; core NATS does not redeliver."
     external = sorted({lane.client for _, lane in lanes if lane.foreign})
