@@ -30,7 +30,7 @@ def edit_as_learner(path: Path) -> bytes:
 
 def test_documented_handout_commands_work(typed: Typed) -> None:
     page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
-    section = page.partition("## Handing out")[2].partition("\n## ")[0]
+    section = page.partition("## Distributing lessons")[2].partition("\n## ")[0]
     typed("natslab new 30-parking-garage")
     for line in re.findall(r"(?:^|`)(natslab lessons [^`\n]+)", section, re.MULTILINE):
         typed(line)
@@ -44,7 +44,7 @@ def test_documented_handout_commands_work(typed: Typed) -> None:
 def test_new_selection_removes_only_unedited_lessons(typed: Typed) -> None:
     typed("natslab lessons w --only 0,3,15")
     work = edit_as_learner(REPLY)
-    assert "Took away 3 untouched" in typed("natslab lessons w --only 01")
+    assert "Removed 3 unchanged" in typed("natslab lessons w --only 01")
     assert numbers("w") == ["01", "03"] and REPLY.read_bytes() == work
     typed("natslab lessons w --only all --reset 3")
     assert len(numbers("w")) == len(lessons.catalogue())
@@ -101,7 +101,7 @@ def test_wrong_input_changes_nothing(typed: Typed, line: str, facts: list[str], 
     assert files() == before
 
 
-@pytest.mark.parametrize(("text", "said"), [("{", "cannot be read"), ('{"format": 2}', "newer natslab")])
+@pytest.mark.parametrize(("text", "said"), [("{", "cannot be read"), ('{"format": 2}', "format 2")])
 def test_unreadable_course_file_is_reported(typed: Typed, text: str, said: str) -> None:
     Path(course.FILE).write_text(text)
     assert said in typed("natslab lessons .", 1)

@@ -28,7 +28,7 @@ def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: p
     book.cells[5] = nbformat.v4.new_code_cell(book.cells[5].source)  # as Jupyter adds one
     outputs.write_notebook(path, book)
     _, tested = map(typed, store_and_test.splitlines())
-    assert "wrong solution: [/] not yet: the guard hears the south gate too" in tested
+    assert "wrong solution: [/] not yet: the guard also receives" in tested
     proof = execute.read_notebook(path).cells[5]
     assert proof.id.startswith("30-") and proof.metadata.tags == ["check"] and proof.outputs
     typed(hand_out)
@@ -43,7 +43,7 @@ def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: p
     mine.cells += [nbformat.v4.new_code_cell(f"%natslab {ask}") for ask in asks]
     outputs.run_cells(copy.name, mine, 60)
     hint, solution, counted, over = (str(cell.outputs) for cell in mine.cells[-4:])
-    assert "Which word" in hint and "garage.north.*" in solution
+    assert "Which token" in hint and "garage.north.*" in solution
     assert mentions(counted, "3 lessons", 1) and mentions(over, 30) and "ename" not in over
     assert [note.about for note in progress.read_records(copy.parent)] == ["Your turn: the guard"]
 

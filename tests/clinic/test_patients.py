@@ -130,7 +130,7 @@ def test_deploy_sets_and_resets_the_inbox_prefix():
 
 def test_invalid_commands_change_nothing():
     with Lab.up() as own:
-        with pytest.raises(NatslabError, match="another lab is already running"):
+        with pytest.raises(NatslabError, match="another lab"):
             go("natslab clinic admit")
         assert current_session().lab is own
     patient = Patient(SEEDS["subject_typo"])

@@ -51,7 +51,7 @@ def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None
     for name, table in zip(CUTS, tables, strict=True):
         for seat in seats:
             assert re.search(_row(name, seat), table), f"{seat} in lesson {table}"
-    assert "(right)" in report.partition("split the room")[2], report
+    assert "(right)" in report.partition("divided the class")[2], report
 
     written = {path: path.read_bytes() for path in folders[0].glob("*.ipynb")}
     natslab(shlex.split(line), folders[0].parent)

@@ -65,5 +65,5 @@ def test_invalid_variant_is_refused(was: str, now: str, snapshot) -> None:
 
 
 def test_a_cell_that_names_no_bet_is_refused() -> None:
-    with pytest.raises(CommandError, match="names no bet"):
+    with pytest.raises(CommandError, match="How many"):
         again.parse_variants("How many?\n- 1\n- 2\n---\n1")

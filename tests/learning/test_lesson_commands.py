@@ -38,7 +38,7 @@ def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
     }  # fmt: skip
     (note,) = progress.read_records(lesson_folder)
     assert (note.lesson, note.kind, note.id, note.right, note.said) == ("01", "bet", "copies", False, "1")
-    assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "shaky bet")]
+    assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "prediction")]
 
 
 def test_unanswered_bet_is_not_recorded(lesson_folder):
@@ -145,7 +145,7 @@ def test_check_finds_a_subscription_by_its_name(lab):
 def test_lesson_command_counts_bets_and_tasks_and_changes_nothing(lesson_folder):
     (lesson_folder / LESSON).write_text(work := (lesson_folder / LESSON).read_text().replace("news", "mine"))
     kinds = [item.kind for item in editions.find_exercises(lessons.read_author_edition(LESSON))]
-    assert mentions(go("natslab lesson"), LESSON, f"{kinds.count('bet')} bets", kinds.count("task"))
+    assert mentions(go("natslab lesson"), LESSON, f"{kinds.count('bet')} predictions", kinds.count("task"))
     assert (lesson_folder / LESSON).read_text() == work
     assert mentions(go("natslab lesson 15-silence"), "15-silence.ipynb")
 

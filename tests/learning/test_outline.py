@@ -71,9 +71,7 @@ def test_next_link_in_a_selection_has_the_lessons_title(tmp_path):
 
 
 def test_key_terms_may_span_lines_and_end_at_the_next_heading(tmp_path):
-    text = (
-        "# A\n- **x**: no\n## Key terms\n\n- **ack**: A reply\n  to a delivery.\n\nLinks\n## B\n- **y**: no"
-    )
+    text = "# A\n- **x**: no\n## Key terms\n\n- **ack**: One\n  two.\n\nLinks\n## B\n- **y**: no"
     notebook = {"cells": [{"cell_type": "markdown", "source": text}]}
     (lesson,) = outline.build_outline(tmp_path, {"01-a.ipynb": notebook}).lessons
-    assert lesson.terms == {"ack": "A reply to a delivery."}
+    assert lesson.terms == {"ack": "One two."}

@@ -44,15 +44,15 @@ def test_truncated_line_loses_only_its_own_record(tmp_path: Path) -> None:
 def test_file_in_a_newer_format_is_left_unchanged(tmp_path: Path) -> None:
     path = tmp_path / FILE
     path.write_text(json.dumps({"kind": "progress", "format": 2}) + "\n")
-    assert "newer natslab" in progress.append_record(tmp_path, bet(True))
-    with pytest.raises(CommandError, match="newer natslab"):
+    assert "format 2" in progress.append_record(tmp_path, bet(True))
+    with pytest.raises(CommandError, match="format 2"):
         progress.read_records(tmp_path)
     assert path.read_text().count("\n") == 1
 
 
 def test_unwritable_file_returns_a_warning(tmp_path: Path) -> None:
     (tmp_path / FILE).mkdir()
-    assert "not kept" in progress.append_record(tmp_path, bet(True))
+    assert "not saved" in progress.append_record(tmp_path, bet(True))
     with pytest.raises(CommandError, match="cannot be read"):
         progress.read_records(tmp_path)
 

@@ -43,7 +43,7 @@ def test_report_counts_first_answers_and_sorts_by_split():
     said = natslab("progress class")
     assert said.exit_code == 0
     assert re.search(r"^ben +0 of \d+ [ .]*x[ .]+\+[ .]+3$", said.output, re.MULTILINE), said.output
-    assert said.output.index("2 said 5 (right)") < said.output.index("3 said 1 (right)")
+    assert said.output.index("2 chose 5 (right)") < said.output.index("3 chose 1 (right)")
     assert "\x1b" not in said.output and "Again" not in said.output
 
 

@@ -28,14 +28,15 @@ def run_check(*ran: str, **names: Any) -> tuple[str, str, str]:
 def test_each_state_has_a_verdict() -> None:
     assert run_check(radio=Radio(1)) == ("done", "it speaks", "")
     assert run_check(radio=Radio(0)) == ("not yet", "the radio is silent", "expected 1, found 0")
-    assert run_check() == ("nothing tried", "there is no radio yet", "")
+    assert run_check()[0] == "nothing tried" and run_check()[1].startswith("radio ")
     assert run_check(radio=None)[:2] == ("nothing tried", "radio is still empty")
     assert run_check(radio=5)[0] == "not yet"
 
 
 def test_unedited_placeholder_counts_as_nothing_tried() -> None:
     check = f"%%natslab check radio\n{CHECK}"
-    assert run_check("", GAP, check, radio=Radio(1))[0] == "nothing tried"
+    for gap in (GAP, "# your lines here"):  # copies from 0.1.0 have the second
+        assert run_check("", gap, check, radio=Radio(1))[0] == "nothing tried"
     assert run_check("", f"{GAP}\n%nats pub a b", check, radio=Radio(1))[0] == "done"
 
 

@@ -26,7 +26,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
-    config.addinivalue_line("markers", "live_pictures: draws what real servers report, so it has no snapshot")
+    config.addinivalue_line("markers", "live_pictures: depends on real servers; no snapshot")
 
 
 @pytest.fixture(autouse=True)
