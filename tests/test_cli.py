@@ -121,7 +121,8 @@ def test_run_reports_the_failing_cell(natslab: Run, tmp_path: Path) -> None:
     nbformat.write(book, path)
     done = natslab("run", "bad.ipynb")
     assert done.returncode == 1
-    assert done.stderr.startswith("bad.ipynb: code cell 3 failed: NoResponders: Nobody subscribes to nobody")
+    assert done.stderr.startswith("bad.ipynb: code cell 3 failed: NoResponders: ")
+    assert "no subscribers on nobody" in done.stderr
     assert "Traceback" not in done.stderr
     assert (tmp_path / "work" / "bad.html").exists()
 

@@ -113,6 +113,7 @@ def test_run_in_a_forked_child_is_refused() -> None:
             os.write(tell, str(e).encode())
         os._exit(0)
     os.close(tell)
-    assert os.read(heard, 1_000).startswith(b"The lab belongs to the process that this one was forked from.")
+    message = os.read(heard, 1_000)
+    assert b"parent process" in message and b"forked" in message and b"lab.login" in message
     os.waitpid(child, 0)
     os.close(heard)

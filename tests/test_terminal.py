@@ -174,7 +174,7 @@ def test_full_disk_exits_with_an_error(nats: Nats) -> None:
 def test_notes_and_traces_go_to_stderr(nats: Nats) -> None:
     done = nats("pub", "orders.note", "{id:1}", "--trace")
     assert done.stdout == b"Published 6 bytes to orders.note\n"
-    assert done.stderr.startswith(b"Note: {id:1} was sent. Single quotes around JSON keep its double quotes")
+    assert done.stderr.startswith(b"Note: {id:1} was sent. Wrap JSON in single quotes")
     done = nats("stream", "ls", "-n", "--trace")
     assert done.stdout == b"ORDERS\n" and done.stderr.startswith(b">>> $JS.API.STREAM.LIST")
 

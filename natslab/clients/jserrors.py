@@ -240,7 +240,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
         "Use a delivery subject that no stream captures.",
     ),
     10082: (
-        "max_ack_pending requires an ack policy other than none",
+        "Setting max_ack_pending requires an ack policy other than none",
         "Remove max_ack_pending, or use --ack explicit.",
     ),
     10083: ("The heartbeat interval must be at least 100 ms", "Use --heartbeat 100ms or more."),
@@ -716,8 +716,8 @@ _GENERIC_PROBLEMS = {
     10053: "The stream has reached one of its limits; the server's error names the limit",
     10069: "The stream cannot be updated as requested; the server's error names the field",
     10077: (
-        "The stream did not store the message, either because it is full (max_msgs, max_bytes or "
-        "max_msgs_per_subject) and discards new messages, or because the write failed"
+        "The stream did not store the message. Either it is full (max_msgs, max_bytes or "
+        "max_msgs_per_subject) and discards new messages, or the write failed"
     ),
     10157: "The server would have had to adjust the configuration, which pedantic mode forbids",
 }

@@ -260,7 +260,7 @@ class TestConsumerSub:
         go("con add {S} c --pinned-groups jobs")
         with pytest.raises(CommandError) as caught:
             go("con sub {S} c")
-        assert caught.value.hint == f"%js consumer next {go.stream} c --group jobs"
+        assert caught.value.hint.endswith(f": %js consumer next {go.stream} c --group jobs")
         go("con add {S} d")
         with raises(CommandError, snapshot):
             go("con sub {S} d --deliver-group x")

@@ -265,7 +265,7 @@ def test_a_saved_path_keeps_its_variable(server, monkeypatch):
         ({"ca": "$NOT_SET_ANYWHERE"}, "NOT_SET_ANYWHERE"),
         ({"ca": "env://HOME"}, "env:"),
         ({"token": "env://NOT_SET_ANYWHERE"}, "NOT_SET_ANYWHERE"),
-        ({"nkey": "data:;base64,?"}, "damaged"),
+        ({"nkey": "data:;base64,?"}, "--nkey is invalid"),
         (
             {"nkey": f"data:;base64,{base64.b64encode(keys.generate_seed('account').encode()).decode()}"},
             "account",

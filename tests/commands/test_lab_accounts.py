@@ -162,7 +162,7 @@ def test_subscription_limit_is_reported(snapshot) -> None:
     tenants("up")
     go("%natslab account add SHOP --subscriptions 1")
     for line in ("sub a b", "service serve price"):
-        assert refused(f"{line} --user ann --timeout 2s", ClientError, "n1", "subscription") == snapshot
+        assert refused(f"{line} --user ann --timeout 2s", ClientError, "n1", "subscriptions") == snapshot
 
 
 @BOTH

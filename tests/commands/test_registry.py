@@ -242,7 +242,7 @@ def test_every_natslab_command_has_help(path: str) -> None:
 @pytest.mark.parametrize("line", ["help", "--help", "", "server", "natslab", "natslab help"])
 def test_group_help_lists_its_commands(line: str) -> None:
     shown = parse(line).run()
-    assert "Verbs:" in repr(shown)
+    assert "Commands:" in repr(shown)
     assert shown.exit_status == int(line == "server")  # a script that omits the subcommand must fail
 
 

@@ -56,7 +56,7 @@ def test_credentials_are_read_in_any_encoding(saved: Callable[[str], Path], snap
     assert (credentials.jwt, credentials.seed) == ("a.b-_.c", seed)
     assert login_files.read_jwt(saved(text)) == "a.b-_.c"
     assert login_files.from_flags({"nkey": saved(seed)}, in_url=False).seed == seed
-    with raises(ClientError, snapshot, "nkey"):
+    with raises(ClientError, snapshot, "NKey"):
         login_files.from_flags({"nkey": saved("x")}, in_url=False)
 
 

@@ -56,7 +56,7 @@ CHECKS = {
     "stream --stream ORDERS --subjects-warn 2 --subjects-critical 3": "WARNING 2",
     "stream --stream ORDERS --subjects-warn 3 --subjects-critical 1": "WARNING 2",
     "stream --stream ORDERS --subjects-warn 3 --subjects-critical 2": "CRITICAL 2",
-    "stream --stream ORDERS --peer-expect 3": "CRITICAL cluster",
+    "stream --stream ORDERS --peer-expect 3": "CRITICAL clustered",
     "stream --stream COPY --min-sources 1 --lag-critical 3": "OK sources",
     "stream --stream COPY --min-sources 2": "CRITICAL 1",
     "stream --stream COPY --seen-critical 1h": "OK sources",

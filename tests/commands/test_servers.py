@@ -138,7 +138,7 @@ def test_cut_hold_delay_and_heal_links(lab: Lab, wait_for: WaitFor, snapshot) ->
     head = lab.tape.head
     texts = [output_of("natslab cut n2 n1"), refusal("natslab cut n1 n2", "n1", "n2", "cut")]
     assert refusal("natslab hold n1 n2") == texts[1]
-    assert ["n1-n2", "wire, cut"] in go("natslab status").rows
+    assert ["n1-n2", "link, cut"] in go("natslab status").rows
     for command, changed in {
         "heal n1 n2": {"n1 n2": "open"},
         "hold n1 n3": {"n1 n3": "held"},
@@ -265,7 +265,7 @@ def test_other_topologies_start(snapshot) -> None:
             assert list(lab.servers) == names
             assert not go(line).notes and natslab.current() is lab
             if "no-wires" in line:
-                texts[line].append(refusal("natslab cut n1 n2", "wires"))
+                texts[line].append(refusal("natslab cut n1 n2", "no links"))
             if "leaf" in line:
                 texts[line] += [output_of("natslab cut edge1 hub"), output_of("natslab heal")]
         finally:

@@ -64,7 +64,8 @@ def test_commands_and_flags_complete_without_a_lab(text: str, want: list[str]) -
 
 def test_completions_have_descriptions() -> None:
     assert dict(complete("nats", "pu")[0]) == {"publish": "Publish messages"}
-    assert dict(complete("nats", "pub --cou")[0]) == {"--count": "so many messages"}
+    ((flag, description),) = complete("nats", "pub --cou")[0]
+    assert flag == "--count" and description.startswith("number of messages")
     assert "publish" in names("nats", "") and "up" in names("natslab", "")
 
 

@@ -103,7 +103,7 @@ def test_hover_help_describes_the_word() -> None:
     assert title(cell, "x", 0) is None
     shown = lines.explain(cell, 1, cell.split("\n")[1].index("add"))
     assert shown is not None
-    assert shown["usage"].startswith("%nats stream add") and "Make a stream" in shown["says"]
+    assert shown["usage"].startswith("%nats stream add") and "Create a stream" in shown["says"]
     assert lines.explain("%nats nonsense pub", 0, 17) is None
     assert lines.explain("%nats pub", 5, 0) is None
 

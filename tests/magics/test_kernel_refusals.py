@@ -114,7 +114,7 @@ def test_errors_with_one_or_no_server_running(cell: Cell, snapshot) -> None:
     assert cell("%natslab kill n1")[0] == "ok"
     assert_refused("%natslab kill n1", "n1", "down")
     assert_refused("%natslab freeze n1", "n1", "down")
-    assert mentions(cell("%natslab kill n2")[1][0], "1 of 3", "majority")
+    assert mentions(cell("%natslab kill n2")[1][0], "1 of 3", "no quorum")
     for verb in ("kill", "term", "freeze"):
         assert_refused(f"%natslab {verb} n3", "n3", "--force")
     assert_refused("%natslab remove n3", "n3")
@@ -132,7 +132,7 @@ def test_even_cluster_size_is_allowed_with_a_warning(cell: Cell, snapshot) -> No
     cell("%natslab down")
     for size, majority in ((2, 2), (4, 3)):
         status, lines = cell(f"%natslab up --servers {size}")
-        assert status == "ok" and mentions(lines[-1], size, majority, size - 1, "majority")
+        assert status == "ok" and mentions(lines[-1], size, majority, size - 1, "no quorum")
         assert lines[-1] == snapshot
         cell("%natslab down")
     for line in ("%natslab heal", "%natslab kill n1"):

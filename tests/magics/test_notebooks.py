@@ -76,7 +76,7 @@ FAILING = [
 
 
 def test_a_failing_cell_fails_in_nbclient() -> None:
-    with pytest.raises(CellExecutionError, match="Nobody subscribes to nobody"):
+    with pytest.raises(CellExecutionError, match="no subscribers on nobody"):
         execute(make_notebook("%natslab up", "%nats req nobody x", "%natslab down"))
 
 

@@ -131,7 +131,7 @@ def test_local_variables_shadow_globals_in_expressions(shell: Shell) -> None:
 
 def test_missing_equals_sign_in_braces_gives_a_note(shell: Shell) -> None:
     shell.run("order = 'A-1'\n%nats pub a '{order} {nothing} {{Count}}' -q\n1")
-    assert "the value of order is {=order}" in shell.said
+    assert "{order} was used literally" in shell.said and "write {=order}" in shell.said
     assert "nothing" not in shell.said
     assert "Count" not in shell.said
     shell.run("%nats pub a $order.$KV -q\n1")
@@ -189,7 +189,7 @@ def test_errors_are_raised_and_shown_without_traceback(shell: Shell) -> None:
     with capture_output() as said:
         shell.ip.run_cell("%nats req nobody x")
     text = said.stdout + said.stderr
-    assert text.splitlines()[-2].startswith("Nobody subscribes to nobody")
+    assert text.splitlines()[-2].endswith("on nobody (no responders).")
     assert "Traceback" not in text
 
 
@@ -201,7 +201,7 @@ def test_empty_body_raises_command_error(shell: Shell, cell: str) -> None:
 
 def test_help_lists_commands_and_usage(shell: Shell) -> None:
     assert repr(shell.run("%nats pub --help")).startswith("Usage: %nats publish")
-    assert "Verbs:" in repr(shell.run("%nats"))
+    assert "Commands:" in repr(shell.run("%nats"))
     assert "natslab view routing" in str(shell.ip.object_inspect("%natslab")["docstring"])
 
 

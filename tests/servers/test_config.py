@@ -121,7 +121,7 @@ async def _quiet(_: Exception) -> None:
 
 
 def test_lone_surrogate_is_rejected(tmp_path: Path) -> None:
-    with pytest.raises(LabError, match="not valid text"):
+    with pytest.raises(LabError, match="not valid Unicode"):
         a_config(tmp_path, name="\ud800").text()
 
 

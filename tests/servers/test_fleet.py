@@ -29,7 +29,7 @@ def test_monitoring_over_the_system_account(fleet: Fleet) -> None:
     conns = run(fleet.query("n1", "connz", auth=True))["connections"]
     assert [(c["name"], c["account"]) for c in conns] == [("natslab sys", "SYS")]
     assert run(fleet.query("n1", "healthz"))["status"] == "ok"
-    with pytest.raises(ServerError, match=r"refused jsz: .*bool"):
+    with pytest.raises(ServerError, match=r"rejected the jsz request: .*bool"):
         run(fleet.query("n1", "jsz", accounts=1))
     with pytest.raises(LabError, match="no server 'n2'"):
         run(fleet.query("n2", "varz"))
@@ -164,13 +164,13 @@ def test_concurrent_requests_share_one_connection(fleet: Fleet) -> None:
 
 def test_watcher_raises_when_no_server_is_up(fleet: Fleet) -> None:
     run(fleet.servers["n1"].kill())
-    with pytest.raises(ServerError, match="No server"):
+    with pytest.raises(ServerError, match=r"None .* is up"):
         run(fleet.watcher_client())
 
 
 def test_first_connection_to_a_frozen_server_raises(fleet: Fleet) -> None:
     run(fleet.servers["n1"].freeze())
-    with pytest.raises(ServerError, match="answers"):
+    with pytest.raises(ServerError, match=r"None .* is responding"):
         run(fleet.system_client())
     run(fleet.servers["n1"].thaw())
     assert run(fleet.query("n1", "varz"))["server_name"] == "n1"

@@ -63,7 +63,7 @@ def test_adding_and_removing_servers_keeps_stream_data(
 
         run(fill())
         holder = next(name for name in fleet.servers if _has(fleet, name, "ALONE"))
-        with pytest.raises(LabError, match=r"Only .* has ALONE"):
+        with pytest.raises(LabError, match=f"{holder} .* only replica of ALONE"):
             run(fleet.remove(holder))
         assert len(fleet.servers) == 4, "nothing was lost"
         gone = next(name for name in fleet.servers if _has(fleet, name, "KEPT") and name != holder)
@@ -97,7 +97,7 @@ def _has(fleet: Fleet, name: str, stream: str) -> bool:
 
 
 def test_standalone_server_rejects_add_and_remove(fleet: Fleet) -> None:
-    with pytest.raises(LabError, match="started alone") as refused:
+    with pytest.raises(LabError, match="standalone server") as refused:
         run(fleet.add())
     assert refused.value.hint.endswith("%natslab up --cluster")
     with pytest.raises(LabError, match="last server"):

@@ -140,7 +140,7 @@ def test_cut_resets_connections_and_refuses_new_ones() -> None:
                 with pytest.raises(ConnectionRefusedError):
                     await asyncio.open_connection("127.0.0.1", p.link.port(name))
             assert p.changes == [("open", False), ("open", True), ("cut", False)]
-            with pytest.raises(LabError, match="cut already"):
+            with pytest.raises(LabError, match="already cut"):
                 await p.link.cut()
             port = p.link.port("a")
             await p.link.heal()
@@ -159,7 +159,7 @@ def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
             p.a[1].write(b"held")
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(p.b[0].read(1), 0.2)
-            with pytest.raises(LabError, match="held already"):
+            with pytest.raises(LabError, match="already held"):
                 await p.link.hold()
             p.a[1].write(b" and more")
             await p.link.heal()
@@ -191,7 +191,7 @@ def test_a_held_connection_can_be_cut() -> None:
             await p.link.cut()
             with pytest.raises(ConnectionResetError):
                 await p.b[0].read(1)
-            with pytest.raises(LabError, match="is cut already"):
+            with pytest.raises(LabError, match="is already cut"):
                 await p.link.hold()
 
     go(test)
@@ -287,7 +287,7 @@ def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
 def test_healing_a_healthy_link_raises() -> None:
     async def test() -> None:
         async with pair() as p:
-            with pytest.raises(LabError, match="whole already"):
+            with pytest.raises(LabError, match="already intact"):
                 await p.link.heal()
 
     go(test)
@@ -434,7 +434,7 @@ def test_failing_listener_does_not_affect_others() -> None:
 )
 def test_control_line_with_missing_fields_is_rejected(line: bytes) -> None:
     link: Any = FakeLink()
-    with pytest.raises(ValueError, match=r"lacks words|invalid literal"):
+    with pytest.raises(ValueError, match=r"too few arguments|invalid literal"):
         Frame(link, "a", "b", line, b"", 0.0)
 
 
@@ -531,7 +531,7 @@ def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> Non
             await p.link.remove()
             await p.carrier.close()
             assert not alive(pid) and p.carrier.pid == 0
-            with pytest.raises(LabError, match="is no more"):
+            with pytest.raises(LabError, match="no longer exists"):
                 await p.link.hold()
 
     go(test)

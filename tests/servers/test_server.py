@@ -108,7 +108,7 @@ def test_freeze_and_thaw(fleet: Fleet) -> None:
     run(fleet.system_client())
     run(server.freeze())
     assert server.state == "frozen"
-    with pytest.raises(ServerError, match="does not answer"):
+    with pytest.raises(ServerError, match="n1 is frozen"):
         run(fleet.query("n1", "varz"))
     run(server.thaw())
     assert server.state == "up"
@@ -166,7 +166,7 @@ def test_killed_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None
     fleet.listen(heard.append)
     os.kill(server.pid, signal.SIGKILL)
     wait_for(lambda: server.state == "down")
-    assert [(c.name, c.state, c.why) for c in heard] == [("n1", "down", "ended by SIGKILL")]
+    assert [(c.name, c.state, c.why) for c in heard] == [("n1", "down", "terminated by SIGKILL")]
     assert abs(heard[0].at - time.time()) < 30
     run(server.start())
     os.kill(server.pid, signal.SIGTERM)

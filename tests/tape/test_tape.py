@@ -191,7 +191,7 @@ def test_truncated_tape_is_reported_as_torn(tmp_path: Path, left: float) -> None
     whole_lines = content.split(b"\n")[:50]
     path.write_bytes(b"\n".join(whole_lines) + b"\n")
     assert Tape.open(path).torn
-    assert "cut off" in repr(Recording(Tape.open(path)))
+    assert "truncated" in repr(Recording(Tape.open(path)))
 
 
 def test_failed_save_keeps_the_existing_file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
