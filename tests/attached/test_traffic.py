@@ -63,7 +63,9 @@ def check_all_views(there):
         view = there.view(name)
         check(load_view(name), view.state)
         said = f"{view.text()} {view.scene().sources}"
-        assert not re.search(r"\blab\b|was published|happened|%natslab (up|restart)|%nats (pub|sub)", said)
+        assert not re.search(
+            r"\blab\b|(was|been) published|happened|are no events|%natslab (up|restart)|%nats (pub|sub)", said
+        )
 
 
 @pytest.mark.parametrize("logins", [("viewer", "watcher"), ("viewer", None), ("watcher", None)])
@@ -136,7 +138,7 @@ def test_subscriptions_beyond_the_limit_are_only_counted(shop):
     there = shop.attach()
     there.look()
     assert len(events_of(there, Sub)) == clients.MAX_SUBS_PER_CLIENT
-    assert re.search(r">[^<]*\b7 \D*subscriptions", there.view("routing").svg())
+    assert re.search(r">[^<]*subscriptions[^<\d]*\b7 ", there.view("routing").svg())
     check_all_views(there)
 
 

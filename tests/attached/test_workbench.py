@@ -31,7 +31,7 @@ def test_external_views_have_the_badge_and_read_only_actions():
     tape = Tape.open(Path(__file__).parents[1] / "data" / "raft.tape")
     for tape.foreign in (False, True):
         scenes = [Player(tape, name).scene(width=w) for name in views.list_views() for w in (WIDTH, NARROW)]
-        assert {">not ours<" in to_svg(scene) for scene in scenes} == {tape.foreign}
+        assert {">external<" in to_svg(scene) for scene in scenes} == {tape.foreign}
         controls = [action for scene in scenes for action in scene.controls]
         menus = [action for scene in scenes for mark in walk(scene.marks) for action in mark.actions]
         assert all(a.reads for a in controls) == all(a.reads for a in menus) == tape.foreign

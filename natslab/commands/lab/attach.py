@@ -326,4 +326,4 @@ def use(context: Context, name: str) -> Text:
         if names
         else "Start a lab with %natslab up, or attach to a system with %natslab attach."
     )
-    raise LabError(f"There is no lab or attached system named {one_line(name, 60)}.", hint)
+    raise LabError(f"Cannot switch to {one_line(name, 60)}: there is no system with that name.", hint)

@@ -47,7 +47,7 @@ def test_limits_reached_by_design_are_not_reported(deployment):
     run(js.update_stream(run(js.stream_info("ARCHIVE")).config, sealed=True))
     attached = deployment.attach()
     expect(attached)
-    assert "refuses" not in attached.view("stream").describe()
+    assert "rejects" not in attached.view("stream").describe()
 
 
 def test_a_full_work_queue_is_backpressure_while_it_is_drained(deployment):

@@ -25,7 +25,7 @@ def test_route_that_never_connects_is_reported(deployment):
     deployment.start("e2", deployment.cluster("e2", "e1"), jetstream=None)
     attached = deployment.attach()
     expect(attached, ("route down", "e1", "trouble"))
-    assert "e1 is down" in attached.view("topology").describe()
+    assert "down on e1" in attached.view("topology").describe()
     deployment.start("e3", deployment.cluster("e3", "e1"), jetstream=None)
     expect(attached)
 
