@@ -70,7 +70,7 @@ def test_recall_card_reveals_and_skips_by_keyboard(
     card.get_by_role("button", name="Next question").click()
     expect(card).to_contain_text("2 of 2")
     card.press("Escape")
-    expect(card).to_contain_text("That was all.")
+    expect(card).to_contain_text("the last question")
     assert one.faults == []
 
 

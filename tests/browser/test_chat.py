@@ -25,7 +25,7 @@ kinds["browser"], lab.login["password"] in str([ipywidgets.Widget.get_manager_st
 def test_browser_chats_directly_or_through_the_kernel(notebook: Callable[..., Notebook]) -> None:
     cells = [UP.format(""), ANSWER, UP.format("--tls"), ANSWER, UP.format("--origin https://shop.example")]
     one = notebook("chat.ipynb", cells)
-    for cell, way in ((0, "WebSocket of its own"), (2, "through the kernel")):
+    for cell, way in ((0, "directly over WebSocket"), (2, "through the kernel")):
         one.run(cell)
         chat = one.cell(cell).locator(".nl-chat")
         expect(chat).to_contain_text(way, timeout=20_000)
@@ -37,5 +37,5 @@ def test_browser_chats_directly_or_through_the_kernel(notebook: Callable[..., No
     one.run(4)
     expect(one.cell(4).locator(".nl-chat")).to_contain_text("403 Forbidden", timeout=20_000)
     chat.get_by_role("button", name="Connect").click()
-    expect(chat).to_contain_text(re.compile(r"\blab\b.*\bdown\b"))
+    expect(chat).to_contain_text(re.compile(r"\blab\b.*\bno longer running\b"))
     assert one.faults == []

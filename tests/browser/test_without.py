@@ -27,7 +27,7 @@ def test_views_need_no_extension(browser: Browser, tmp_path_factory: pytest.Temp
             nb.run(i)
         expect(nb.cell(3)).to_contain_text("beside")
         routing = nb.cell(3).locator(".natslab.nl")
-        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new reached nobody")
+        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new reached no subscribers")
         expect(routing.get_by_role("button", name="Show beside the notebook")).to_be_hidden()
         nb.run(2)
         expect(routing.locator(".nl-pill")).to_have_text("LIVE")

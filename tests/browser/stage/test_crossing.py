@@ -150,7 +150,7 @@ def test_key_help_mentions_drag_only_with_cuttable_links(open_stage):
     stage = open_stage(full(scene(*WIRES)))
     stage.root.focus()
     row = stage.page.locator(".nl-keys")
-    assert "cut what the line crosses" in row.inner_text()
+    assert "cut the links" in row.inner_text() and "crosses" in row.inner_text()
     stage.emit(delta(2, *[wire(w.key.removeprefix("link/"), "M0 0H9", cut=True) for w in WIRES]))
     assert "crosses" not in row.inner_text()
 

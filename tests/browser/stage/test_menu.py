@@ -62,9 +62,7 @@ def test_click_opens_menu_and_item_runs_its_action(open_stage):
     menu = stage.page.locator(".nl-menu")
     assert menu.is_hidden()
     stage.mark("srv/n1").click()
-    assert [row.split("\n")[0] for row in menu.get_by_role("menuitem").all_inner_texts()][
-        -1
-    ] == "Show details"
+    assert menu.get_by_role("menuitem").last.inner_text().split("\n")[0] == "Show details"
     assert menu.get_by_role("menuitem", name="Cut off").get_attribute("title") == "natslab cut --isolate n1"
     assert stage.sent("act") == []
     menu.get_by_role("menuitem", name="Freeze").click()

@@ -38,7 +38,7 @@ def test_panel_attaches_inspects_and_detaches(bench: Callable[..., Bench], tmp_p
         expect(b.done).to_contain_text("--password=****")
         assert PASSWORD not in b.page.content()
         expect(b.row("server-e1").get_by_role("button")).to_have_count(0)
-        expect(b.page.locator(".natslab-status")).to_contain_text("not ours · 1 problem")
+        expect(b.page.locator(".natslab-status")).to_contain_text("external · 1 problem")
 
         b.button("Show the overview beside the notebook").click()
         b.button("Start a lab as well").click()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+import re
 from collections.abc import Callable
 
 import pytest
@@ -74,7 +75,7 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     page.evaluate(READY)
     still = b.nb.cell(2).locator(".natslab-still")
     expect(still.get_by_role("img")).to_be_visible(timeout=20_000)
-    expect(still).to_contain_text("Run the cell to see it live redelivered.")
+    expect(still).to_contain_text(re.compile("Run the cell .* live again"))
     expect(page.locator(".natslab-docked")).to_have_count(0, timeout=20_000)
     expect(b.nb.cell(2)).not_to_contain_text("model not found")
     b.nb.run(0)

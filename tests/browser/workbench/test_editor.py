@@ -80,7 +80,7 @@ def test_editor_highlights_completes_and_flags_errors(bench: Callable[..., Bench
     typed("%nats stre")
     page.keyboard.press("Tab")
     item = page.locator(".jp-Completer-item")
-    expect_completion(item.first, "stream", "what jetstream stores")
+    expect_completion(item.first, "stream", "manage streams")
     page.keyboard.press("Enter")
     page.keyboard.type(" add X --subj")
     page.keyboard.press("Tab")

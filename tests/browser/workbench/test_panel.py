@@ -40,7 +40,7 @@ def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_p
     expect(b.done.locator("code")).to_have_text("%natslab up")
     expect(b.row("server-n1").get_by_role("img", name="up")).to_be_visible()
     # An empty section explains why, and suggests a command.
-    expect(b.panel).to_contain_text("Nothing is stored yet")
+    expect(b.panel).to_contain_text("no streams yet")
     status = b.page.locator(".natslab-status-item")
     expect(status).to_contain_text("NATS 1 server up")
 
@@ -109,7 +109,7 @@ def test_panel_recovers_from_reload_and_kernel_restart(bench: Callable[..., Benc
     b.up()
     # It does not restart a kernel that was shut down.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
-    expect(b.sorry).to_contain_text(re.compile("no kernel|has ended"), timeout=20_000)
+    expect(b.sorry).to_contain_text(re.compile("no kernel|has stopped"), timeout=20_000)
     assert b.nb.faults == []
 
 

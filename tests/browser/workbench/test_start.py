@@ -31,7 +31,7 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     # Settings: larger text, and starting a lab as soon as natslab is loaded.
     before = b.panel.evaluate("e => getComputedStyle(e).fontSize")
     b.nb.command("settingeditor:open", query="NATS")
-    page.get_by_label("Start a lab with natslab").check(timeout=20_000)
+    page.get_by_label("Start a lab automatically").check(timeout=20_000)
     scale = page.locator("[id='jp-SettingsEditor-natslab:plugin_fontScale']")
     scale.fill("1.5")
     scale.press("Tab")
