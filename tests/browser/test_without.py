@@ -25,7 +25,7 @@ def test_views_need_no_extension(browser: Browser, tmp_path_factory: pytest.Temp
         assert not page.evaluate("() => window.jupyterapp.commands.hasCommand('natslab:open')")
         for i in range(len(CELLS)):
             nb.run(i)
-        expect(nb.cell(3)).to_contain_text("beside")
+        expect(nb.cell(3)).to_contain_text("Docking needs JupyterLab")
         routing = nb.cell(3).locator(".natslab.nl")
         expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new reached no subscribers")
         expect(routing.get_by_role("button", name="Show beside the notebook")).to_be_hidden()

@@ -70,6 +70,7 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
             "info = %js stream info ORDERS\nprint('state', info.state.messages, 'unrelated' in globals())",
             id="70-look",
         ),
+        new_code_cell("%natslab down", id="70-down"),  # never run: a finished lesson offers no resume
     ]
     nbformat.write(nbformat.v4.new_notebook(cells=cells, metadata=KERNEL_METADATA), folder / "70-a.ipynb")
     lesson = open_notebook(browser, jupyter, f"{folder.name}/70-a.ipynb")
