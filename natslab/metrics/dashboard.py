@@ -86,6 +86,7 @@ class Dashboard:
         times = [t for t, _ in self._points(PANELS["Servers"][0])]
         span = max(1, times[-1] - times[0])
         scene.sentence = [(f"Totals across all servers for the last {format_elapsed(span)}.", "")]
+        scene.note = [("Time runs from left to right. The latest values are below each chart.", "")]
         for i, (title, curves) in enumerate(PANELS.items()):
             pen = Pen(f"panel/{i}")
             pen.label("title", 0, 0, title, "t13 w6")

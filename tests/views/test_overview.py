@@ -60,7 +60,7 @@ def test_incomplete_reports_show_gaps_and_no_tick():
         ),
         (Evidence("2", "restarts", moments=[5, 200], span=300), "axis from"),
         (Evidence("9", "drops", moments=list(range(0, 90, 10)), span=100), "axis at20"),
-        (Evidence("1", "letter", names=["orders.new", "order.new"]), "published awaited"),
+        (Evidence("1", "letter", names=["orders.new", "order.new"]), "published expected"),
     ],
     ids=["bar", "two bars", "moments", "many moments", "names"],
 )

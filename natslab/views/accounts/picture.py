@@ -160,6 +160,11 @@ def _build_legend(rows: list[Import | Stop]) -> list[Legend]:
     entries = [
         Legend(ICON_CLASSES, "triangle", "stream import", kinds.count("stream")),
         Legend(ICON_CLASSES, "diamond", "service import", kinds.count("service")),
-        Legend("edge dead", "lost", "stayed", sum(row.count for row in rows if isinstance(row, Stop))),
+        Legend(
+            "edge dead",
+            "lost",
+            "stayed in its account",
+            sum(row.count for row in rows if isinstance(row, Stop)),
+        ),
     ]
     return [entry for entry in entries if entry.count]

@@ -157,13 +157,12 @@ def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
         return (
             f"{short_name(consumer.name)} is over max_ack_pending: {format_int(consumer.pending)} acks are "
             f"pending, and the limit is {format_int(consumer.limit)}.",
-            f"No new messages are delivered until {format_int(needed)} of the pending messages are "
-            f"acked{backlog}.",
+            f"New deliveries resume after {format_int(needed)} more acks{backlog}.",
         )
     return (
         f"{short_name(consumer.name)} has reached max_ack_pending, with {format_int(consumer.pending)} of "
         f"{pluralize(consumer.limit, 'ack')} pending.",
-        f"No new messages are delivered until a pending message is acked{backlog}.",
+        f"New deliveries resume after the next ack{backlog}.",
     )
 
 

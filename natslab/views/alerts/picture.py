@@ -6,6 +6,7 @@ from natslab._util.text import command, format_elapsed
 from natslab.drawing.glyphs import legend_glyph
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Mark, Scene
+from natslab.drawing.text import text_width
 from natslab.views._contract import blank_scene
 from natslab.views.alerts import summary
 from natslab.views.alerts.state import Row, State
@@ -14,7 +15,7 @@ TITLE = "Alerts"
 SOURCES = "from the servers' monitoring data"
 
 HEAD, ROW, GAP = 136, 30, 10
-PEAK = 140  # px from the right edge to the end of the peak column
+PEAK = 160  # px from the right edge to the end of the peak column
 LIMIT = 15  # px from a row's baseline up to its threshold line
 
 
@@ -26,7 +27,7 @@ class _Axis:
 
     def __init__(self, state: State) -> None:
         self.wide = state.width == WIDTH
-        self.left, self.right = (212, 664) if self.wide else (168, 350)
+        self.left, self.right = (212, 644) if self.wide else (168, 350)
         self.edge = state.width - 24
         starts = [episode.cause or episode.began for row in state.rows.values() for episode in row.episodes]
         start = min(starts, default=state.first)
@@ -83,7 +84,9 @@ def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
         pen.label("for", axis.edge, HEAD, "lasted", "t11 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
     pace = f"; rules run at {state.speed:g}× speed" if state.speed != 1 else ""
-    pen.label("span", axis.right, bottom + 18, format_elapsed(axis.last - axis.first) + pace, "t11 ink3 end")
+    seconds = axis.last - axis.first
+    span = f"the last {format_elapsed(seconds)}" if seconds >= 0.05 else "just started"
+    pen.label("span", axis.right, bottom + 18, span + pace, "t11 ink3 end")
     return pen.marks
 
 
@@ -148,6 +151,8 @@ def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     end = episode.ended or axis.last
     if episode.fired is None:
         held = f"{format_elapsed(end - episode.began)} of {format_elapsed(row.reading.hold)}"
+        if axis.wide and text_width(f"pending {held}", "t12 num") <= PEAK - 6:
+            held = f"pending {held}"
         pen.label("held", axis.edge, -4, held, "t12 num end")
         return
     after = format_elapsed(episode.fired - (episode.cause or episode.began))

@@ -147,15 +147,18 @@ def _draw_cards(scene: Scene, overview: Overview, top: float) -> float:
         for title, texts in lists.items()
         if texts
     }
-    return _draw_card_row(scene, "card", cards, _draw_card_row(scene, "checks", checks, top))
+    return _draw_card_row(scene, "card", cards, _draw_card_row(scene, "checks", checks, top, bullets=True))
 
 
-def _draw_card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float) -> float:
+def _draw_card_row(
+    scene: Scene, key: str, cards: dict[str, list[list[Run]]], top: float, *, bullets: bool = False
+) -> float:
     """Add `cards` to `scene`, side by side if two fit, otherwise stacked; return the y below them."""
     beside = scene.width == WIDTH and len(cards) == 2
     width = 420 if beside else scene.width - 48
+    indent = 10 if bullets else 0
     texts = {
-        title: [row for runs in paragraphs for row in wrap_runs(runs, width - 32, 3)]
+        title: [row for runs in paragraphs for row in enumerate(wrap_runs(runs, width - 32, 3))]
         for title, paragraphs in cards.items()
     }
     bottom = top
@@ -165,8 +168,10 @@ def _draw_card_row(scene: Scene, key: str, cards: dict[str, list[list[Run]]], to
         pen = Pen(f"{key}/{i}")
         pen.rect("ground", x, y, width, height, "fill panel", 10)
         pen.label("title", x + 16, y + 24, title, "t12 w6")
-        for j, runs in enumerate(rows):
-            pen.label(f"line{j}", x + 16, y + 44 + 19 * j, runs)
+        for j, (line, runs) in enumerate(rows):
+            if bullets and line == 0:
+                pen.circle(f"bullet{j}", x + 18, y + 40 + 19 * j, 1.75, "ink3 fill")
+            pen.label(f"line{j}", x + 16 + indent, y + 44 + 19 * j, runs)
         scene.marks += pen.marks
         bottom = y + height + 10
     return bottom

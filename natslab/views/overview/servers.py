@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import itertools
 
-from natslab._util.text import format_int, pluralize
+from natslab._util.text import pluralize
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark, Scene
 from natslab.drawing.shapes import cross
@@ -12,7 +12,7 @@ from natslab.drawing.text import fit, sanitize_text, text_width
 from natslab.tape.overview import Node
 
 MAX_SERVERS = 15  # servers that are drawn
-_CELL_WIDTH, _CELL_HEIGHT = 134, 56  # per server
+_CELL_WIDTH, _CELL_HEIGHT = 150, 56  # per server
 
 
 def draw_badge(pen: Pen, n: int, x: float, y: float, r: float, *, strong: bool = True) -> None:
@@ -61,11 +61,11 @@ def _draw_server(node: Node, finding: int, x: float, y: float) -> Mark:
     pen = Pen(f"srv/{node.name}")
     pen.circle("ring", x, y, 19, "edge ink base-ground" if node.up else "edge ink3 none dash", 2)
     lines = (
-        [pluralize(node.clients, "client"), f"leader of {format_int(node.leads)}"]
+        [pluralize(node.clients, "client"), f"leads {pluralize(node.leads, 'stream')}"]
         if node.up
         else ["not responding"]
     )
-    runs = [(fit(line, 84, "t11"), "t11 ink2") for line in lines]
+    runs = [(fit(line, 102, "t11"), "t11 ink2") for line in lines]
     if text_width(sanitize_text(node.name), "t12 w6") <= 32:
         pen.label(
             "name", x, y + 4, sanitize_text(node.name), f"t12 w6 middle{'' if node.up else ' ink3 strike'}"

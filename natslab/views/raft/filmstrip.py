@@ -175,7 +175,7 @@ def frame(state: State) -> Frame:
     logs, bottom = _draw_logs(state, group, lowest + (70 if len(group.peers) < 4 else 56))
     leader = leader_of(state, group)
     row = {
-        "Leader": leader.name if leader is not None else "nobody",
+        "Leader": leader.name if leader is not None else "none",
         "Term": format_int(max((m.term for m in group.members.values()), default=0)),
         "Committed": format_int(group.commit),
         "Votes": _format_votes(state, group),

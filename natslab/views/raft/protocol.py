@@ -148,11 +148,11 @@ def ensure_election(state: State, group: Group, event: Event, name: str, term: i
     del group.elections[:-MAX_ELECTIONS]
     text = f"{name} requests votes in term {term}"
     if group.handed >= 0 and event.t - group.handed < MIN_TIMEOUT:
-        text += f" after a leadership transfer from {group.leader}"
+        text += f" (transfer from {group.leader})"
     elif nominee.thawed >= 0 and event.t - nominee.thawed < MIN_TIMEOUT:
-        text += " after missing heartbeats while frozen"
+        text += " after being frozen"
     elif silence >= MIN_TIMEOUT:
-        text += f" after {silence:.1f} s without a heartbeat"
+        text += f" after {silence:.1f} s of silence"
     story.add_line(group, event, text, "ask", [name])
     return started
 

@@ -171,7 +171,7 @@ def format_overdue(group: Group, args: list[str], term: int, too: bool) -> str:
     return (
         f"{entry} is not committed either"
         if too
-        else f"{entry} is not committed: it is stored only on {join_names(args[:-1])}"
+        else f"{entry} is uncommitted, only on {join_names(args[:-1])}"
     )
 
 

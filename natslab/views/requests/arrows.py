@@ -168,7 +168,7 @@ class Arrows:
             texts.label(f"{key}/why", right, y - 4, "no subscribers,", "t12 ink2 halo")
             texts.label(f"{key}/so", right, y + 13, f"so {sender} itself replies", "t12 ink2 halo")
         elif a.startswith("back "):
-            text = {"late": "late reply, ignored", "discarded": "discarded"}.get(fate, "reply")
+            text = {"late": "late, discarded", "discarded": "discarded"}.get(fate, "reply")
             baseline = self.baseline_above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
             # Where replies overtake each other, the sign at the arrow's head still shows the outcome.
             texts.add(*self.arrow_label(key, middle, (baseline,), text, "t11"))

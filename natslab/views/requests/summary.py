@@ -80,7 +80,8 @@ def timed_headline(state: State) -> str:
                 text += f" in {low.split()[0]} to {high}"
             else:
                 text += f" in {low} to {high}"
-        parts.append((spell_number(n) if state.total > 1 else "", text))
+        count = spell_number(n) if n < state.total else "both" if n == 2 else "all"
+        parts.append((count if state.total > 1 else "", text))
     counts = ", ".join(f"{n} {text}".strip() for n, text in parts)
     sentence = f"{state.total} request{'s' if state.total > 1 else ''}: {counts}."
     return sentence if len(sentence) <= SENTENCE else describe(state)[0]

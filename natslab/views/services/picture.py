@@ -70,7 +70,7 @@ def draw(state: State) -> Scene:
     if omitted := summary.format_omitted(services):
         foot = f"{omitted}; filter the view by name to see them"
     elif any(e.sid for e in endpoints_of(drawn)):
-        foot = f"time from request to reply, for the latest {MAX_ANSWERS} of each"
+        foot = f"time from request to reply, up to {MAX_ANSWERS} recent replies per row"
     else:
         foot = "counts as last reported by the instances"
     scene.marks.append(
@@ -137,8 +137,10 @@ def _draw_heading(pen: Pen, block: Block, y: float, height: float) -> None:
         x = block.x(10.0**power)
         pen.path(f"{n}/grid{power}", f"M{px(x)} {px(y)}V{px(y + height)}", "edge hair")
         if x >= next_x:
-            pen.label(f"{n}/tick{power}", x, y - 9, format_wait(10 ** (power + 9)), "t11 ink3 middle")
-            next_x = x + 48
+            first = power == block.low  # starts at its grid line, clear of the "errors" caption
+            classes = "t11 ink3" if first else "t11 ink3 middle"
+            pen.label(f"{n}/tick{power}", x, y - 9, format_wait(10 ** (power + 9)), classes)
+            next_x = x + (64 if first else 48)
 
 
 def _draw_version(pen: Pen, hull: ServicePanel, instances: list[Instance], x: float, y: float) -> None:
@@ -253,7 +255,7 @@ def _build_legend(drawn: list[Instance]) -> list[Legend]:
     entries = [
         (timed, Legend("done fill", "dot", "reply")),
         (errors, Legend("dead edge", "lost", "error", errors)),
-        (past, Legend("stored fill", "dot", "reply from an ended instance")),
+        (past, Legend("stored fill", "dot", "reply from a stopped instance")),
         (timed, Legend("edge ink diff", "wall", "median")),
         (
             any(e.latency and not e.answers for e in all_endpoints),

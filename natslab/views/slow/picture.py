@@ -161,7 +161,7 @@ def _build_legend(lanes: list[Lane]) -> list[Legend]:
     kinds = {lane.where for lane in lanes}
     lost, cut = sum(lane.lost for lane in lanes), sum(bool(lane.cut) for lane in lanes)
     entries = [
-        (kinds - {"stream"}, Legend("flight fill", "circle", "sent, waiting")),
+        (kinds - {"stream"}, Legend("flight fill", "circle", "pending messages")),
         ("stream" in kinds, Legend("stored fill", "circle", "stored, waiting")),
         (lost, Legend("dead fill", "square", "dropped", lost)),
         (cut, Legend("dead fill", "cross", "disconnected", cut)),

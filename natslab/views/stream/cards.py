@@ -150,7 +150,7 @@ class Cards:
     def describe_retention(self, stream: Stream) -> str:
         """Return a sentence on what removes messages from this stream, or on how the stream ended."""
         if not stream.exists:
-            return f"The stream {describe_end(stream)}, along with its messages."
+            return f"The stream {describe_end(stream)}."
         if stream.limits.retention == "workqueue":
             return "A message is removed when a worker acks it."
         if stream.limits.retention == "interest":
@@ -160,11 +160,7 @@ class Cards:
                 else "With no consumers, no messages are kept."
             )
         limits = format_limits(stream).removeprefix("limits").removeprefix(", ")
-        return (
-            f"Messages are removed by limits: {limits}."
-            if limits
-            else "With no limits, every message is kept."
-        )
+        return f"Limits: {limits}." if limits else "With no limits, every message is kept."
 
     def captions(self, stream: Stream, columns: list[Column]) -> tuple[str, str]:
         """Return a card's two captions: why its drawn messages were removed, and what the rest await.

@@ -195,7 +195,7 @@ class Large:
         if text:
             signs.append((self.discard_end() - text_width(text, "t12 w6"), self.discard_end() + 39, SHELF))
         for x in self.belt.blades:
-            cut = [(x - 4, x + 4, y) for y in rows]
+            cut = [(x - 4, x + 4, y) for y in rows or [SHELF]]
             taken, signs = [*taken, *cut], [*signs, *cut]
         ghosts: dict[float, list[tuple[Column, float, str]]] = {}  # by shelf
         for c in self.belt.columns:
@@ -415,7 +415,8 @@ class Large:
             return f"replaced {format_int(displaced[-1])}"
         if answer.seq not in self.stream.slots:
             fate = describe_removal(self.stream, answer.seq)
-            return "removed" if fate == "reason unknown" else f"removed: {fate}"
+            text = f"removed: {fate}"
+            return "removed" if fate == "reason unknown" or text_width(text, "t12") > GAUGE - 26 else text
         return f"from {short_name(answer.client)}" if answer.client else ""
 
     # --- gauges ------------------------------------------------------------------------------

@@ -14,7 +14,7 @@ from natslab.drawing.shapes import points_path
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.views._contract import blank_scene
 from natslab.views.trust.state import Account, Row, State
-from natslab.views.trust.summary import describe, display_name, format_omitted, format_signature
+from natslab.views.trust.summary import describe, display_name, format_fault, format_omitted, format_signature
 
 TITLE = "Trust"
 SOURCES = "from logins; reasons determined by natslab"
@@ -92,7 +92,7 @@ def _draw_background(state: State, cols: Columns, placed: list[tuple[Account, fl
         pen.rect("floor", cols.account - 10, 120, cols.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
         heads[cols.account] = f"stored on {state.trust.server}"
     if cols.login:
-        heads[cols.login - 8] = "last login"
+        heads[cols.login + 16] = "last login"
         heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
     for x, head in heads.items():
         pen.label(str(x), x, 138, head, "t11 ink3", max_width=cols.box)
@@ -194,7 +194,7 @@ def _draw_user(state: State, links: Pen, row: Row, cols: Columns, middle: float,
             pen.label("proof", left + 40, y - 7, PROOFS.get(user.method, user.method), "t12 ink2")
     else:
         status = ("" if state.trust.operator else f"{method}: ") + (
-            row.fault.label if row.fault else row.outcome
+            format_fault(row.fault) if row.fault else row.outcome
         )
         pen.label("how", x, y + 14, status, "t12 w6" if row.fault else "t12 ink2", max_width=max_width)
     finding = f"{row.fault.why}. {row.fault.fix}" if row.fault else f"last login: {row.outcome}."
@@ -203,7 +203,7 @@ def _draw_user(state: State, links: Pen, row: Row, cols: Columns, middle: float,
 
 def _draw_login(pen: Pen, row: Row, x: float, y: float, now: float) -> None:
     """Draw a user's last login outcome with its fault, or with the time until its JWT expires."""
-    detail = row.fault.label if row.fault else ""
+    detail = format_fault(row.fault) if row.fault else ""
     if row.refused:
         pen.add(*glyphs.message(f"{row.key}/refused", ICONS[BROKEN], x, y, 7.5))
     elif row.user.valid and not row.fault:

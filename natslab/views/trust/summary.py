@@ -5,9 +5,28 @@ from __future__ import annotations
 from natslab._util.text import pluralize
 from natslab.drawing.text import first_fitting, fit, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness
-from natslab.views.trust.state import Account, State
+from natslab.views.trust.state import Account, Fault, State
 
 SECRETS_NOTE = "A password or token is sent to the server, but an nkey's seed never is."
+#: Display text for the fault labels that are not shown as they are.
+FAULT_LABELS = {
+    "no login": "no credentials",
+    "wrong method": "wrong credential type",
+    "callout unreached": "callout not reached",
+    "callout refused": "rejected by callout",
+    "callout slow": "callout timed out",
+    "grant dropped": "callout reply not used",
+    "out of scope": "conflicts with its role",
+    "bearer": "bearer not allowed",
+    "source network": "address not allowed",
+    "time of day": "outside allowed hours",
+    "connection type": "wrong connection type",
+}
+
+
+def format_fault(fault: Fault) -> str:
+    """Return the few words that name a fault in the picture."""
+    return FAULT_LABELS.get(fault.label, fault.label)
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -48,7 +67,7 @@ def _describe_notable(state: State) -> tuple[str, str] | None:
         )
         if row.fault:
             return first_fitting(
-                f"{refusal}: {row.fault.why}.", f"{refusal}: {row.fault.label}."
+                f"{refusal}: {row.fault.why}.", f"{refusal}: {format_fault(row.fault)}."
             ), row.fault.fix
         if row.login and not row.login.answer and not state.trust.operator:
             proof = "without credentials" if row.login.method == "none" else f"with its {row.login.method}"
@@ -58,7 +77,7 @@ def _describe_notable(state: State) -> tuple[str, str] | None:
     for account, _ in state.shown():
         if account.fault:
             return (
-                f"No user can log in to {short_name(display_name(account))}: {account.fault.label}.",
+                f"No user can log in to {short_name(display_name(account))}: {format_fault(account.fault)}.",
                 account.fault.fix,
             )
     return None
