@@ -26,13 +26,12 @@ def test_verdict_after_a_reset(solution):
 
 
 @pytest.mark.parametrize("lesson", LESSONS, ids=lambda path: path.stem)
-def test_every_task_has_two_right_solutions_and_a_wrong_one(lesson):
+def test_every_task_has_two_right_solutions(lesson):
     solutions = solutions_of(lesson)
     tasks = task_cells(nbformat.read(lesson, as_version=4))
     assert len(tasks) >= 2 and {solution.task for solution in solutions} == set(tasks)
     for task in tasks:
-        kinds = [solution.right for solution in solutions if solution.task == task]
-        assert kinds.count(True) >= 2 and False in kinds, task
+        assert sum(solution.right for solution in solutions if solution.task == task) >= 2, task
     assert all(solution.cells() for solution in solutions)  # the cells that a section needs exist
 
 

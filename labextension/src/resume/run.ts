@@ -52,6 +52,7 @@ export async function runUpTo(panel: NotebookPanel, target: number, restart: boo
   onProgress(0, steps.length);
   const kernel = sessionContext.session?.kernel;
   if (!kernel || kernel.status === 'dead') {
+    sessionContext.session?.dispose(); // the server has deleted a culled kernel's session, so it cannot be changed
     await sessionContext.changeKernel({ name: context.model.defaultKernelName || undefined });
   } else if (restart) {
     await sessionContext.restartKernel();

@@ -143,8 +143,8 @@ def _draw_timings(pen: Pen, row: Row, axis: _Axis) -> None:
     A narrow picture has no column for the peak.
     """
     if axis.wide:
-        peak, end = summary.format_value(row.reading, row.peak), axis.edge - PEAK
-        pen.label("peak", end, -4, peak, "t12 ink2 num end", max_width=end - axis.right - 10)
+        peak, x = summary.format_value(row.reading, row.peak), axis.edge - PEAK
+        pen.label("peak", x, -4, peak, "t12 ink2 num end", max_width=x - axis.right - 10)
     if not row.episodes:
         return
     episode = (row.alerts or row.episodes)[-1]

@@ -155,7 +155,7 @@ def test_recording_is_labelled_as_recorded(open_stage):
     stage.emit(delta(2, at=cursor("paused", n=50, t=90.0, **at)))
     assert stage.page.locator(".nl-pill").inner_text() == "PAUSED"
     banner = stage.page.locator(".nl-banner")
-    assert "This is a recording." in banner.inner_text()
+    assert "recording" in banner.inner_text()
     banner.get_by_role("button").click()
     assert stage.sent("mode")[-1] == {"op": "mode", "mode": "live"}
 

@@ -58,5 +58,5 @@ def test_panel_attaches_inspects_and_detaches(bench: Callable[..., Bench], tmp_p
         b.page.locator(".jp-Stdin-input").press("Enter")
         b.button("127.0.0.1").click()
         b.button("Detach").click()
-        expect(b.button("Attach an external NATS system")).to_be_visible()
+        expect(b.button("Attach an external NATS system")).to_be_visible()  # not a message
         assert not b.nb.faults

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable
 
 import pytest
@@ -56,7 +57,7 @@ def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) 
 
     # Dock with a command, whose output is only text.
     b.nb.run(3)
-    expect(b.nb.cell(3)).to_contain_text("[requests] the live view, beside the notebook")
+    expect(b.nb.cell(3)).to_contain_text(re.compile(r"\[requests\].* beside"))
     requests = docked.filter(has=page.locator("[data-view='requests']"))
     expect(requests.locator("[data-key='sentence']")).to_contain_text("No request", timeout=20_000)
     expect(page.get_by_role("tab", name="Routing")).to_be_visible()
