@@ -75,6 +75,7 @@ def test_bet_card_before_and_after_its_answer(body, choice, values, snapshot):
     answer = go(f"natslab answer copies {values}")
     card.say("1")
     assert card.bet.guess == ([choice] if choice else [])
+    assert card.bet.question in answer.html(True) and card.bet.question not in card.html(True)
     assert "\n".join([*pages, answer.html(True), answer.html(False)]) == snapshot
 
 

@@ -40,11 +40,13 @@ def test_an_alert_is_pending_then_fires_then_clears_its_marked_fault():
 
 
 def test_axis_starts_shortly_before_the_incident():
-    replay = evaluate(Replay(alerts))
+    replay = evaluate(Replay(alerts, servers=("n1", "n2")))
+    replay.add(Link(a="n1", b="n2", state="cut"), Link(a="n1", b="n2", state="open"), after=1)
     evaluate(replay, after=100)
     evaluate(replay, 90)
     marks = evaluate(replay, 95, ["n1"], after=5).check("storage")
     assert marks["rule/storage/0/pending"].w > 300 and "rule/storage/peak" in marks
+    assert len(replay.state.faults) == 1 and "fault/0" not in marks
 
 
 def test_faults_of_servers_and_links_last_until_they_are_healed():
