@@ -132,7 +132,7 @@ def test_even_cluster_size_is_allowed_with_a_warning(cell: Cell, snapshot) -> No
     cell("%natslab down")
     for size, majority in ((2, 2), (4, 3)):
         status, lines = cell(f"%natslab up --servers {size}")
-        assert status == "ok" and mentions(lines[-1], size, majority, size - 1, "no quorum")
+        assert status == "ok" and mentions(lines[-1], size, majority, size - 1, "majority")
         assert lines[-1] == snapshot
         cell("%natslab down")
     for line in ("%natslab heal", "%natslab kill n1"):

@@ -71,8 +71,8 @@ def test_leader_failure_has_four_frames(real: Player) -> None:
     assert captions(made) == ["healthy", "silence", "votes", "after"]
     assert [row[:3] for row in snapshotted([row[2:6] for row in made.table.rows])] == [
         ["n1", "2", "6"],
-        ["nobody", "2", "6"],
-        ["nobody", "3", "6"],
+        ["none", "2", "6"],
+        ["none", "3", "6"],
         ["n2", "3", "7"],
     ]
 
@@ -185,7 +185,7 @@ def test_unfiltered_frames_all_show_one_group() -> None:
     rig.elect("n3", 2)
     made = check_strip(build_filmstrip(make_player(rig)))
     assert mentions(snapshotted(made.sentence), "n3", 2)
-    assert [row[2] for row in made.table.rows] == ["n1", "nobody", "nobody", "n3"]
+    assert [row[2] for row in made.table.rows] == ["n1", "none", "none", "n3"]
     assert mentions(snapshotted(made.scene.note[0][0]), "ORDERS", "n1", "n2", "n3")
 
 
