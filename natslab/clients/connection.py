@@ -122,22 +122,22 @@ class BaseClient(AuthenticatingClient):
 
     async def _close(self, status: int, do_cbs: bool = True) -> None:
         """Close as nats-py does, but finish closing even if the connection is broken or reconnecting."""
-        try:
-            await super()._close(status, do_cbs)
-        except OSError:
-            # The connection is broken, so the buffer could not be flushed. nats-py has discarded it and
-            # stopped halfway; the second call completes.
+        for _ in range(2):  # each of the two failures can interrupt nats-py once, in either order
+            try:
+                return await super()._close(status, do_cbs)
+            except OSError:
+                # The connection is broken, so the buffer could not be flushed. nats-py has discarded it and
+                # stopped halfway.
+                pass
+            except asyncio.CancelledError:
+                task = asyncio.current_task()
+                if task is None or task.cancelling():
+                    raise
+                # This task was not cancelled. nats-py cancelled its reconnect task while that awaited the
+                # transport's closing, which cancelled the shared future too. The transport is closed.
+                self._transport = None
             self._status = NatsClient.DISCONNECTED
-            with contextlib.suppress(OSError):
-                await super()._close(status, do_cbs)
-        except asyncio.CancelledError:
-            task = asyncio.current_task()
-            if task is None or task.cancelling():
-                raise
-            # This task was not cancelled. nats-py cancelled its reconnect task while that awaited the
-            # transport's closing, which cancelled the shared future too. The transport is closed.
-            self._transport = None
-            self._status = NatsClient.DISCONNECTED
+        with contextlib.suppress(OSError):
             await super()._close(status, do_cbs)
 
     async def _process_pong(self) -> None:

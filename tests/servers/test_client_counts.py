@@ -120,6 +120,24 @@ def test_client_closes_right_after_losing_its_server() -> None:
     in_lab(go)
 
 
+def test_client_with_unsent_data_closes_right_after_losing_its_server() -> None:
+    """The last flush fails, and the reconnect task has already cancelled the transport's closing."""
+
+    async def go(it: Lab) -> None:
+        a = await it.connect("a", allow_reconnect=False)
+        waits = asyncio.ensure_future(a._transport.wait_closed())
+        await asyncio.sleep(0)
+        waits.cancel()
+        a._transport._io_reader.set_exception(ConnectionResetError())
+        await a.publish("x", b"unsent")
+        await a.close()
+        assert a.is_closed
+        last = it.said[-1] if it.drain() else None
+        assert isinstance(last, records.Connection) and last.state == "closed"
+
+    in_lab(go)
+
+
 def test_reused_client_name_has_separate_counts() -> None:
     async def go(it: Lab) -> None:
         for n in (3_000, 5_000):
