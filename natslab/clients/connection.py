@@ -124,7 +124,8 @@ class BaseClient(AuthenticatingClient):
         """Close as nats-py does, but finish closing even if the connection is broken or reconnecting."""
         for _ in range(2):  # each of the two failures can interrupt nats-py once, in either order
             try:
-                return await super()._close(status, do_cbs)
+                await super()._close(status, do_cbs)
+                return
             except OSError:
                 # The connection is broken, so the buffer could not be flushed. nats-py has discarded it and
                 # stopped halfway.
