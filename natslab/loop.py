@@ -50,7 +50,7 @@ class Loop:
         if os.getpid() != self._pid:
             coro.close()
             raise LabError(
-                "The lab belongs to the parent process that this process was forked from.",
+                "A lab cannot be used from a forked process, because it belongs to the parent process.",
                 "Connect as an ordinary client with nats.connect(**lab.login), using lab.login from the "
                 "parent process.",
             )

@@ -91,7 +91,7 @@ class Session:
                 if self.attached
                 else ""
             )
-            raise LabError("There is no lab in this kernel.", f"Start one: %natslab up{alternative}")
+            raise LabError("There is no lab running in this kernel.", f"Start one: %natslab up{alternative}")
         return self.lab
 
     def target(self) -> Lab | Attached:

@@ -75,7 +75,8 @@ def sign(seed: str, data: bytes) -> bytes:
     kind, raw = _parse_seed(seed)
     if kind == "curve":
         raise CommandError(
-            "A curve key is for encryption and cannot be used for signing.", "Use another kind of key."
+            "A curve key is for encryption and cannot be used for signing.",
+            "Sign with an operator, account or user key instead.",
         )
     return SigningKey(raw).sign(data).signature
 
@@ -106,7 +107,8 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
     """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
     if not data.startswith(_SEALED_PREFIX):
         raise CommandError(
-            "The data was not sealed with nkeys.", "If it was written with --no-b64, pass that flag here too."
+            "The data was not encrypted with nkeys, or is encoded differently.",
+            "If it was written with --no-b64, pass that flag here too.",
         )
     start = len(_SEALED_PREFIX) + _NONCE_SIZE
     try:
@@ -114,7 +116,7 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
     except (CryptoError, ValueError):
         raise CommandError(
             "The data cannot be decrypted with these keys.",
-            "Use the seed of the recipient and the public key of the sender.",
+            "Use the recipient's seed and the sender's public key.",
         ) from None
 
 

@@ -32,7 +32,7 @@ def credentials(uri: str) -> str:
     with _as_client_error(uri):
         names, options = _parse(uri)
         if len(names) != 3 or not all(names):
-            raise CommandError("It does not specify a user.", "Use the form nsc://OPERATOR/ACCOUNT/USER")
+            raise CommandError("The URL does not specify a user.", "Use the form nsc://OPERATOR/ACCOUNT/USER")
         operator = _find_operator(uri)
         account = _find(operator.accounts(), names[1], "account")
         user = _find(account.users(), names[2], "user")
@@ -53,7 +53,7 @@ def _as_client_error(uri: str) -> Iterator[None]:
     try:
         yield
     except CommandError as error:
-        raise ClientError(f"{uri[:200]!r} cannot be looked up. {error.what}", error.hint) from None
+        raise ClientError(f"Cannot look up {uri[:200]!r}. {error.what}", error.hint) from None
 
 
 def _parse(uri: str) -> tuple[list[str], dict[str, str]]:
@@ -86,6 +86,6 @@ def _find(entities: Sequence[T], name: str, kind: str) -> T:
         if name.lower() in (entity.name.lower(), entity.subject.lower()):
             return entity
     raise CommandError(
-        f"The nsc store has no readable {kind} {name[:60]!r}.",
+        f"The nsc store has no readable {kind} called {name[:60]!r}.",
         available_hint(entity.name for entity in entities),
     )

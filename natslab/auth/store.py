@@ -39,7 +39,7 @@ def read_seed(public: str, keystore: Path) -> str:
     """Return the seed of a public key from an nsc keystore. Raises CommandError if missing or damaged."""
     path = keystore / _key_path(public)
     if not os.path.exists(path):
-        raise CommandError(f"The seed for {public} is not on this machine.", f"It was expected at {path}.")
+        raise CommandError(f"The seed for {public} is not on this machine.", f"Copy the seed file to {path}.")
     try:
         content = keys.find_key(decode_text(read_bytes(path, MB)), "")
         if keys.public_key(content) == public:
@@ -194,7 +194,9 @@ class Entity:
                 errors.append(error)
                 continue
             if self.claims.get("iss", public) != public:
-                reason = errors[0].what if errors else "Servers do not trust the key that signed it before."
+                reason = (
+                    errors[0].what if errors else "Servers do not trust the key that previously signed it."
+                )
                 notices.warn(f"the {self.kind} {self.name} is now signed by {public}. {reason}")
             return chosen
         raise CommandError(f"The {self.kind} {self.name} cannot be signed. {errors[0].what}", errors[0].hint)
@@ -213,8 +215,9 @@ class Entity:
             existing = Counter()
         if new := problems - existing:
             raise CommandError(
-                f"The {self.kind} {self.name} would not be valid: {next(iter(new))[:400]}.",
-                "Nothing was signed or changed. Correct the command, or first remove what conflicts with it.",
+                f"This change would make the {self.kind} {self.name} invalid: {next(iter(new))[:400]}.",
+                "Nothing was signed or changed. Correct the command, or remove the conflicting setting "
+                "first.",
             )
         notices.warn(
             f"the {self.kind} {self.name} was already invalid and still is: {next(iter(problems))[:400]}."
@@ -376,7 +379,7 @@ class Operator(Entity):
         if key and key not in self.trusted_keys:
             raise CommandError(
                 f"The operator {self.name} has no signing key {key[:60]!r}.",
-                "See: %nats auth operator keys ls",
+                "List its signing keys: %nats auth operator keys ls",
             )
         account = Account(path, claims.new_account(name, ""), operator=self)
         account.claims["sub"] = account.new_key("account")
@@ -468,9 +471,10 @@ class Account(Entity):
             raise CommandError(f"User {name} already exists.", "Choose another name.")
         if role == self.subject and self.operator.strict:
             raise CommandError(
-                f"The operator {self.operator.name} requires signing keys, but that is the account's "
-                "identity key.",
-                f"See: {command('%nats auth account keys ls', self.name)}",
+                f"The operator {self.operator.name} requires signing keys, so the account's identity key "
+                "cannot sign users.",
+                "Choose one of the account's signing keys: "
+                f"{command('%nats auth account keys ls', self.name)}",
             )
         scoped = bool(role) and role not in (self.subject, *self.plain_keys)
         user = User(path, claims.new_user(name, "", scoped=scoped), account=self)
@@ -520,8 +524,9 @@ class User(Entity):
         if not unscoped:
             raise CommandError(
                 f"The operator {account.operator.name} requires signing keys, but the account "
-                f"{account.name} has no signing key without a role.",
-                f"Sign with a role (--key ROLE): {command('%nats auth account keys ls', account.name)}",
+                f"{account.name} has no unscoped signing key.",
+                "Choose a scoped key with --key ROLE. To list the keys, run: "
+                f"{command('%nats auth account keys ls', account.name)}",
             )
         return sorted(unscoped, key=lambda key: key != issuer)
 

@@ -17,7 +17,7 @@ from natslab.errors import CommandError
     "--only",
     multiple=True,
     metavar="00,03",
-    help="Select these lessons for the folder from now on, or `all`.",
+    help="Keep only these lessons in the folder from now on. Use `all` to include every lesson.",
 )
 @click.option("--add", multiple=True, type=click.Path(path_type=Path), help="Add a lesson that you wrote.")
 @click.option(
@@ -27,7 +27,7 @@ from natslab.errors import CommandError
     help="Restore a lesson to its original state; the learner's work is saved in a copy.",
 )
 def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: tuple[str, ...]) -> None:
-    """Write learners' copies of the lessons to a folder, without overwriting anyone's work."""
+    """Copy the lessons to a folder for learners, without overwriting anyone's work."""
     from natslab.authoring.handout import hand_out
 
     numbers = [number.strip() for value in only for number in value.strip(", ").split(",")]
@@ -58,7 +58,7 @@ def new(name: Path) -> None:
     "--timeout", type=int, default=60, show_default=True, help="The time limit for each cell, in seconds."
 )
 def store(notebooks: tuple[Path, ...], timeout: int) -> None:
-    """Run your own lessons and store their outputs, which `natslab test` compares later."""
+    """Run your own lessons and store their outputs as the expected results for `natslab test`."""
     from natslab.authoring import outputs
 
     problems: list[str] = []
@@ -68,7 +68,10 @@ def store(notebooks: tuple[Path, ...], timeout: int) -> None:
         except CommandError as e:
             problems += filter(None, (e.what, e.hint))
             continue
-        click.echo(f"Stored the outputs of {path}. If it is open: File, Reload Notebook from Disk.")
+        click.echo(
+            f"Stored the outputs of {path}. If it is open in JupyterLab, choose File > Reload Notebook "
+            "from Disk."
+        )
     fail_with(problems)
 
 

@@ -113,7 +113,9 @@ def run_to_html(
                 "Raise the time limit: --timeout 300",
             )
         except DeadKernelError:
-            failed = CommandError(f"{path.name}: the kernel died.", "Run it in JupyterLab to see why.")
+            failed = CommandError(
+                f"The kernel died while running {path.name}.", "Run the notebook in JupyterLab to see why."
+            )
         scenes = json.loads(scenes_file.read_bytes() or b'{"carried": {}}')
     elements: dict[str, Any] = scenes["carried"]
     if elements:

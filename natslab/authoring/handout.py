@@ -31,7 +31,8 @@ def hand_out(
     problems = [] if problems is None else problems
     if folder.resolve() == lessons.shipped().resolve():
         raise CommandError(
-            f"{folder} contains the author's editions of the lessons.", "Choose another folder."
+            f"{folder} holds natslab's original lessons, so the learners' copies cannot be written there.",
+            "Choose another folder.",
         )
     custom = _read_added(folder, add)
     names = sorted({*lessons.catalogue(folder), *custom})
@@ -114,13 +115,13 @@ def _read_added(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
         rules.check_name(path.name)
         if path.resolve() == (folder / path.name).resolve():
             raise CommandError(
-                f"{path} would be overwritten by its learner's copy.", "Write the copies to another folder."
+                f"{path} would be overwritten by the copy made for learners.",
+                "Write the copies to another folder.",
             )
         if "lesson" in notebooks[path.name].metadata.get("natslab", {}):
             raise CommandError(
-                f"{path} is a learner's copy.",
-                "Add the notebook that has the solutions. If this is that notebook, run natslab store on "
-                "it first.",
+                f"{path} is a copy made for learners, so it has no solutions.",
+                "Add the original notebook instead. If this is the original, run natslab store on it first.",
             )
         rules.check_distinct(path.name, notebooks[path.name], others)
         others[path.name] = path

@@ -121,7 +121,8 @@ class Reader:
         """Raise BenchError unless the consumer sequence in the ack subject `reply` is `number`."""
         if int(reply.rsplit(b".", 3)[1]) != number:
             raise BenchError(
-                "A message from the stream was lost during delivery.", "See %js consumer report for details."
+                "A message from the stream was lost during delivery.",
+                "Check the consumer's state with %js consumer report.",
             )
 
     def _ack(self, reply: bytes) -> None:

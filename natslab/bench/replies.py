@@ -33,7 +33,10 @@ def check_status(message: Message) -> bytes:
     failed = next((line for line in lines if line.lower().startswith(b"nats-service-error:")), b"")
     if failed:
         reason = failed.partition(b":")[2].decode(errors="replace").strip()
-        raise BenchError(f"The service replied with an error: {reason}.", "Check the service.")
+        raise BenchError(
+            f"The service replied with an error: {reason}.",
+            "Fix the error in the service, then run the benchmark again.",
+        )
     return code
 
 
@@ -58,8 +61,8 @@ def parse_ack(message: Message, meter: Meter) -> int:
             raise KeyError
     except (ValueError, KeyError, TypeError):
         raise BenchError(
-            "The reply did not come from a stream.",
-            "A subscriber is replying on that subject, so use a different one.",
+            "The reply to a published message came from an ordinary subscriber, not from a stream.",
+            "Publish to a subject that only the stream receives.",
         ) from None
     if error := ack.get("error"):
         reason = str(error.get("description", "no reason given")).rstrip(".")
@@ -83,7 +86,7 @@ def parse_flow_ack(message: Message, meter: Meter) -> tuple[int, int]:
             return ack["seq"], ack["msgs"]
         if ack["type"] == "gap":
             raise BenchError(
-                f"The stream missed messages before number {ack['seq']:,} of the batch.",
+                f"Some messages before message {ack['seq']:,} of the batch did not reach the stream.",
                 "Use a smaller --batch or --max-outstanding-acks.",
             )
     return parse_ack(message, meter), 0

@@ -57,7 +57,9 @@ def run_requests(
         response = client.read()
         at = now()
         if response.subject != reply:
-            raise BenchError("Received a reply that does not match the last request.", "Try again.")
+            raise BenchError(
+                "The benchmark received a reply that does not match its last request.", "Try again."
+            )
         if not (acks and ACK.fullmatch(response.data)):
             check(first + n, response)
         if at >= window_end:
@@ -135,7 +137,7 @@ def kv_get(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporte
         """Raise BenchError if the reply is an error, or reports a missing key."""
         if check_status(reply) == b"404":
             raise BenchError(
-                f"The bucket {job['bucket']} has no key {n}.",
+                f"The bucket {job['bucket']} has no key called {n}.",
                 "Write enough keys first, using the same flags: %nats bench kv put",
             )
 
@@ -151,6 +153,9 @@ def get_sync(client: RawClient, job: dict[str, Any], meter: Meter, report: Repor
     def check(n: int, reply: Message) -> None:
         """Raise BenchError unless the reply is message `n` of the stream."""
         if check_status(reply) == b"404" or b"Nats-Sequence: %d\r\n" % n not in reply.headers:
-            raise BenchError(f"The stream {job['stream']} has no message {n}.", "Use a smaller --msgs.")
+            raise BenchError(
+                f"The stream {job['stream']} has no message with sequence number {n}.",
+                "Use a smaller --msgs.",
+            )
 
     run_requests(client, job, meter, report, lambda n: frame_parts(subject, b"", b'{"seq":%d}' % n), check)

@@ -38,7 +38,9 @@ def publish_async(client: RawClient, job: dict[str, Any], meter: Meter, report: 
         at, before = now(), len(waiting)
         waiting.difference_update(numbers)
         if before - len(waiting) != len(numbers):
-            raise BenchError("A message was acked twice.", "Try again.")
+            raise BenchError(
+                "The benchmark received two acknowledgements for the same message.", "Try again."
+            )
         for sent_at, count in Counter(map(sent.__getitem__, numbers)).items():
             meter.add_latency(at - sent_at, count)
         if meter.add(at, len(numbers), len(numbers) * len(data)):
@@ -109,7 +111,9 @@ def publish_atomic(client: RawClient, job: dict[str, Any], meter: Meter, report:
                 cache[batch] = frames
         client.send(frames)
         if (count := parse_ack(client.read(), meter)) != batch:
-            raise BenchError(f"The stream stored {count} of the {batch} messages in a batch.", "Try again.")
+            raise BenchError(
+                f"The stream stored only {count} of the {batch} messages in a batch.", "Try again."
+            )
         at = now()
         meter.add_latency(at - sent)
         if meter.add(at, batch, batch * len(data)):

@@ -74,7 +74,9 @@ class Learner(Member):
         """
         port, password = free_port(), secrets.token_hex(16)
         if not await self._broker.start(broker.leaf_config(self.ticket, port, password)):
-            raise ServerError("The leafnode for the class did not start.", "Run the command again.")
+            raise ServerError(
+                "The leafnode that connects you to the class did not start.", "Run the command again."
+            )
         await self._connect_client(port, password)
         await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
@@ -94,13 +96,13 @@ class Learner(Member):
         address = f"{self.ticket.host}:{self.ticket.port}"
         if logged(_REFUSED):
             raise LabError(
-                f"The class at {address} rejected this code.",
-                "Compare it with the command on the teacher's card.",
+                f"The class at {address} rejected your join code.",
+                "Compare the code with the join command shown in the teacher's notebook.",
             )
         raise LabError(
-            f"No class is reachable at {address}.",
-            "Compare the address with the teacher's card. If the teacher is on another machine, first "
-            "forward the port with ssh.",
+            f"Cannot reach a class at {address}.",
+            "Compare the address with the join command shown in the teacher's notebook. If the teacher is "
+            "on another machine, forward the port with ssh first.",
         )
 
     def _on_broadcast(self, message: Broadcast) -> None:

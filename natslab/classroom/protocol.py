@@ -51,7 +51,7 @@ class Fault(msgspec.Struct, tag="fault"):
         """Return the command that causes the fault. Raises CommandError for others; both ends check."""
         if self.verb not in FAULTS:
             raise CommandError(
-                f"{self.verb!r} is not a fault that can be pushed.",
+                f"{self.verb!r} is not a fault that you can push to learners.",
                 f"The available faults are {join_names(FAULTS)}.",
             )
         for word in self.words:

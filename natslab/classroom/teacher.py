@@ -48,7 +48,7 @@ class Teacher(Member):
             await self._connect_client(self.ticket.teacher_port, self.ticket.secret)
         except UNREACHABLE:
             raise LabError(
-                f"The class cannot listen on port {self.ticket.port}.",
+                f"The class cannot be opened because port {self.ticket.port} is not available.",
                 "Let natslab choose a free port: %natslab class open",
             ) from None
         self._ready_at = time.monotonic() + 3 * HEARTBEAT
@@ -87,7 +87,7 @@ class Teacher(Member):
         """
         if not await wait_until(self._is_ready, 15):
             raise LabError(
-                f"The hub server of the class did not start on port {self.ticket.port}.",
+                f"The server that hosts the class did not start on port {self.ticket.port}.",
                 "Start again: run %natslab class close, then %natslab class open",
             )
         return self.roster.people()

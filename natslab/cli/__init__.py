@@ -228,11 +228,10 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
 def test(
     notebooks: tuple[Path, ...], timeout: int, jobs: int, junit: Path | None, verbose: bool, retry: bool
 ) -> None:
-    """Run notebooks as tests, and check each output against the stored one.
+    """Run notebooks as tests, and compare each cell's output with its stored output.
 
     If no notebook is specified, all lessons are tested. A notebook without any stored output is checked only
-    for errors. Tasks in your own lessons are also run with their gaps unfilled and with their wrong
-    solutions.
+    for errors. Tasks in your own lessons are also run unsolved and with each of their wrong solutions.
     """
     _require_module("nbval", "nbval", "ci")
     from natslab.authoring.nbval_runner import run_notebook_tests
@@ -246,7 +245,7 @@ def test(
 @main.command()
 @click.argument("folders", nargs=-1, required=True, type=click.Path(path_type=Path, readable=False))
 def progress(folders: tuple[Path, ...]) -> None:
-    """Show each learner's predictions and tasks, and the predictions on which the class disagreed.
+    """Show each learner's progress on predictions and tasks, and where the class's predictions differed.
 
     Pass one folder of lessons per learner.
     """
@@ -260,7 +259,8 @@ def progress(folders: tuple[Path, ...]) -> None:
         click.echo(one_line(problem, 999), err=True)
     if learners.unread:
         raise CommandError(
-            "Everything else is shown above. Ask the learners for a new copy of the unreadable files."
+            "Some files could not be read, so the report above is incomplete. Ask the learners for new "
+            "copies of those files."
         )
 
 
@@ -310,7 +310,10 @@ def doctor(words: tuple[str, ...]) -> None:
     click.echo(format_table(["What", "Verdict", "Detail"], [[c.name, c.verdict, c.detail] for c in checks]))
     missing = [c.name for c in checks if c.essential and not c.ok]
     if missing:
-        raise NatslabError(f"Missing: {', '.join(missing)}.", "See the table above for how to fix this.")
+        raise NatslabError(
+            f"Some requirements are not met: {', '.join(missing)}.",
+            "See the table above for how to fix them.",
+        )
     click.echo("\nEverything that natslab needs is available.")
 
 
@@ -373,8 +376,8 @@ class NatsCommand(click.Command):
 def nats(words: tuple[str, ...]) -> None:
     """Run one %nats command in the terminal.
 
-    A terminal has no lab, so specify the server with --server or NATS_URL. A subscription runs until you
-    press Ctrl-C or it reaches --count or --wait.
+    Labs (local servers managed by natslab) exist only in notebooks, so specify the server with --server or
+    NATS_URL. A subscription runs until you press Ctrl-C or it reaches --count or --wait.
     """
     lazy_imports.install()
     from natslab.cli import nats_command

@@ -101,7 +101,7 @@ def run_words(words: list[str]) -> int:
         if isinstance(e, ServerError):
             raise _reword_hint(e) from None
         raise LabError(
-            "There is no lab in a terminal.",
+            "This command needs a server, and there is no lab in a terminal.",
             "Set NATS_URL, or specify a server: natslab nats --server nats://127.0.0.1:4222 rtt",
         ) from None
     except NatslabError as e:

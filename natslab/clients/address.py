@@ -67,7 +67,10 @@ def parse_addresses(urls: str) -> list[Address]:
     default = "ws" if schemes[0] in ("ws", "wss") else "nats"
     schemes = ["nats" if scheme == "tcp" else scheme or default for scheme in schemes]
     if len({scheme in ("ws", "wss") for scheme in schemes}) > 1:
-        raise ClientError("WebSocket URLs and other URLs cannot be mixed.", "List only one kind.")
+        raise ClientError(
+            "WebSocket URLs cannot be mixed with other URLs in one server list.",
+            "Use either only WebSocket URLs or none.",
+        )
     secure = next((scheme for scheme in schemes if scheme in ("tls", "wss")), None)
     return [
         _make_address(match, secure or scheme, _DEFAULT_PORTS[scheme])

@@ -550,7 +550,7 @@ class Client(LabConnection):
     def _connection_lost_error(self, sent: int) -> ClientError:
         """Return the error that the connection was lost after `sent` messages."""
         return ClientError(
-            f"{self.label} lost its connection after {sent} messages.",
+            f"{self.label} lost its connection after publishing {sent} message{'' if sent == 1 else 's'}.",
             "Publish the rest once it has reconnected.",
         )
 

@@ -257,7 +257,7 @@ class LabConnection(BaseClient):
         if "authorization" in reason.lower() or "authentication" in reason.lower():
             user = options.get("user") or "(none)"
             return ClientError(
-                f"The server at {addresses} refused the login of user {user}: {reason}.",
+                f"The server at {addresses} refused the login for user {user}: {reason}.",
                 "Connect with lab.login, or check the user name and password.",
             )
         if (

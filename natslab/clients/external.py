@@ -101,7 +101,7 @@ class ExternalClient(BaseClient):
         if self.proxy:  # for every attempt, so that failover does not bypass the proxy
             if s.uri.scheme in ("ws", "wss") and self._tls_required:
                 raise ClientError(
-                    "A WebSocket with TLS (wss://) cannot be reached through a SOCKS proxy.",
+                    "A secure WebSocket (wss://) connection cannot go through a SOCKS proxy.",
                     "Use the server's tls:// address, or omit --socks-proxy.",
                 )
             host, timeout = s.uri.hostname or "", self.options["connect_timeout"]

@@ -57,7 +57,7 @@ def encode_headers(headers: dict[str, str]) -> bytes:
     for k, v in headers.items():
         if not _HEADER_NAME.fullmatch(k.strip()):
             raise ClientError(
-                f"{k!r} is not a valid header name.", "Use letters, digits and dashes, as in Nats-Msg-Id."
+                f"{k!r} is not a valid header name.", "Use letters, digits and hyphens, as in Nats-Msg-Id."
             )
         lines.append(f"{k.strip()}: {v.strip().translate(_LINE_ENDS)}")
     return ("\r\n".join(lines) + "\r\n\r\n").encode()

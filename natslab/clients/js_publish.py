@@ -147,8 +147,8 @@ async def store_batch(
         if last:
             return ack
         raise ClientError(
-            f"Stream {ack.stream} does not support atomic batches and stored message {number + 1} on its "
-            "own.",
+            f"Stream {ack.stream} does not support atomic batches, so it stored message {number + 1} as an "
+            "ordinary message.",
             "Publish without --atomic.",
         )
 

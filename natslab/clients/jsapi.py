@@ -142,9 +142,9 @@ class Api:
         """Raise ClientError if a reply with `count` items of `item_size` bytes could exceed max_payload."""
         if count and count * item_size + _INFO_SIZE > self.client.max_payload:
             raise ClientError(
-                f"A list of {count:,} {items} could exceed max_payload "
-                f"({format_size(self.client.max_payload)}) "
-                "and close the leafnode connection to that JetStream domain.",
+                f"A reply listing {count:,} {items} could exceed max_payload "
+                f"({format_size(self.client.max_payload)}), which would close the leafnode connection to "
+                "the JetStream domain.",
                 f"{advice} to a server in that domain.",
             )
 
@@ -214,7 +214,7 @@ class Api:
         except nats.errors.NoRespondersError:
             raise NoResponders(
                 f"JetStream is not responding on {full_subject}.",
-                "Either it is disabled for this account, or the API prefix or domain is wrong.",
+                "Either JetStream is disabled for this account, or the API prefix or domain is wrong.",
                 subject,
             ) from None
         except nats.errors.TimeoutError:

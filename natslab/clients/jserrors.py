@@ -116,7 +116,8 @@ MEANINGS: dict[int, tuple[str, str]] = {
     10036: ("This operation is not supported in a cluster", "Run it on a standalone server."),
     10037: (
         "There is no such message in {place}",
-        "It was never stored, was deleted or has expired. Check the stream: %js stream state {stream}",
+        "The message was never stored, was deleted or has expired. Check the stream: %js stream state "
+        "{stream}",
     ),
     10038: ("This request must not have a payload", "Remove the payload."),
     10039: (
@@ -205,11 +206,11 @@ MEANINGS: dict[int, tuple[str, str]] = {
     10069: ("{Place} cannot be updated: {said}", _UNCHANGED_HINT),
     10070: (
         "The stream's last Nats-Msg-Id does not match the expected one: {said}",
-        "Read the last message, then publish with its ID as the expected one.",
+        "Read the last message, then publish again with its ID as the expected message ID.",
     ),
     10071: (
         "The last sequence number does not match the expected one: {said}",
-        "Read the latest message, then publish with its sequence number as the expected one.",
+        "Read the latest message, then publish again with its sequence number as the expected sequence.",
     ),
     10072: (
         "The server cannot write the backup to disk",
@@ -458,7 +459,7 @@ MEANINGS: dict[int, tuple[str, str]] = {
     ),
     10164: (
         "The last sequence number does not match the expected one",
-        "Read the latest message, then publish with its sequence number as the expected one.",
+        "Read the latest message, then publish again with its sequence number as the expected sequence.",
     ),
     10165: (
         "The message TTL is invalid",

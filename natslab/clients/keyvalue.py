@@ -72,7 +72,7 @@ def check_bucket(name: str, kind: str = "bucket") -> str:
     if not _BUCKET.fullmatch(name) or len(name) > 200:
         raise CommandError(
             f"{_quote_short(name)} is not a valid name for {article} {kind}.",
-            "Use letters, digits, - and _, for example CONFIG.",
+            "Use only letters, digits, hyphens and underscores, for example CONFIG.",
         )
     return name
 
@@ -88,7 +88,8 @@ def check_key(key: str, *, pattern: bool = False) -> str:
         reason = "a single key cannot contain wildcards" if re.search(r"[*>]", key) and not pattern else ""
         raise CommandError(
             f"{_quote_short(key)} is not a valid key{f': {reason}' if reason else ''}.",
-            "Use letters, digits and - _ = /, with dots between tokens: sue.color",
+            "Use only letters, digits, hyphens, underscores, equals signs and slashes, with dots between "
+            "tokens, as in sue.color",
         )
     return key
 
@@ -126,7 +127,7 @@ class KeyValue:
             if e.code != 10059:
                 raise
             raise JetStreamError(
-                f"There is no bucket {name}.",
+                f"There is no bucket called {name}.",
                 f"Create it with {command('%js kv add', name)}, or list the buckets with %js kv ls",
                 e.code,
                 e.status,
@@ -231,7 +232,7 @@ class KeyValue:
                     raise _reword(
                         e,
                         f"The key {key} already exists in bucket {self.name}{revision}.",
-                        "Another write came first, and its value was not changed. Read it: "
+                        "The existing value was not changed. Read it: "
                         + command("%js kv get", self.name, key),
                     ) from None
                 expected = latest.revision  # a delete marker: replace it if it is still the last

@@ -50,7 +50,10 @@ class MqttClient:
             _CONNECT, header + _encode_string(self.name) + _encode_string(user) + _encode_string(password)
         )
         if code := (await self._read_until(_CONNACK))[1]:
-            raise ClientError(f"The server refused {self}: {_CONNACK_ERRORS.get(code, code)}.", _LOG_HINT)
+            raise ClientError(
+                f"The server refused the connection from {self}: {_CONNACK_ERRORS.get(code, code)}.",
+                _LOG_HINT,
+            )
 
     async def publish(self, topic: str, payload: str | bytes, *, qos: int = 0, retain: bool = False) -> None:
         """Publish a message and wait until the server has it. With `retain`, later subscribers get it too."""
@@ -96,7 +99,9 @@ class MqttClient:
     def _write_packet(self, first: int, body: bytes) -> None:
         """Send a packet whose first header byte is `first`. Raises ClientError if the socket is closed."""
         if self._writer.is_closing():
-            raise ClientError(f"{self} is closed.", "Connect again: await lab.mqtt.connect(NAME)")
+            raise ClientError(
+                f"{self} is no longer connected.", "Connect again: await lab.mqtt.connect(NAME)"
+            )
         header, length = [first], len(body)
         while length > 127:
             header.append(length & 127 | 128)
@@ -122,7 +127,7 @@ class MqttClient:
                 f"{self} received nothing within {_TIMEOUT:.0f} s.", "See %natslab log for details."
             ) from None
         except (OSError, EOFError):
-            raise ClientError(f"The server closed the connection of {self}.", _LOG_HINT) from None
+            raise ClientError(f"The server disconnected {self}.", _LOG_HINT) from None
 
     async def _read_packet(self) -> tuple[int, bytes]:
         """Read one packet, and return (its first header byte, its body)."""

@@ -72,7 +72,8 @@ def check_name(name: str) -> str:
     """Return `name` if it is a valid object name, else raise CommandError."""
     if not name or len(name.encode()) > 500 or any(ord(c) < 32 for c in name):
         raise CommandError(
-            f"{name[:60]!r} is not a valid object name.", "Use a single line of at most 500 bytes."
+            f"{name[:60]!r} is not a valid object name.",
+            "Use a name of at most 500 bytes, without line breaks.",
         )
     return name
 
@@ -97,7 +98,7 @@ class ObjectStore:
             if e.code != 10059:
                 raise
             raise JetStreamError(
-                f"There is no object store {name}.",
+                f"There is no object store called {name}.",
                 f"Create it with {command('%js object add', name)}, or list the object stores with %js "
                 "object ls",
                 e.code,

@@ -46,7 +46,7 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
             "The stream's last Nats-Msg-Id was expected to be "
             f"{lowered.get('nats-expected-last-msg-id', '?')}, {contrast}, so the message was not stored "
             f"(error {code}).",
-            "Read the last message, then publish with its ID as the expected one.",
+            "Read the last message, then publish again with its ID as the expected message ID.",
         )
     if code == 10060:
         return (
@@ -59,7 +59,7 @@ def explain(code: int, subject: str, headers: dict[str, str], description: str) 
 
 def _sequence_hint(expected: str, actual: str) -> str:
     """Return the hint for a sequence mismatch; `actual` is "" if the server did not state it."""
-    retry = "Read the latest message, then publish with its sequence number as the expected one."
+    retry = "Read the latest message, then publish again with its sequence number as the expected sequence."
     if not (expected.isdecimal() and actual):
         return retry
     if int(actual) > int(expected):

@@ -31,8 +31,8 @@ def check_subject(subject: str, wildcards: bool = False) -> None:
         )
     if len(subject.encode()) > MAX_LENGTH:
         raise CommandError(
-            f"The subject is {len(subject.encode())} bytes long.",
-            f"Use at most {MAX_LENGTH} bytes. 256 bytes is usually plenty.",
+            f"The subject is too long ({len(subject.encode())} bytes).",
+            f"Shorten it to at most {MAX_LENGTH} bytes. Subjects rarely need more than 256.",
         )
     parts = subject.split(".")
     if "" in parts:

@@ -51,7 +51,7 @@ def _refuse_encrypted(key: Path) -> NoReturn:
     """Raise ClientError for an encrypted key, whose pass phrase OpenSSL would request on the terminal."""
     raise ClientError(
         f"The private key in {key.name} is encrypted, and natslab does not prompt for a passphrase.",
-        "Write a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
+        "Create a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
     )
 
 

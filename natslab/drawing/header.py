@@ -66,7 +66,8 @@ def _external_badge(x: float) -> Mark:
     pen.rect("lock", x + 10, 22, 8, 6.5, "fill ink", 1.2)
     pen.label("words", x + 50, 27.5, "external", "t11 w6 middle")
     return pen.group(
-        "This is an external NATS system. Clicking never changes it, and commands that do require -f."
+        "This is an external NATS system. Clicking in a view never changes it, and commands that would "
+        "change it require -f."
     )
 
 

@@ -72,7 +72,9 @@ class Shop:
     def url(self, user: str) -> str:
         """Return the server's URL with the credentials of `user`. Raises CommandError for an unknown user."""
         if user not in self._passwords:
-            raise CommandError(f"The shop has no user named {user!r}.", available_hint(list(self._passwords)))
+            raise CommandError(
+                f"The demo shop has no user named {user!r}.", available_hint(list(self._passwords))
+            )
         return f"nats://{user}:{self._passwords[user]}@{self._server.address}"
 
     def configure_checkout(self, subject: str) -> None:
@@ -101,7 +103,7 @@ class Shop:
                     )
             except (TimeoutError, nats.errors.Error) as e:
                 raise ServerError(
-                    "The shop did not start.", "Run `%natslab doctor` to check this machine."
+                    "The demo shop did not start.", "Run `%natslab doctor` to check this machine."
                 ) from e
             finally:
                 self._cleanup.push_async_callback(self._workload.stop)

@@ -80,14 +80,15 @@ def parse_variants(source: str) -> list[Question]:
     match, parts = _HEADER.fullmatch(head.strip()), _SEPARATOR.split(rest)
     if match is None:
         raise CommandError(
-            f"{head!r} does not name a prediction and its values.",
+            "The first line of a review question must give a prediction's name and a for loop, but it is "
+            f"{head!r}.",
             "Start the cell with a line such as: copies: for n in 3, 4, 7",
         )
     name = match[1]
     if len(parts) not in (2, 3) or not parts[1].strip():
         raise CommandError(
             f"The review question {name} has no code that computes its answer.",
-            "Add the code below the options, after a line with ---",
+            "Add a --- line below the options, followed by the code.",
         )
     question, code, answer = [*parts, ""][:3]
     variants = []
@@ -114,7 +115,8 @@ def _loop_bindings(name: str, loop: str) -> list[tuple[str, dict[str, Any]]]:
             bindings.append((assignment, names))
     except (SyntaxError, ValueError, TypeError):
         raise CommandError(
-            f"The values of {name} cannot be read: {loop}", "Write them like this: for n in 3, 4, 7"
+            f"The loop in the review question {name} must list literal values separated by commas: {loop}",
+            "Write the loop like this: for n in 3, 4, 7",
         ) from None
     return bindings
 
@@ -147,7 +149,8 @@ def _inherit_reasons(variant: Question, original: Question) -> Question:
     if len(old) != len(new):
         raise CommandError(
             f"The review question {variant.bet.id} has {len(new)} options, but the original has {len(old)}.",
-            "Keep the number and order of the options, or add explanations after a second line with ---",
+            "Use the same number of options in the same order, or add new explanations after a second --- "
+            "line.",
         )
     lines = []
     for line in original.answer.splitlines():

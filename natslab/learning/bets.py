@@ -121,20 +121,22 @@ def parse_bet(name: str, body: str) -> Bet:
         elif line.strip():
             if options:
                 raise CommandError(
-                    f"The line {line.strip()!r} follows the options, but is not an option.", _FORMAT_HINT
+                    f"The line {line.strip()!r} comes after the prediction's options, but is not an option "
+                    "itself.",
+                    _FORMAT_HINT,
                 )
             lines.append(line.strip())
     if not lines:
         raise CommandError(f"The prediction {name} has no question.", _FORMAT_HINT)
     if len(kinds) > 1:
         raise CommandError(
-            "The options mix single choice, multiple choice and ordering.",
+            "The prediction's options mix different styles (single choice, multiple choice or ordering).",
             "Use one style for all: `- 5` for a single choice, `- [ ] billing` for multiple choice, or "
             "`1. sent` for ordering.",
         )
     if len(options) == 1 or len(set(options)) < len(options):
         raise CommandError(
-            f"The prediction {name} needs at least two options, and they must all differ.", _FORMAT_HINT
+            f"The prediction {name} needs at least two options, with no duplicates.", _FORMAT_HINT
         )
     setting, question = _split_last_sentence(" ".join(lines))
     return Bet(name, question, setting, kinds.pop() if kinds else "number", options)
@@ -173,7 +175,7 @@ def _parse_band(text: str) -> tuple[float, float]:
     match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
     if match is None or float(match[1]) > float(match[2]):
         raise CommandError(
-            f"{text} is not a valid range of numbers.", "Give the lower and upper bound: --band 40-60"
+            f"{text} is not a valid range of numbers.", "Specify the lower and upper bounds: --band 40-60"
         )
     return float(match[1]), float(match[2])
 

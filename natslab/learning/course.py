@@ -41,7 +41,8 @@ def read_selection(folder: Path) -> list[str] | None:
         return None
     except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError):
         raise DamagedError(
-            f"{path} cannot be read.", "Choose the lessons again: natslab lessons DIR --only 00,01"
+            f"{path}, which lists the lessons selected for this folder, is damaged or unreadable.",
+            "Choose the lessons again: natslab lessons DIR --only 00,01",
         ) from None
 
 

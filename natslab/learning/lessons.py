@@ -102,7 +102,7 @@ def match_lessons(number: str, names: list[str]) -> list[str]:
     matches = [name for name in names if digits and name.startswith(f"{digits.zfill(2)}-{rest}")]
     if not matches:
         raise CommandError(
-            f"There is no lesson {number or 'without a number'}.",
+            (f"There is no lesson {number}." if number else "No lesson number was given."),
             available_hint(dict.fromkeys(name[:2] for name in names), 99),
         )
     return matches
@@ -116,7 +116,9 @@ def resolve_lesson(number: str, folder: Path | None = None) -> str:
     matches = match_lessons(number, lesson_names(folder) if folder else list(catalogue()))
     if len(matches) > 1:
         stems = " or ".join(name.removesuffix(".ipynb") for name in matches)
-        raise CommandError(f"More than one lesson begins with {number}.", f"Specify one of them: {stems}")
+        raise CommandError(
+            f"More than one lesson name begins with {number}.", f"Specify one of them: {stems}"
+        )
     return matches[0]
 
 
@@ -251,8 +253,8 @@ def reset_lesson(target: Path) -> Path | None:
         )
     if target.resolve() == lesson.resolve():
         raise CommandError(
-            f"{target.name} is the author's edition.",
-            "Work in your own copy, which this command creates: natslab lab",
+            f"{target.name} is natslab's original lesson, not your own copy.",
+            "Create and open your own copies with: natslab lab",
         )
     fresh = _fresh_copy(lesson.name, selection(target.parent), originals)
     backup = None

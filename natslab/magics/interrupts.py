@@ -57,7 +57,8 @@ def _as_cancelled(ip: Any, error: BaseException | None, trace: TracebackType | N
             below.append(str(frame.f_globals.get("__name__")))
     if below is None:
         return Cancelled(
-            "Interrupted.", "The work before the interrupt was completed. Run the cell again to do the rest."
+            "Interrupted.",
+            "Everything before the interrupt was completed. Run the cell again to do the rest.",
         )
     if awaited:
         return Cancelled(

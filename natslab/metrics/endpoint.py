@@ -31,7 +31,7 @@ class Endpoint(ThreadingTCPServer):
             super().__init__(("127.0.0.1", port), _Handler)
         except (OSError, OverflowError):
             raise CommandError(
-                f"Port {port} cannot be used.", "Choose another port, or omit --port."
+                f"The metrics endpoint cannot listen on port {port}.", "Choose another port, or omit --port."
             ) from None
         self.pages, self.port = pages, self.server_address[1]
         self.token = redaction.register_secret(secrets.token_hex(16))

@@ -52,8 +52,8 @@ class Metrics:
             poll = partial(reports.poll_attached, servers)
         else:
             raise ClientError(
-                "Metrics require a system account user that may request VARZ and JSZ.",
-                "Specify one in addition to the address: --system CONTEXT",
+                "Metrics require a system account user with permission to request VARZ and JSZ.",
+                "Add that user's context to the command: --system CONTEXT",
             )
         self._tape = tape
         self._scraper = Scraper(tape, poll, 1 if tape.foreign else LAB_SPEED)

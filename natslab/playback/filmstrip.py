@@ -44,11 +44,12 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     if not hasattr(view, "moments"):
         if player.tape.foreign:
             raise CommandError(
-                "Filmstrips are not available for an attached NATS system.", "Take a single picture instead."
+                "Filmstrips (sequences of pictures) are not available for an attached NATS system.",
+                "Take a single picture instead.",
             )
         supported = [name for name in views.list_views() if hasattr(views.load_view(name), "moments")]
         raise CommandError(
-            f"The {player.name} view has no filmstrip.",
+            f"The {player.name} view cannot be shown as a filmstrip (a sequence of pictures).",
             f"Filmstrips are available for {join_names(supported)}.",
         )
     tape, last = player.tape, player.at(n)
@@ -68,8 +69,8 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     usable = [i for i, frame in enumerate(drawn) if frame.row]
     if len(usable) < MIN_FRAMES:
         raise CommandError(
-            "The tape does not contain enough of the latest episode for a filmstrip.",
-            "Repeat the steps and try again.",
+            "Too little of the latest activity was recorded to make a filmstrip (a sequence of pictures).",
+            "Repeat the steps that you want to show, then try again.",
         )
     moments, states, frames = (
         [moments[i] for i in usable],

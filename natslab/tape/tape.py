@@ -201,7 +201,7 @@ class Tape:
         with self._lock:
             if not self._journal.is_open:
                 raise LabError(
-                    "This tape can no longer be saved because its journal has been closed.",
+                    "This tape (event log) can no longer be saved because it has been closed.",
                     "Save a tape before you stop its lab.",
                 )
             head = _Head(
@@ -229,9 +229,15 @@ class Tape:
         try:
             content = read_bytes(source, MAX_SIZE)
         except OSError as e:
-            raise LabError(f"The tape {source} cannot be read: {e.strerror}.", "Check the path.") from None
+            raise LabError(
+                f"The tape {source} cannot be read: {e.strerror}.",
+                "Check that the file exists and that you have permission to read it.",
+            ) from None
         except LimitError as e:
-            raise LabError(f"The tape {source} cannot be read: {e}.", "Check the path.") from None
+            raise LabError(
+                f"The tape {source} cannot be read: {e}.",
+                "Check that the path points to a complete file saved with %natslab save.",
+            ) from None
         if not content.startswith(b"{"):  # another program saved it with a byte order mark
             content = decode_text(content, "replace").encode()
         body = content.rstrip()  # an editor may have added a line end
@@ -240,7 +246,9 @@ class Tape:
         if head is None and trailer is not None:  # the last line still identifies it as a tape
             head, damaged = _Head(FORMAT, 0.0, "lab", natslab="unknown"), [1]
         if head is None:
-            raise LabError(f"{source} is not a natslab tape.", "Save one with: %natslab save FILE")
+            raise LabError(
+                f"{source} is not a natslab tape (a saved event log).", "Save one with: %natslab save FILE"
+            )
         if head.format != FORMAT:
             raise LabError(
                 f"{source} uses tape format {head.format}, but this version of natslab reads format "

@@ -156,7 +156,8 @@ def compare(*drills: Drill) -> Text:
     for drill in drills:
         if drill.downtime is None:
             raise ClientError(
-                f"The drill {drill.name} has no results yet.", "Run an outage first: with drill.outage(): …"
+                f"The drill {drill.name} has no results yet.",
+                "Simulate an outage first: with drill.outage(): …",
             )
     figures: dict[str, list[tuple[float, str]]] = {
         "Acknowledged messages that are lost (RPO)": [(d.lost, f"{d.lost} of {d.acked}") for d in drills],

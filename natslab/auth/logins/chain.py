@@ -109,7 +109,7 @@ class TrustChain:
             yield Reason(
                 "out of scope",
                 why,
-                "Sign the user without them, because the role defines its limits and permissions.",
+                "Sign the user without its own limits and permissions, because the role defines them.",
             )
         no_bearer = account["nats"].get("limits", {}).get("disallow_bearer")
         if no_bearer and _effective_limits(user, account).get("bearer_token"):
@@ -197,8 +197,8 @@ def _find_validity_fault(user: Claims) -> Reason | None:
     why = f"these credentials will not be valid for about {max(1, round((user['nbf'] - now) / 60))} min"
     if user.get("iat", 0) > now:
         fix = (
-            "Their issue time is in the future. Correct the clock of the signer or the server, then "
-            "sign them again."
+            "The credentials have an issue time in the future. Correct the signer's or the server's "
+            "clock, then sign them again."
         )
         return Reason("not yet valid", why, fix)
     return Reason("not yet valid", why, "Wait, or sign them with an earlier start time (nbf).")

@@ -38,7 +38,8 @@ class Patient:
             self._clinic.patient.lab.down()
         if session.lab is not None:
             raise LabError(
-                "A patient runs in its own lab, but another lab is already running.",
+                "A clinic patient (a troubleshooting exercise) needs its own lab, but another lab is "
+                "already running.",
                 "Stop that lab first with `%natslab down`.",
             )
         self.seed, self.disease = seed, disease_of(seed)
@@ -60,7 +61,10 @@ class Patient:
     def current(cls) -> Patient:
         """Return the current session's patient. Raises LabError if there is none."""
         if (patient := current_session().state(_Clinic).patient) is None:
-            raise LabError("No patient is running.", "Start one with `%natslab clinic admit`.")
+            raise LabError(
+                "No patient is running. A patient is a lab with a hidden fault for you to diagnose.",
+                "Start one with `%natslab clinic admit`.",
+            )
         return patient
 
     async def _start(self) -> None:
@@ -94,7 +98,7 @@ class Patient:
         """
         if (program := self.programs.get(name)) is None:
             raise CommandError(
-                f"The patient has no program named {name[:60]!r}.",
+                f"This clinic exercise has no program named {name[:60]!r}.",
                 "List its programs with `%natslab clinic programs`.",
             )
         for key, value in settings.items():

@@ -90,7 +90,9 @@ class DockedView:
             with DEFAULT_SESSION.pinned(None):
                 return DEFAULT_SESSION.require_lab()
         if (attached := DEFAULT_SESSION.attached) is None or attached.name != self._attached:
-            raise LabError(f"{self._attached} is not attached.", "Attach it again: %natslab attach")
+            raise LabError(
+                f"natslab is no longer attached to {self._attached}.", "Attach it again: %natslab attach"
+            )
         return attached
 
     def _stop_frames(self) -> None:

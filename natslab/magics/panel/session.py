@@ -411,7 +411,7 @@ def _find_target(started: object) -> Attached | None:
     if (lab := DEFAULT_SESSION.lab) is not None and snapshot.start_time(lab) == started:
         return None
     raise LabError(
-        "The lab or attached system that this action was for is no longer available.",
+        "This action applies to a lab or attached system that is no longer available.",
         "Check the current state in the panel.",
     )
 

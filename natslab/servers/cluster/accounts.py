@@ -73,7 +73,7 @@ class Accounts:
     def user(self, name: str) -> tuple[str, User]:
         """Return (account name, user) for a user name. Raises LabError if there is no such user."""
         if name not in self.users:
-            raise LabError(f"There is no user {name[:60]!r}.", available_hint(self.users))
+            raise LabError(f"There is no user called {name[:60]!r}.", available_hint(self.users))
         return self.users[name]
 
     async def add(self, name: str, *, jetstream: bool = True, **limits: int) -> None:
@@ -81,7 +81,7 @@ class Accounts:
         tenancy.check_name(name, "account")
         for limit, value in limits.items():
             if limit not in vars(Limits()):
-                raise LabError(f"An account has no limit {limit!r}.", available_hint(vars(Limits())))
+                raise LabError(f"{limit!r} is not a known account limit.", available_hint(vars(Limits())))
             # 0 means "no limit" in a server's file, and "nothing" in a JWT.
             if not isinstance(value, int) or (value < 1 and value != -1):
                 raise LabError(
@@ -100,8 +100,9 @@ class Accounts:
             del accounts[self._get_tenant(name).name]
             if streams := await self._list_streams(name):
                 raise LabError(
-                    f"The account {name} still has {join_names(streams)}.",
-                    f"Delete its streams first, as one of its users: %js stream rm {quoted(streams[0])} -f "
+                    f"The account {name} cannot be removed because it still has streams: "
+                    f"{join_names(streams)}.",
+                    f"Delete them first as a user of that account: %js stream rm {quoted(streams[0])} -f "
                     "--user NAME",
                 )
             for account in list(accounts.values()):
@@ -180,7 +181,9 @@ class Accounts:
         async with self._transaction() as accounts:
             exporter = self._get_tenant(account)
             if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
-                raise LabError(f"{account} has no export {subject[:60]!r}.", available_hint(offered))
+                raise LabError(
+                    f"The account {account} does not export {subject[:60]!r}.", available_hint(offered)
+                )
             kept = (export for export in exporter.exports if export.subject != subject or export.to == (LAB,))
             accounts[account] = replace(exporter, exports=tuple(kept))
 
@@ -262,7 +265,7 @@ class Accounts:
             raise LabError(f"The account {name} is reserved by the lab.", available_hint(self.tenants))
         if name not in self._accounts:
             raise LabError(
-                f"There is no account {name[:60]!r}.",
+                f"There is no account called {name[:60]!r}.",
                 f"{available_hint(self.tenants)} Add one: %natslab account add NAME",
             )
         return self._accounts[name]

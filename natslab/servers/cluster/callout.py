@@ -144,8 +144,9 @@ class Callout:
         accounts = self._accounts
         if config.ACCOUNT in accounts.tenants or config.USER in accounts.users:
             raise LabError(
-                f"The account {config.ACCOUNT} and the user {config.USER} are reserved by the auth callout.",
-                "Choose another name.",
+                f"The account name {config.ACCOUNT} and the user name {config.USER} are reserved for the "
+                "auth callout.",
+                "Give your account or user another name.",
             )
         service_account = Account(config.ACCOUNT, (User(config.USER, self.login["password"]),))
         return replace(server.with_account(service_account), callout=keys.public_key(self._seed))

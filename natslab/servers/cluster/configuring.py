@@ -166,8 +166,8 @@ async def _check_memory_streams(fleet: Fleet, server: Server) -> None:
     for stream in await fleet.streams(server.name, config=True):
         if stream["config"]["storage"] == "memory" and stream["config"]["num_replicas"] == 1:
             raise LabError(
-                f"This change requires restarting {server.name}, which holds stream {stream['name']} only "
-                "in memory.",
+                f"This change requires restarting {server.name}, which would lose the in-memory stream "
+                f"{stream['name']}.",
                 "Nothing was changed. Add --force to restart anyway and lose the stream.",
             )
 

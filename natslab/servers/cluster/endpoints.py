@@ -142,7 +142,9 @@ class Mqtt(Endpoint):
         except BaseException as e:
             streams[1].close()
             if token and isinstance(e, ClientError) and (reason := self._find_refusal(name)):
-                raise ClientError(f"The server refused {client}: {reason.why}.", reason.fix) from None
+                raise ClientError(
+                    f"The server refused the connection from {client}: {reason.why}.", reason.fix
+                ) from None
             raise
         return client
 

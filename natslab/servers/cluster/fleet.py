@@ -278,7 +278,7 @@ def _check_store_auth(store: Path, topology: Topology) -> None:
         )
     if jwt and glob.glob(f"*/jetstream/{LEARNER}", root_dir=store):
         raise LabError(
-            f"The store folder {store} belongs to a lab that uses passwords.",
+            f"The store folder {store} belongs to a lab that uses password authentication.",
             "Omit --auth, or use another folder.",
         )
 

@@ -98,12 +98,14 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
         raise LabError(f"There is no stream called {stream!r}.", hint)
     if not claims:
         raise LabError(
-            f"{stream} has no consumer called {consumer!r}.", f"See: {command('%js consumer ls', stream)}"
+            f"{stream} has no consumer called {consumer!r}.",
+            f"List its consumers: {command('%js consumer ls', stream)}",
         )
     if len({domain for *_, domain in claims}) > 1:
         domains = join_names(sorted({domain for *_, domain in claims}))
         raise LabError(
-            f"{label} exists in each of the domains {domains}.", "Specify the server by name instead."
+            f"{label} is ambiguous because it exists in more than one JetStream domain: {domains}.",
+            "Specify the server by name instead.",
         )
     since, leader, followers, _ = max(claims)
     if since < 0:

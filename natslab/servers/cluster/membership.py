@@ -35,12 +35,12 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
     if not old.clusters and not old.hubs:
         raise LabError(
             f"{old.names[0]} is a standalone server, so there is no cluster for another server to join.",
-            "Start a lab that can grow: %natslab down, then %natslab up --cluster",
+            "Start a clustered lab instead: %natslab down, then %natslab up --cluster",
         )
     if len(old.names) >= MAX_SERVERS:
         raise LabError(f"This lab already has the maximum of {len(old.names)} servers.", "Remove one first.")
     if cluster is not None and cluster not in old.clusters:
-        raise LabError(f"There is no cluster {cluster!r}.", available_hint(old.clusters))
+        raise LabError(f"There is no cluster called {cluster!r}.", available_hint(old.clusters))
     # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
     target = cluster or ("" if old.hubs and (name or not old.clusters) else next(iter(old.clusters), ""))
     name = name or fleet.next_name(target)
@@ -82,20 +82,25 @@ async def remove(fleet: ServerGroup, name: str, *, force: bool = False) -> list[
     server = fleet.server(name)
     old = fleet.topology
     if len(fleet.servers) == 1:
-        raise LabError(f"{name} is the last server in this lab.", "To stop the lab, run %natslab down.")
+        raise LabError(
+            f"{name} cannot be removed because it is the last server in this lab.",
+            "To stop the lab, run %natslab down.",
+        )
     if name in {hub for hubs in old.hubs.values() for hub in hubs} and len(old.default_servers) == 1:
         raise LabError(
-            f"{name} is the hub that the leafnodes connect to.", "To stop the lab, run %natslab down."
+            f"{name} cannot be removed because it is the hub that the leafnodes connect to.",
+            "To stop the lab, run %natslab down.",
         )
     cluster = old.cluster_of(name)
     if cluster and len(old.clusters[cluster]) == 1:
         raise LabError(
-            f"{name} is the last server in cluster {cluster}.", "To stop the lab, run %natslab down."
+            f"{name} cannot be removed because it is the last server in cluster {cluster}.",
+            "To stop the lab, run %natslab down.",
         )
     lost, degraded = await _find_affected_streams(fleet, name)
     if lost and not force:
         raise LabError(
-            f"{name} has the only replica of {join_names(lost)}, which would be lost.",
+            f"{name} holds the only replica of {join_names(lost)}, so removing it would lose data.",
             "Add replicas first, or use --force.",
         )
     if cluster:

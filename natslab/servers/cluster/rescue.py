@@ -24,7 +24,8 @@ def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     """Return the names of (dead servers, survivors). Raises LabError if a rescue is needless or unsafe."""
     if len(fleet.topology.clusters) != 1:
         raise LabError(
-            "rescue requires a lab with exactly one cluster.", "Start one: %natslab up --servers 3"
+            "The rescue command requires a lab with exactly one cluster.",
+            "Start one: %natslab up --servers 3",
         )
     (members,) = fleet.topology.clusters.values()
     dead = [name for name in members if fleet.servers[name].state == "down"]
@@ -45,7 +46,8 @@ def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
         )
     if len(survivors) > len(dead):
         raise LabError(
-            f"{len(survivors)} of {len(members)} servers are still a majority, so no rescue is needed.",
+            f"No rescue is needed, because a majority of the servers ({len(survivors)} of {len(members)}) "
+            "are still running.",
             "To remove a server, run: %natslab remove SERVER",
         )
     return dead, survivors
@@ -75,7 +77,7 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
         reports = [await query_meta_cluster(fleet, name) for name in survivors]
         if any(meta_info and "quorum_needed" not in meta_info for meta_info in reports):
             raise LabError(
-                "A rescue needs nats-server 2.15.",
+                "The rescue command requires nats-server 2.15.",
                 "Restart one of the stopped servers instead: %natslab restart SERVER",
             )
         lowered = all(meta_info and meta_info["quorum_needed"] <= len(survivors) for meta_info in reports)
@@ -88,5 +90,5 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
         await asyncio.sleep(_POLL_INTERVAL)
     raise LabError(
         "The surviving servers did not elect a leader, so no server was removed.",
-        f"See: %natslab log {survivors[0]}",
+        f"Check the log for the cause: %natslab log {survivors[0]}",
     )

@@ -63,8 +63,8 @@ async def check_quotas(fleet: ServerGroup, accounts: Sequence[Account]) -> None:
             )
             if total > capacity:
                 raise ServerError(
-                    f"The quotas add up to {format_size(total)} of {kind}, but {server.name} has only "
-                    f"{format_size(capacity)}.",
+                    f"The accounts' JetStream {kind} quotas add up to {format_size(total)}, but "
+                    f"{server.name} has only {format_size(capacity)}.",
                     f"Use a smaller --js-{kind}.",
                 )
 

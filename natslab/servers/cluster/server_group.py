@@ -62,7 +62,9 @@ class ServerGroup(abc.ABC):
     def server(self, name: str) -> Server:
         """Return the server of that name. Raises LabError if there is none."""
         if name not in self.servers:
-            raise LabError(f"There is no server {name!r}.", f"The servers are {', '.join(self.servers)}.")
+            raise LabError(
+                f"There is no server called {name!r}.", f"The servers are {', '.join(self.servers)}."
+            )
         return self.servers[name]
 
     async def streams(self, server: str, **options: Any) -> list[dict[str, Any]]:

@@ -183,7 +183,7 @@ def _down_error(targets: list[Server], total: int) -> ServerError:
         return ServerError(
             f"Server {name} is {targets[0].state}.", f"Start it with `%natslab restart {name}`."
         )
-    return ServerError("None of this lab's servers is up.", "Start them with `%natslab restart`.")
+    return ServerError("All servers in this lab are down.", "Start them with `%natslab restart`.")
 
 
 def _no_response_error(name: str, reason: str) -> ServerError:

@@ -52,8 +52,9 @@ async def upgrade(
     resolved = await asyncio.to_thread(releases.resolve, version)
     if fleet.topology.hubs and not fleet.topology.version and major_minor(resolved) < (2, 15):
         raise LabError(
-            f"This lab's hub does not advertise an address, which nats-server {resolved} requires.",
-            "Start the lab with --version, which sets that up.",
+            f"nats-server {resolved} requires the leafnode hub to advertise an address, but this lab's hub "
+            "does not.",
+            "Start a new lab with --version, which configures the hub to advertise one.",
         )
     result = Upgraded(name, server.version, resolved)
     if resolved != server.version or server.state != "up":
@@ -134,7 +135,8 @@ def _check_safe(plan: Upgraded, absent: list[str]) -> None:
         )
     if plan.lost:
         raise LabError(
-            f"{plan.server} holds the only replica of {join_names(plan.lost)} in memory.",
+            f"Restarting {plan.server} would lose messages, because it holds the only replica of "
+            f"{join_names(plan.lost)} and keeps it in memory.",
             "Add replicas first, or add --force to continue and lose the messages.",
         )
     if absent:

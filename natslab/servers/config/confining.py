@@ -110,7 +110,8 @@ class ConfinedSettings:
             accounts = settings["accounts"] = {name: {} for name in accounts}
         if not isinstance(accounts, dict) or not all(isinstance(acc, dict) for acc in accounts.values()):
             raise LabError(
-                "accounts must be a map of maps; this value would replace the lab's accounts.",
+                "The accounts setting must be a map of maps. Any other value would replace the lab's "
+                "accounts.",
                 "Use the form accounts { SHOP {} }",
             )
         if LAB in accounts:
@@ -158,7 +159,10 @@ class ConfinedSettings:
         for account, user in overlay.iter_users(self.settings):
             name = overlay.login_name(user)
             if name in (overlay.ALIAS_PREFIX + role for role in overlay.ALIASABLE):
-                raise LabError(f"natslab itself logs in as {name}.", "Give your user another name.")
+                raise LabError(
+                    f"The user name {name} is reserved because natslab itself logs in with it.",
+                    "Give your user another name.",
+                )
             leaf = name.partition("-")[0] == "leaf"
             if leaf:
                 _allow_traces(user)

@@ -55,7 +55,7 @@ UNITS = {"": 1} | {
 _BOOLEANS = {"true": True, "yes": True, "on": True, "false": False, "no": False, "off": False}
 _BYTE_ORDER_MARKS = (codecs.BOM_UTF8, codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE, codecs.BOM_UTF32_BE)
 _CURLY_QUOTES = "“”‘’„"
-_LIMIT_HINT = "That is the most that natslab reads."
+_LIMIT_HINT = "natslab cannot read a configuration beyond this limit, so reduce it."
 _QUOTE_HINT = "If it is a string, put it in quotation marks."
 
 
@@ -257,7 +257,7 @@ class Parser:
             if not (match := self._consume(pattern)):
                 self._fail(
                     f"has a {first} that is never closed",
-                    "Close it. A closing ) must be on a line of its own.",
+                    "Add the closing character. A closing parenthesis must be on a line of its own.",
                 )
             return self._unescape(match[1]) if first == '"' else match[match.lastindex or 1]
         if first in ("-", ".") or first.isdecimal():
@@ -427,7 +427,7 @@ class Parser:
         if text is None:
             self._fail(
                 f"includes {name[:200]!r}, which is not a readable text file",
-                "Specify its path relative to the including file.",
+                "Specify the path relative to the file that includes it.",
             )
         included = self._parse_nested(text, path.parent, name, os.path.realpath(path))
         scope = self._scopes[-1]

@@ -167,7 +167,7 @@ class Config:
             if account.name == name:
                 return account
         names = ", ".join(a.name for a in self.accounts)
-        raise LabError(f"There is no account {name!r}.", f"The accounts are {names}.")
+        raise LabError(f"There is no account called {name!r}.", f"The accounts are {names}.")
 
     def with_account(self, account: Account) -> Config:
         """Return a copy with `account` added, or replacing the one of its name.

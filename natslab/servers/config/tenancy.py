@@ -33,7 +33,8 @@ def check_name(name: str, kind: str) -> None:
     if not _NAME.fullmatch(name):
         raise LabError(
             f"{name[:60]!r} is not a valid {kind} name.",
-            f"Use a short name of letters, digits, - and _, for example {example}.",
+            "Use a short name that starts with a letter and contains only letters, digits, hyphens and "
+            f"underscores, for example {example}.",
         )
     if kind == "user" and name in ALIASABLE:
         raise LabError(
@@ -92,7 +93,7 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
         for imp in account.imports:
             for cycle in _find_cycles(accounts, (account.name,), imp):
                 raise LabError(
-                    f"The imports of {imp.subject} would form a cycle: {' from '.join(cycle)}.",
+                    f"Importing {imp.subject} would create an import cycle: {' imports from '.join(cycle)}.",
                     "Use different subjects for each direction.",
                 )
 

@@ -93,7 +93,7 @@ class Topology:
                 "Omit --auth, or use --auth users or --auth callout.",
             )
         if self.auth is not None and self.auth not in AUTH_MODES:
-            raise LabError(f"There is no authentication mode {self.auth!r}.", available_hint(AUTH_MODES))
+            raise LabError(f"{self.auth!r} is not a known authentication mode.", available_hint(AUTH_MODES))
         if self.auth in ("jwt", "callout") and self.hubs:
             mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(
@@ -260,8 +260,9 @@ def cluster(
     """
     if not 1 <= servers <= MAX_SERVERS:
         raise LabError(
-            f"A cluster of {servers} servers is not possible in a lab.",
-            f"Choose 1 to {MAX_SERVERS}. The usual size is 3, or 5 to tolerate two simultaneous failures.",
+            f"A lab cannot run a cluster of {servers} servers.",
+            f"Use between 1 and {MAX_SERVERS} servers. The usual size is 3, or 5 to tolerate two "
+            "simultaneous failures.",
         )
     names = tuple(f"n{i}" for i in range(1, servers + 1))
     return _make_topology(names, options, clusters={name: names}, wires=wires)
@@ -326,7 +327,8 @@ def _check_name(name: str, kind: str) -> None:
     if not is_word or not name[0].isalpha():
         raise LabError(
             f"{name!r} is not a valid {kind} name.",
-            "Use a short name of letters, digits, - and _, for example EAST or edge1.",
+            "Use a short name that contains only letters, digits, hyphens and underscores, for example "
+            "EAST or edge1.",
         )
 
 

@@ -434,7 +434,7 @@ class Server:
             if time.monotonic() > deadline:
                 raise ServerError(
                     f"Server {self.name} did not start within {_START_TIMEOUT:.0f} s.",
-                    f"See `%natslab log {self.name}` for how far it got.",
+                    f"Run `%natslab log {self.name}` to see how far it got.",
                 )
             await asyncio.sleep(_POLL_INTERVAL)
         raise self._startup_error()
@@ -592,8 +592,8 @@ class Server:
                     raise ServerError(
                         f"{self.name} stopped responding with this configuration, so the change was rolled "
                         "back.",
-                        "natslab needs its own connections to the server, so set such limits on an "
-                        "account instead.",
+                        "The configuration must not block natslab's own connections to the server. Set "
+                        "limits on an account instead.",
                     ) from None
             raise
         self.config, self._text, self.overlay = config, custom, new_overlay

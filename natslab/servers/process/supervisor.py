@@ -108,7 +108,7 @@ class Supervisor:
         if holder is not None:
             owner = "this notebook" if holder == self._owner_pid else f"process {holder or 'unknown'}"
             raise LabError(
-                f"The store folder {store} is in use by another lab in {owner}.",
+                f"The store folder {store} is in use by another lab, which is running in {owner}.",
                 "Run `%natslab down` there first, or use another folder.",
             )
 

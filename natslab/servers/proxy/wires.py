@@ -78,7 +78,7 @@ class Wiring:
             return match
         self.links_of()
         if a == b:
-            raise LabError(f"{a} has no link to itself.", "Specify two different servers.")
+            raise LabError(f"There is no link between {a} and itself.", "Specify two different servers.")
         peers = [link.b if link.a == a else link.a for link in self.links_of(LinkEnd.for_server(a))]
         raise LabError(f"There is no link between {a} and {b}.", f"{a} is linked to {join_names(peers)}.")
 
@@ -89,7 +89,7 @@ class Wiring:
         self.links_of()
         if a == b:
             raise LabError(
-                f"{a.name} has no links to itself.",
+                f"There are no links between {a.name} and itself.",
                 "Specify two different clusters, or a cluster and a server.",
             )
         links = [
@@ -112,7 +112,8 @@ class Wiring:
             )
         if not links:
             raise LabError(
-                f"{end.name if end else 'This lab'} has no links that can be changed.", _NO_LINKS_HINT
+                f"{end.name if end else 'This lab'} has no server links that natslab can cut, hold or delay.",
+                _NO_LINKS_HINT,
             )
         return links
 

@@ -178,7 +178,7 @@ class Certificates:
             if "does not match" not in e.what:
                 raise
             raise ServerError(
-                f"{server.name} rejected the reload because the key of {key} does not match the "
+                f"{server.name} rejected the reload because the private key for {key} does not match the "
                 f"certificate {name}.",
                 "The server is still using its old certificate. Replace the certificate and the key "
                 "together.",
@@ -199,7 +199,7 @@ class Certificates:
         if not _NAME.fullmatch(name):
             raise LabError(
                 f"{name[:70]!r} is not a valid name for a certificate or a CA.",
-                "Use a short name of letters and digits.",
+                "Use a short name made of letters and digits.",
             )
         if not self._folder.parent.is_dir():
             raise LabError(

@@ -86,7 +86,7 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
     without = _leave_one_out(minimal)
     if len(without) > _MAX_PERMISSIONS:
         raise LabError(
-            f"{client} would need {len(without)} permissions, which is too many to verify.",
+            f"{client} would need {len(without)} permissions, which is more than natslab can verify.",
             "Give its subjects a common prefix, and allow that prefix with a wildcard.",
         )
 
@@ -99,9 +99,10 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
     async with open_trials([minimal, *without.values()]) as (full, *others):
         if not await works(full):
             raise LabError(
-                f"The server rejects the activity of {client}, even with a permission for every recorded "
-                "subject.",
-                "Close the client, then record it again from the start under another name.",
+                f"The server still rejects some of {client}'s operations, even when every recorded subject "
+                "is allowed.",
+                "Close the client, then run it again from the start under another name so that it is "
+                "recorded afresh.",
             )
         spare = [name for name, trial in zip(without, others, strict=True) if await works(trial)]
     return Needs(client, minimal, without, spare, _notes(client, usage))

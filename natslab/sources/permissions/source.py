@@ -158,8 +158,8 @@ class Authorization:
         )
         if len(rows) * len(chosen) > MAX_CELLS:
             raise CommandError(
-                f"{pluralize(len(chosen), 'user')} and {pluralize(len(rows), 'subject')} exceed the limit "
-                f"of {MAX_CELLS} cells in one matrix.",
+                f"A permissions matrix for {pluralize(len(chosen), 'user')} and "
+                f"{pluralize(len(rows), 'subject')} would be too large (the limit is {MAX_CELLS} entries).",
                 "Specify fewer subjects, or select users with --user NAME.",
             )
         result = run(trial.run_matrix(chosen, rows))
@@ -190,12 +190,13 @@ class Authorization:
         ]
         if not lacking:
             raise LabError(
-                f"{user} has no unresolved permissions violation.", "Run the operation that fails first."
+                f"There is no permissions violation to fix for user {user}.",
+                "Run the failing operation first, so that natslab can record the violation.",
             )
         if not lab_user.editable:
             raise LabError(
-                f"The permissions of {user} were not set by %natslab user add, so this command cannot "
-                "change them.",
+                f"{user}'s permissions were not set with %natslab user add, so this command cannot change "
+                "them.",
                 lacking[-1].hint,
             )
         after = fix_permissions(before, lacking[-1])

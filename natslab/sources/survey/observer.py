@@ -65,7 +65,7 @@ class Observer:
         if await self._flush_and_check():
             prefix = self._inbox.rpartition(".")[0]
             raise ClientError(
-                f"This user may not subscribe to {prefix}.>, which is needed to receive replies.",
+                f"This user is not allowed to subscribe to {prefix}.>, so natslab cannot receive replies.",
                 "Pass an allowed prefix with --inbox-prefix, or see the example users in %natslab attach "
                 "--help",
             )
@@ -73,7 +73,8 @@ class Observer:
         try:
             if await self._flush_and_check():
                 raise ClientError(
-                    f"This user may not publish to {USER_INFO}, so natslab sends no other requests.",
+                    f"This user is not allowed to publish to {USER_INFO}. natslab needs that request to "
+                    "succeed before it sends any others.",
                     "Ask your administrator for a read-only user. The configuration is shown in %natslab "
                     "attach --help",
                 )
@@ -145,7 +146,7 @@ class Observer:
         await self._identify()  # a reload may have allowed it
         if rule := self._permissions.rule(Right("publish", subject)):
             raise ClientError(
-                f"This user may not publish to {subject}: {rule}.",
+                f"This user is not allowed to publish to {subject}: {rule}.",
                 "Nothing was published. Attach as a user with that permission, or add --context NAME to "
                 "the command.",
             )

@@ -100,8 +100,8 @@ class Pager:
                 else pluralize(len(names), "server")
             )
             sentences.append(
-                f"Not read from {servers}: {description}. The reply could exceed max_payload and close a "
-                "leafnode connection, so connect to that server directly."
+                f"Some data was not read from {servers}: {description}. The reply could exceed max_payload "
+                "and close a leafnode connection, so connect to that server directly."
             )
         return sentences
 

@@ -53,8 +53,8 @@ async def take_sample(
     chosen = _validate_patterns(account, patterns) if patterns else _choose_prefixes(account, interest, poll)
     if why := interference.push_consumer_risk(poll, account.account, chosen):
         raise CommandError(
-            f"A sample cannot be taken here: {why}.",
-            "Specify subjects that exclude the delivery subjects of push consumers.",
+            f"These subjects cannot be sampled safely: {why}.",
+            "Choose subjects that do not overlap with any push consumer's delivery subject.",
         )
     counts, requests = await _count_messages(account, chosen, count, seconds)
     interest |= await _fetch_interest(account, system, poll)
@@ -80,15 +80,17 @@ def _validate_patterns(account: Observer, patterns: Sequence[str]) -> list[str]:
             raise CommandError(
                 f"Subscribing to {pattern} would capture other clients' replies or the server's system "
                 "subjects.",
-                "Start the subject with one of your own tokens: %natslab sample 'orders.>'",
+                "Start the subject with one of your application's prefixes: %natslab sample 'orders.>'",
             )
         if any(overlaps(pattern, earlier) for earlier in patterns[:i]):
             raise CommandError(
-                f"{pattern} overlaps with another of the given subjects.", "Use subjects that do not overlap."
+                f"{pattern} overlaps with another subject that you specified.",
+                "Use subjects that do not overlap.",
             )
         if not account.may(pattern, "subscribe"):
             raise ClientError(
-                f"This user may not subscribe to {pattern}.", "Attach as a user with that permission."
+                f"This user is not allowed to subscribe to {pattern}.",
+                "Attach as a user with that permission.",
             )
     return list(patterns)
 
@@ -107,7 +109,8 @@ def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) ->
     ]
     if not prefixes:
         raise CommandError(
-            "There is no subscription or stream from which to choose subjects to sample.",
+            "natslab cannot choose subjects to sample, because it found no suitable subscriptions or "
+            "streams.",
             "Specify the subjects: %natslab sample 'orders.>'",
         )
     allowed = [prefix for prefix in prefixes if account.may(prefix, "subscribe")]

@@ -105,7 +105,7 @@ class TraceEvents:
             )
         if not account.may(subject, "subscribe"):
             raise ClientError(
-                f"This user may not subscribe to {subject}.",
+                f"This user is not allowed to subscribe to {subject}.",
                 "Ask your administrator for that permission, or omit --traces.",
             )
         self._task = asyncio.create_task(self._run(account, await self._subscribe(account, subject)))
