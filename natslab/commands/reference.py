@@ -78,9 +78,9 @@ def _index_lines(tree: Group) -> Iterator[str]:
     rows: dict[str, list[str]] = {}
     for path, _ in sorted(tree.walk()):
         group_path = " ".join((tree.name or "", *path[:-1]))
-        rows.setdefault(group_path, []).append(f"[{path[-1]}](#{'-'.join((tree.name or '', *path))})")
+        rows.setdefault(group_path, []).append(f"[`{path[-1]}`](#{'-'.join((tree.name or '', *path))})")
     for group_path, links in sorted(rows.items()):
-        yield f"- **{group_path}**: {' '.join(links)}"
+        yield f"- **{group_path}**: {', '.join(links)}"
     yield ""
 
 
