@@ -301,7 +301,7 @@ def parse(
         parsed = parse_command(line, names, python, body is not None)
         if body is not None and parsed.verb is not None and not parsed.verb.takes_body:
             raise CommandError(
-                f"{parsed.verb.name} does not accept a cell body.",
+                f"`{parsed.verb.name}` does not accept a cell body.",
                 f"Use a line magic, with a single %: %{parsed.path} …",
             )
         if body == "" and parsed.verb is not None:
@@ -316,7 +316,9 @@ def parse(
     except NatslabError:
         raise
     except RecursionError:
-        raise CommandError("The command is nested too deeply.", "Simplify it.") from None
+        raise CommandError(
+            "The command is nested too deeply to be parsed.", "Use fewer levels of nesting."
+        ) from None
     return Command(line, parsed, body, names)
 
 
@@ -324,11 +326,11 @@ def _parse_script(args: list[str], body: str | None, variables: Mapping[str, Any
     """Return the Script in a cell body. Raises CommandError for extra arguments or no commands."""
     if len(args) > 1:
         raise CommandError(
-            f"Unexpected argument {' '.join(args[1:])!r} for script.", "Put the commands in the cell body."
+            f"Unexpected argument {' '.join(args[1:])!r} for `script`.", "Put the commands in the cell body."
         )
     if body is None:
         raise CommandError(
-            "script reads its commands from the cell body.",
+            "`script` reads its commands from the cell body, but there is no input.",
             "Use %%nats script, followed by one command per line.",
         )
     lines = shell_words.split_script(body)

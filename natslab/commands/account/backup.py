@@ -35,13 +35,13 @@ _COLUMNS = ["Stream", "Messages", "Bytes"]
 async def backup(
     context: Context, target: Path, check: bool, consumers: bool, force: bool, critical_warnings: bool
 ) -> Listing:
-    """Back up every stream to its own subfolder of a folder. Memory streams are skipped."""
+    """Back up all streams to a folder, with one subfolder per stream. Memory streams are skipped."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         streams = await list_streams(api, None, unavailable)
         if unavailable and not force:
             raise ClientError(
-                f"{join_names(unavailable)} cannot be backed up right now because there is no leader.",
+                f"{join_names(unavailable)} cannot be backed up until a leader is elected.",
                 f"To back up the other streams, run: {command('%nats account backup', target, flags='-f')}",
             )
         if not streams:
@@ -92,9 +92,9 @@ async def backup(
 @flag("--cluster", help="place the streams in this cluster")
 @multi_flag("--tag", help="place the streams on servers with this tag")
 async def restore(context: Context, directory: Path, cluster: str | None, tag: tuple[str, ...]) -> Listing:
-    """Restore all streams from an account backup. None of them may exist yet.
+    """Restore all streams from an account backup. The streams must not exist yet.
 
-    If the backup of one stream is damaged, that stream is reported and the others are restored.
+    If a stream's backup is damaged, that stream is reported and the others are restored.
     """
     failures: list[NatslabError] = []
     folders = _find_backups(directory, failures)
@@ -142,7 +142,9 @@ def _find_backups(directory: Path, failures: list[NatslabError]) -> dict[str, Pa
             name = str(read_backup_meta(path)["config"].get("name"))
             if streams.setdefault(name, path) != path:
                 raise CommandError(
-                    f"{path} was not restored because {streams[name]} also contains stream {name}.", hint
+                    f"{path} was not restored because {streams[name]} contains a backup of the same "
+                    f"stream, {name}.",
+                    hint,
                 )
         except CommandError as e:
             failures.append(e)

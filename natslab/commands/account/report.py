@@ -68,7 +68,7 @@ async def report_connections(
     context: Context, sort: str, top: int, reverse: bool, state: str, closed_reason: str | None, full: bool,
     **filters: Any,
 ) -> Report:  # fmt: skip
-    """Show the connections of this account."""
+    """Show this account's connections."""
     servers = _AccountServers(context)
     replies, conns, notes = await fetch_connections(servers, filters, False, state, closed_reason)
     report = connection_report(conns, sort, top, reverse, full, state != "open", "sort" in context.explicit)

@@ -78,7 +78,7 @@ def analyze(
     """Check an audit archive for problems."""
     if (archive is None) == (load is None):
         raise CommandError(
-            "analyze needs either an archive or a saved analysis (--load).",
+            "`audit analyze` needs either an archive or a saved analysis (--load).",
             "To create an archive, run: %nats audit gather",
         )
     if save is not None and save.exists() and not force:
@@ -114,7 +114,7 @@ def _load_analysis(path: Path) -> dict[str, Any]:
         raise CommandError(f"{path} cannot be read: {e}.", hint) from None
     except (ValueError, KeyError, TypeError, AttributeError):
         pass
-    raise CommandError(f"{path} is not a saved analysis.", hint)
+    raise CommandError(f"{path} is not an analysis saved by `audit analyze --save`.", hint)
 
 
 def _run_checks(archive: AuditArchive, skipped: set[str], problems: list[str]) -> dict[str, Any]:

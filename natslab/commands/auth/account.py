@@ -106,7 +106,7 @@ def add(
 @OPERATOR
 @_LIMIT_FLAGS
 def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> ClaimsInfo:
-    """Change the specified limits of an account. Push it afterwards to apply the changes."""
+    """Change an account's limits. Push the account afterwards to apply the changes."""
     target = find_account(operator, account)
     had_jetstream = _has_jetstream(target)
     _apply_flags(target, flags, context.explicit)
@@ -173,7 +173,9 @@ def _get_tiers(account: Account) -> dict[str, dict[str, Any]]:
 def _require_tier(account: Account, tier: str) -> None:
     """Raise CommandError if the account has no JetStream tier of that name."""
     if tier not in (tiers := _get_tiers(account)):
-        hint = available_hint(tiers) if tiers else "Its limits are not tiered, so omit --js-tier."
+        hint = (
+            available_hint(tiers) if tiers else "This account does not use tiered limits, so omit --js-tier."
+        )
         raise CommandError(f"The account {account.name} has no JetStream tier {tier}.", hint)
 
 
@@ -187,7 +189,7 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     tiers = _get_tiers(account)
     if not tier and len(tiers) > 1:
         raise CommandError(
-            f"The JetStream limits of {account.name} are tiered.",
+            f"The account {account.name} has tiered JetStream limits, but no tier was specified.",
             f"Specify the tier by its replica count, as in --js-tier 3. {available_hint(tiers)}",
         )
     if not tier:
@@ -284,7 +286,7 @@ def _build_sections(account: Account) -> dict[str, Pairs]:
 @click.argument("operator", required=False)
 @switch("--names", help="show only the names")
 def list_accounts(context: Context, operator: str | None, names: bool) -> KeyedRows | Names:
-    """List the accounts of an operator."""
+    """List an operator's accounts."""
     owner = find_operator(operator)
     members = owner.accounts()
     if names:
@@ -349,7 +351,8 @@ def _no_resolver_error(error: NatslabError | None) -> CommandError | NatslabErro
     if error is not None and not isinstance(error, NoResponders):
         return error
     return CommandError(
-        "No server accepts account JWTs, because none runs in operator mode with a full resolver.",
+        "None of the servers accepts account JWTs. A server must run in operator mode with a full "
+        "resolver to accept them.",
         "To start a lab in operator mode, run %natslab up --auth jwt. To configure your own server, run: "
         "%nats server generate ./srv",
     )

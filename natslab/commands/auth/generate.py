@@ -26,14 +26,14 @@ _MIN_PASSWORD = 10  # characters, as in the nats CLI
 
 @SERVER.verb("generate", "gen", example="%nats server generate ./srv", records="")
 @click.argument("target", type=FILE)
-@flag("--source", help="not possible here")
+@flag("--source", help="not possible in natslab")
 @flag("--operator", help="trust the accounts of this operator")
 @flag("--port", type=Number(1, 65535), default=4222, show_default=True, help="port for client connections")
 def generate(context: Context, target: Path, source: str | None, operator: str | None, port: int) -> Text:
     """Generate a configuration for your own server. Run it with nats-server -c TARGET/server.conf.
 
-    If an operator exists (see nats auth), the server trusts the accounts that it signs and accepts pushed
-    account JWTs. Otherwise the configuration defines a single user.
+    If an operator exists (see nats auth), the server trusts the accounts signed by that operator and accepts
+    pushed account JWTs. Otherwise, the configuration defines a single user.
     """
     if source is not None:
         refuse("Configuration bundles are not supported.", "Omit --source.")
@@ -95,10 +95,12 @@ def passwd(context: Context, password_: str | None, cost: int, generate: bool) -
     password = password_ or secrets.token_urlsafe(16)
     if len(password) < _MIN_PASSWORD:
         raise CommandError(
-            f"The password is too short: its length is {len(password)}.",
-            f"Use at least {_MIN_PASSWORD} characters.",
+            f"The password is too short ({len(password)} of the required {_MIN_PASSWORD} characters).",
+            "Choose a longer password.",
         )
     if len(password.encode()) > 72:
-        raise CommandError("bcrypt accepts at most 72 bytes.", "Choose a shorter password.")
+        raise CommandError(
+            "The password is too long: bcrypt accepts at most 72 bytes.", "Choose a shorter password."
+        )
     hashed = bcrypt.hashpw(password.encode(), bcrypt.gensalt(cost, prefix=b"2a")).decode()
     return Text(hashed if password_ else f"Generated password: {password}\n       bcrypt hash: {hashed}")

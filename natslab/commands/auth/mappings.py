@@ -31,7 +31,9 @@ def _make_table(account: Account, only: str | None = None) -> Rows:
     """
     by_source = account.nats.get("mappings") or {}
     if only is not None and only not in by_source:
-        raise CommandError(f"{one_line(only, 60)} is not mapped.", available_hint(by_source))
+        raise CommandError(
+            f"There is no mapping for the subject {one_line(only, 60)}.", available_hint(by_source)
+        )
     selected = {source: by_source[source] for source in sorted(by_source) if only in (None, source)}
     rows = [
         [source, str(target["subject"]), f"{target.get('weight') or 100} %", str(target.get("cluster", ""))]
@@ -68,7 +70,7 @@ def add(
     operator: str | None,
     config: Path | None,
 ) -> Rows:
-    """Map a subject to another subject, for all of its messages or a percentage of them."""
+    """Map one subject to another, either for all messages or for a percentage of them."""
     owner = find_account(operator, account)
     by_source = owner.section("mappings", {})
     if config is not None:
@@ -131,7 +133,7 @@ def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
 @ACCOUNT_ARGUMENT
 @OPERATOR
 def list_mappings(context: Context, account: str | None, operator: str | None) -> Rows:
-    """List the mappings of an account."""
+    """List an account's subject mappings."""
     return _make_table(find_account(operator, account))
 
 
@@ -143,7 +145,7 @@ def list_mappings(context: Context, account: str | None, operator: str | None) -
 @OPERATOR
 @JSON
 def info(context: Context, account: str | None, source: str | None, operator: str | None) -> Rows:
-    """Show the mappings of a subject."""
+    """Show the mappings for a subject."""
     return _make_table(find_account(operator, account), source)
 
 
@@ -152,12 +154,14 @@ def info(context: Context, account: str | None, source: str | None, operator: st
 @_SOURCE
 @OPERATOR
 def rm(context: Context, account: str | None, source: str | None, operator: str | None) -> Text:
-    """Remove the mappings of a subject."""
+    """Remove the mappings for a subject."""
     owner = find_account(operator, account)
     by_source = owner.nats.get("mappings") or {}
     if source is None or source not in by_source:
         raise CommandError(
-            "Specify a source subject." if source is None else f"{one_line(source, 60)} is not mapped.",
+            "Specify a source subject."
+            if source is None
+            else f"There is no mapping for the subject {one_line(source, 60)}.",
             available_hint(by_source),
         )
     del by_source[source]

@@ -55,7 +55,7 @@ def gen(context: Context, type: str, public: bool, entropy: Path | None, output:
 @NKEY.verb("show", example="%nats auth nkey show user.nk", records="")
 @_KEY
 def show(context: Context, key: Path) -> Text:
-    """Show the public key of a seed."""
+    """Show the public key derived from a seed."""
     return Text(keys.public_key(_read_key(key)))
 
 
@@ -119,7 +119,8 @@ def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | 
             data = base64.b64decode(data)
         except binascii.Error:
             raise CommandError(
-                f"{file.name} is not valid base64.", "If it was sealed with --no-b64, add that flag here too."
+                f"{file.name} is not valid base64.",
+                "If the file was encrypted with --no-b64, use that flag to decrypt it too.",
             ) from None
     return _write_or_show(keys.unseal(_read_key(key), data, sender), output)
 

@@ -74,7 +74,7 @@ def edit(
     tags: tuple[str, ...],
     no_tags: tuple[str, ...],
 ) -> ClaimsInfo:
-    """Change an operator."""
+    """Change an operator's settings."""
     operator = find_operator(name)
     _set_urls(operator, service, account_server)
     operator.update_tags(tags, no_tags)
@@ -155,7 +155,7 @@ def list_operators(context: Context, names: bool) -> KeyedRows | Names:
         ],
         [operator.subject for operator in stored],
         [operator.claims for operator in stored],
-        "There is no operator. Make one: %nats auth operator add LAB",
+        "There are no operators yet. To create one, run: %nats auth operator add LAB",
     )
 
 
@@ -192,7 +192,7 @@ def _read_text(path: Path, max_size: int = MB) -> str:
         ) from None
     except (OSError, ValueError):
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read as text.", "Check the file name."
+            f"{one_line(str(path), 200)} is not a text file.", "Check the file name."
         ) from None
 
 
@@ -219,7 +219,7 @@ def backup(context: Context, name: str, output: Path, key: Path | None) -> Text:
     store.write(output, data)
     result = Text(f"Backed up the operator {name} to {one_line(str(output), 200)}.")
     if key is None:
-        result.warn("the file holds secret keys and is not encrypted: --key encrypts it.")
+        result.warn("the file contains secret keys and is not encrypted. Use --key to encrypt the backup.")
     return result
 
 
@@ -326,7 +326,7 @@ def remove_key(context: Context, name: str | None, key: str | None, force: bool)
     public_keys = operator.nats.get("signing_keys") or []
     if key not in public_keys:
         raise CommandError(
-            f"The operator {operator.name} has no such signing key.",
+            f"The operator {operator.name} does not have that signing key.",
             f"To list its keys, run: {command('%nats auth operator keys ls', operator.name)}",
         )
     require_force(
@@ -336,7 +336,7 @@ def remove_key(context: Context, name: str | None, key: str | None, force: bool)
     )
     if operator.strict and len(public_keys) == 1:
         raise CommandError(
-            f"The operator {operator.name} requires signing keys, and this is its last one.",
+            f"The operator {operator.name} requires a signing key, so its last one cannot be removed.",
             f"Add another key first: {command('%nats auth operator keys add', operator.name)}",
         )
     public_keys.remove(key)

@@ -154,7 +154,7 @@ def info(context: Context, account: str | None, key: str | None, operator: str |
 @ACCOUNT_ARGUMENT
 @OPERATOR
 def list_roles(context: Context, account: str | None, operator: str | None) -> KeyedRows:
-    """List the roles of an account."""
+    """List an account's roles."""
     owner = find_account(operator, account)
     rows = [
         [
@@ -178,7 +178,7 @@ def list_roles(context: Context, account: str | None, operator: str | None) -> K
 @OPERATOR
 @FORCE
 def rm(context: Context, account: str | None, key: str | None, operator: str | None, force: bool) -> Text:
-    """Remove a role or a plain signing key. Its users are rejected once the account is pushed."""
+    """Remove a role or a plain signing key. Users signed with it are rejected once the account is pushed."""
     owner = find_account(operator, account)
     if key is None:
         raise CommandError("Specify a role.", available_hint(_key_names(owner)))

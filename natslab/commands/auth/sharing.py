@@ -137,7 +137,7 @@ def _apply_export_flags(export: dict[str, Any], flags: dict[str, Any]) -> dict[s
 def edit_export(
     context: Context, subject: str, account: str | None, operator: str | None, **flags: Any
 ) -> ClaimsInfo:
-    """Change the settings of an export."""
+    """Change an export's settings."""
     owner = find_account(operator, account)
     export = _apply_export_flags(_find_entry(owner, "exports", subject), flags)
     if "advertise" in context.explicit:
@@ -184,15 +184,18 @@ def add_import(
         ]
         if len(exporters) != 1:
             raise CommandError(
-                "The exporting account could not be determined.",
-                f"Specify it with --source NAME. {available_hint(peer.name for peer in peers)}",
+                "The account to import from is unclear, because "
+                f"{'more than one' if exporters else 'no other'} account exports this subject.",
+                "Specify the exporting account with --source NAME. "
+                f"{available_hint(peer.name for peer in peers)}",
             )
         source = exporters[0].name
     if not keys.is_public(source, "account"):
         source = owner.operator.account(source).subject
     if source == owner.subject:
         raise CommandError(
-            f"{owner.name} cannot import from itself.", "Specify a different account with --source."
+            f"The account {owner.name} cannot import from itself.",
+            "Specify a different account with --source.",
         )
     if traceable and service:
         notices.warn(
@@ -229,7 +232,7 @@ def edit_import(
     traceable: bool,
     operator: str | None,
 ) -> ClaimsInfo:
-    """Change the settings of an import."""
+    """Change an import's settings."""
     owner = find_account(operator, account)
     entry = _find_entry(owner, "imports", subject)
     if local:
@@ -343,7 +346,7 @@ def import_info(
 @ACCOUNT_ARGUMENT
 @OPERATOR
 def list_exports(context: Context, account: str | None, operator: str | None) -> Rows:
-    """List the exports of an account."""
+    """List an account's exports."""
     return _make_table(find_account(operator, account), "exports")
 
 
@@ -351,7 +354,7 @@ def list_exports(context: Context, account: str | None, operator: str | None) ->
 @ACCOUNT_ARGUMENT
 @click.argument("operator", required=False)
 def list_imports(context: Context, account: str | None, operator: str | None) -> Rows:
-    """List the imports of an account."""
+    """List an account's imports."""
     return _make_table(find_account(operator, account), "imports")
 
 

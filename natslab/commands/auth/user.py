@@ -74,9 +74,7 @@ def _find_user(account: Account, name: str | None) -> User:
 )
 @click.argument("name")
 @ACCOUNT_ARGUMENT
-@flag(
-    "--key", help="sign the user with this role, which sets its permissions, or with this public signing key"
-)
+@flag("--key", help="role (which sets the user's permissions) or public signing key to sign the user with")
 @OPERATOR
 @_USER_FLAGS
 @FORCE
@@ -118,7 +116,7 @@ def edit(
     credential: Path | None,
     **flags: Any,
 ) -> ClaimsInfo:
-    """Change the specified settings of a user. Only new credentials files include the changes."""
+    """Change a user's settings. The changes apply only to credentials files created afterwards."""
     user = _find_user(find_account(operator, account), name)
     _apply_flags(user, flags, context.explicit, no_tags)
     _warn_of_unused_flags(user, context.explicit)
@@ -212,7 +210,7 @@ def _make_result(user: User) -> ClaimsInfo:
 @OPERATOR
 @switch("--names", help="show only the names")
 def list_users(context: Context, account: str | None, operator: str | None, names: bool) -> KeyedRows | Names:
-    """List the users of an account."""
+    """List an account's users."""
     owner = find_account(operator, account)
     members = owner.users()
     empty = f"The account {owner.name} has no user."

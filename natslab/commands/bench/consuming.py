@@ -36,7 +36,7 @@ _CONSUMER_FLAGS = combine_flags(
         "--consumer",
         default=_DEFAULT_CONSUMER,
         show_default=True,
-        help="consumer to use; the default one is created for the run and then deleted",
+        help="consumer to use; by default, a consumer is created for the run and then deleted",
     ),
     BATCH,
     flag(
@@ -57,7 +57,7 @@ _CONSUMER_FLAGS = combine_flags(
 @PURGE
 @_FILTER
 async def ordered(context: Context, **flags: Any) -> Measured:
-    """Benchmark ordered consumers: each client reads the whole stream, without acks, detecting gaps."""
+    """Benchmark ordered consumers: each client reads the whole stream without acks and checks for gaps."""
     stream = check_name(flags["stream"], "stream")
     async with context.jetstream(named=False) as api:
         counter = StreamCounter(api, stream)
@@ -187,7 +187,10 @@ def _read_result(
     file.
     """
     if not any(meter.count for meter in meters):
-        raise ClientError(f"{stream} has no messages to read.", f"Publish some first: {_PUBLISH_COMMAND}")
+        raise ClientError(
+            f"The stream {stream} has no messages to read.",
+            f"Publish some messages first: {_PUBLISH_COMMAND}",
+        )
 
     def summarize(count: int) -> str:
         """Return "N messages read from STREAM", with the planned total if fewer were read."""
@@ -222,7 +225,7 @@ async def _run_direct_get_bench(context: Context, run: str, flags: dict[str, Any
         await counter.begin(hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
         if not counter.config.get("allow_direct"):
             raise ClientError(
-                f"{stream} does not allow direct gets.",
+                f"The stream {stream} does not allow direct gets.",
                 f"To enable them, run: %js stream edit {quoted(stream)} --allow-direct",
             )
         counter.require_messages(flags["msgs"], _PUBLISH_COMMAND)

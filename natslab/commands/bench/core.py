@@ -81,9 +81,9 @@ async def pub(context: Context, **flags: Any) -> Measured:
 async def sub(context: Context, **flags: Any) -> Receiving:
     """Subscribe in the background and measure how fast messages arrive.
 
-    Publish to the subject next, with %nats bench pub SUBJECT. Each client receives every message. The time is
-    measured from the first message to the last, and the result is available from the returned handle once all
-    messages have arrived.
+    After starting this, publish to the subject with %nats bench pub SUBJECT. Each client receives every
+    message. The time is measured from the first message to the last, and the result is available from the
+    returned handle once all messages have arrived.
     """
     job = BenchJob(context, "sub", flags, shared=False)
     subject = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")

@@ -68,7 +68,8 @@ STORAGE_FLAGS = combine_flags(
         "--maxbytes",
         type=SIZE,
         default="1GB",
-        help="maximum size of the stream or bucket; if omitted, limited to the lab's available storage",
+        help="maximum size of the stream or bucket; the default is reduced to fit the lab's available "
+        "storage",
     ),
 )
 SLEEP = flag("--sleep", type=DURATION, default="0s", help="pause between messages")

@@ -82,7 +82,7 @@ class Latency(Result):
     ),
     wire=lambda context: ["(to the second server) SUB _INBOX.… 1", f"PUB _INBOX.… {context.values['size']}"],
 )
-@flag("--server-b", required=True, help="lab name or URL of the receiving server")
+@flag("--server-b", required=True, help="receiving server, as a URL or the name of a lab server")
 @flag("--size", type=Number(8), default="8", show_default=True, help="message size in bytes")
 @flag("--rate", type=Number(1, 100_000), default="1000", show_default=True, help="messages per second")
 @flag("--duration", type=DURATION, default="5s", show_default=True, help="how long to run")
@@ -94,8 +94,8 @@ async def latency(
     count = round(rate * duration)
     if not 0 < count <= _MAX_MESSAGES:
         raise CommandError(
-            f"{rate:,} messages per second for {duration:g} s is {count:,} messages, but the total must be "
-            f"between 1 and {_MAX_MESSAGES:,}.",
+            f"At {rate:,} messages per second for {duration:g} s, the test would send {count:,} messages, "
+            f"but the total must be between 1 and {_MAX_MESSAGES:,}.",
             "Change --rate or --duration.",
         )
     first = BenchServer(context)
@@ -112,7 +112,8 @@ async def latency(
                 clients.append(RawClient(server.host, server.port, login, context.timeout))
             if size > (max_payload := clients[0].info.get("max_payload", 0)):
                 raise BenchError(
-                    f"The server's maximum payload is {max_payload:,} bytes.", "Use a smaller --size."
+                    f"The message size exceeds the server's maximum payload of {max_payload:,} bytes.",
+                    "Use a smaller --size.",
                 )
             return measure(clients[0], clients[1], size, rate, count, stopped)
         finally:

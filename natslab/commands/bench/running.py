@@ -36,7 +36,7 @@ class BenchServer:
     def __init__(self, context: Context) -> None:
         flags = context.common
         if flags.get("socks_proxy"):
-            raise CommandError("bench cannot connect through a proxy.", "Omit --socks-proxy.")
+            raise CommandError("Benchmarks cannot connect through a proxy.", "Omit --socks-proxy.")
         self.name = ""
         if context.is_external and flags.get("server_url"):
             address = _first_reachable(context.addresses(), context.timeout)
@@ -79,7 +79,7 @@ def _first_reachable(addresses: list[Address], timeout: float) -> Address:
     So the last is returned if no other accepts. Raises ClientError if the first is a WebSocket address.
     """
     if addresses[0].websocket:
-        raise ClientError("bench cannot connect over WebSocket.", "Use a nats:// or tls:// address.")
+        raise ClientError("Benchmarks cannot connect over WebSocket.", "Use a nats:// or tls:// address.")
     for address in addresses[:-1]:
         with contextlib.suppress(OSError), socket.create_connection((address.host, address.port), timeout):
             return address
@@ -257,18 +257,21 @@ def _planned_messages(flags: dict[str, Any]) -> int:
     msgs: int = flags["msgs"]
     rate, secs = flags.get("throughput", 0), flags.get("duration", 0.0)
     if secs and not rate:
-        raise CommandError("--duration needs --throughput.", "For example: --throughput 50000 --duration 10s")
+        raise CommandError(
+            "--duration can only be used with --throughput.", "For example: --throughput 50000 --duration 10s"
+        )
     if secs:
         msgs = round(rate * secs)
         if not msgs:
             raise CommandError(
-                f"{secs:g} s is too short to send even one message.", "Use a longer --duration."
+                f"At this rate, a duration of {secs:g} s is too short to send even one message.",
+                "Use a longer --duration.",
             )
     estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
     if estimate > _MAX_SECONDS:
         raise CommandError(
             f"This run would take {format_ns(int(estimate) * 10**9)}, but the limit is one hour.",
-            "Reduce --msgs.",
+            "Send fewer messages with --msgs.",
         )
     return msgs
 

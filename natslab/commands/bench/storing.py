@@ -118,7 +118,7 @@ async def _run_publish_bench(context: Context, run: str, flags: dict[str, Any]) 
             counter.require_subject(flags["subject"] + (".0" if flags["multisubject"] else ""))
         if run in _REQUIRED_FEATURES and not counter.config.get(_REQUIRED_FEATURES[run][0]):
             raise ClientError(
-                f"{stream} does not accept {run.removeprefix('js-pub-')} batches.",
+                f"The stream {stream} does not accept {run.removeprefix('js-pub-')} batches.",
                 "To enable them, run: "
                 f"{command('%js stream edit', stream, flags=f'{_REQUIRED_FEATURES[run][1]} -f')}",
             )

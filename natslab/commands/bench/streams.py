@@ -69,7 +69,8 @@ class StreamCounter:
         if not any(matches(pattern, subject) for pattern in subjects):
             captured = join_names(map(one_line, subjects))
             raise ClientError(
-                f"{self.stream} does not capture {one_line(subject)}. It captures {captured}.",
+                f"The stream {self.stream} does not capture the subject {one_line(subject)}. It captures "
+                f"{captured}.",
                 "Use a matching subject, or create another stream with --stream and --create.",
             )
 
@@ -78,10 +79,18 @@ class StreamCounter:
         stored = self.state["messages"]
         if stored < count:
             raise ClientError(
-                f"{self.stream} has {pluralize(stored, 'message')}, but the benchmark needs {count:,}.",
-                f"Use --msgs {stored}, or publish more: {publish}"
+                (
+                    f"The stream {self.stream} has only {pluralize(stored, 'message')}, but the benchmark "
+                    f"needs {count:,}."
+                    if stored
+                    else (
+                        f"The stream {self.stream} is empty, but the benchmark needs "
+                        f"{pluralize(count, 'message')}."
+                    )
+                ),
+                f"Use --msgs {stored}, or publish more messages: {publish}"
                 if stored
-                else f"Publish some first: {publish}",
+                else f"Publish some messages first: {publish}",
             )
 
     def compare_counts(

@@ -57,12 +57,12 @@ def _optional_switch(name: str, help: str) -> Callable[[F], F]:
 #: Each flag, with letters for the commands that accept it: k(v), o(bject); a(dd), e(dit).
 _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
     ("koae", flag("--description", help="description of the bucket")),
-    ("kae", flag("--history", type=_COUNT, default=DefaultInt(1), help=("number of revisions "
-"to keep per key"))),
+    ("kae", flag("--history", type=_COUNT, default=DefaultInt(1),
+                 help="number of revisions to keep per key")),
     ("koa", flag("--storage", type=click.Choice(["file", "f", "memory", "m"]), help="storage type")),
     ("koae", flag("--ttl", type=NANOS, help="remove entries older than this")),
-    ("kae", flag("--marker-ttl", type=NANOS, help=("how long to keep the marker for "
-"an expired key; also enables create --ttl"))),
+    ("kae", flag("--marker-ttl", type=NANOS,
+                 help="how long to keep the marker for an expired key; required for `kv create --ttl`")),
     ("koae", flag("--replicas", type=_COUNT, default=DefaultInt(1), help="number of replicas")),
     ("kae", flag("--max-value-size", type=MESSAGE_SIZE, help="maximum size of a value")),
     ("koae", flag("--max-bucket-size", type=SIZE, help="maximum size of the bucket")),
@@ -119,7 +119,7 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
     from_body = dict(settings)
     if settings.get("bucket", bucket) != bucket:
         raise CommandError(
-            f"The command names the bucket {bucket}, but the configuration names {settings['bucket']}.",
+            f"The bucket name is {bucket} in the command but {settings['bucket']} in the configuration.",
             "Remove one of the two names.",
         )
     for flag_name, field in _FLAG_FIELDS.items():

@@ -28,7 +28,7 @@ from natslab.errors import ClientError, CommandError
 COUNTER = NATS.group(
     "counter",
     "ctr",
-    help="Work with counters: subjects whose stream adds up the increments published to them.",
+    help="Work with counters: subjects on which a stream keeps a running total of published increments.",
 )
 
 STREAM = flag("--stream", help="stream name; if omitted, the stream is looked up by subject")
@@ -137,7 +137,8 @@ def _check_counter_subject(subject: str) -> None:
     check_subject(subject)
     if any(token in ("*", ">") for token in subject.split(".")):
         raise CommandError(
-            f"{one_line(subject, 60)} contains a wildcard, but a counter is a single subject.",
+            f"{one_line(subject, 60)} contains a wildcard, but a counter must be identified by a literal "
+            "subject.",
             "To list the counters, run: %js counter ls",
         )
 
@@ -154,8 +155,8 @@ async def _fetch_last(context: Context, subject: str, stream: str | None) -> tup
         message = await StreamReader(api, config).last(subject)
     if message is None:
         raise ClientError(
-            f"There is no counter {one_line(subject, 60)} in stream {config['name']} yet.",
-            f"To start it, run: {command('%js counter incr', one_line(subject, 60), 1)}",
+            f"The counter {one_line(subject, 60)} does not exist in stream {config['name']} yet.",
+            f"To create it, run: {command('%js counter incr', one_line(subject, 60), 1)}",
         )
     return str(config["name"]), message
 
@@ -174,7 +175,7 @@ async def _fetch_last(context: Context, subject: str, stream: str | None) -> tup
 @click.argument("subject")
 @STREAM
 async def get(context: Context, subject: str, stream: str | None) -> Count:
-    """Show the value of a counter."""
+    """Show a counter's value."""
     name, message = await _fetch_last(context, subject, stream)
     value = _parse_value(message, name)
     return Count(str(value), name, subject, value, message.seq)
@@ -289,7 +290,7 @@ async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
 @STREAM
 @switch("--json", help="show the result as JSON")
 async def ls(context: Context, subject: str | None, stream: str | None) -> Result:
-    """List the counters of a stream, with their values."""
+    """List a stream's counters and their values."""
     if subject is not None:
         check_subject(subject, wildcards=True)
     async with context.jetstream() as api:

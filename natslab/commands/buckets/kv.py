@@ -106,7 +106,7 @@ def read_value(context: Context, value: str | None) -> bytes:
     if context.body is None and value is None and not empty_pipe:
         cell_magic = f"%%js {context.text.removeprefix('nats ')}"
         raise CommandError(
-            "No value was given.", f"Put it after the key, or in the cell body of {cell_magic}"
+            "No value was given.", f"Put the value after the key, or in the cell body of {cell_magic}"
         )
     return shell_words.encode_payload(context.body if context.body is not None else value or "")
 
@@ -157,7 +157,7 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 @config_options("k", "e")
 @switch("--force", "-f", help="apply the change even if it removes values")
 async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **flags: Any) -> Change:
-    """Change the specified settings of a bucket. A change that removes values needs -f."""
+    """Change a bucket's settings. Changes that would remove values require -f."""
     async with open_bucket(context, bucket) as kv:
         config = apply_kv(kv.config, bucket, read_settings("k", bucket, context.body, flags))
         if no_mirror:
@@ -454,7 +454,7 @@ async def revert(context: Context, bucket: str, key: str, revision: int, force: 
     "status",
     example="%js kv info CONFIG",
     records="",
-    why="Requests the info of the bucket's stream, which contains its configuration and state.",
+    why="Requests information about the bucket's stream, including its configuration and state.",
     wire=_explain_info,
 )
 @click.argument("bucket", required=False)
@@ -498,7 +498,7 @@ async def info(context: Context, bucket: str | None) -> BucketInfo:
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without an entry",
+    help="stop after this long without an entry; with --count, the maximum time to wait",
 )
 async def watch(
     context: Context,
@@ -602,7 +602,7 @@ def _list_buckets(streams: list[dict[str, Any]], only_names: bool) -> Listing:
 @click.argument("bucket")
 @FORCE
 async def compact(context: Context, bucket: str, force: bool) -> Text:
-    """Remove the old revisions and markers of deleted keys. Markers under 30 minutes old are kept."""
+    """Remove the old revisions and markers of deleted keys. Markers less than 30 minutes old are kept."""
     async with open_bucket(context, bucket) as kv:
         require_force(
             force,

@@ -117,7 +117,7 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 @config_options("o", "e")
 @switch("--force", "-f", help="apply the change even if it removes objects")
 async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
-    """Change the specified settings of an object store. A change that removes objects needs -f."""
+    """Change an object store's settings. Changes that would remove objects require -f."""
     async with open_store(context, bucket) as objects:
         config = apply_object(objects.config, read_settings("o", bucket, context.body, flags))
         await refuse_data_loss(objects.api, objects.info, config, f"object store {bucket}", force)
@@ -175,11 +175,15 @@ async def put(
     from_stdin = file is None and context.body is None and frontend.streams_output() and sys.stdin is not None
     if from_stdin and name is None:
         raise CommandError(
-            "An object from standard input needs a name.", "Add --name NAME, or specify a file."
+            "An object read from standard input needs a name.", "Add --name NAME, or specify a file."
         )
     if (file is None) == (context.body is None) and not from_stdin:
         raise CommandError(
-            ("No file was given." if file is None else "Both a file and the cell body were given."),
+            (
+                "No file was given."
+                if file is None
+                else "The content was given both as a file and in the cell body."
+            ),
             "Either specify a file, or put the content in the cell body and add --name.",
         )
     if name is None and file is None:
@@ -335,7 +339,8 @@ def _output_path(entry: ObjectInfo, output: Path | None) -> Path:
     name = entry.name.replace("\\", "/").rpartition("/")[2]
     if name in ("", ".", "..") or not name.isprintable():
         raise CommandError(
-            f"{one_line(entry.name, 60)!r} is not a valid file name.", "Specify one with --output FILE."
+            f"The object name {one_line(entry.name, 60)!r} cannot be used as a file name.",
+            "Specify a file name with --output FILE.",
         )
     return (output or Path()) / name
 
@@ -412,7 +417,7 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
     "i",
     example="%js object info FILES model.bin",
     records="",
-    why="Requests the info of the bucket's stream, which contains its configuration and state.",
+    why="Requests information about the bucket's stream, including its configuration and state.",
     wire=_explain_info,
 )
 @click.argument("bucket", required=False)
@@ -509,7 +514,7 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without an entry",
+    help="stop after this long without an entry; with --count, the maximum time to wait",
 )
 async def watch(context: Context, bucket: str, count: int | None, wait: float | None) -> ObjectWatch:
     """Watch an object store for changes in the background.

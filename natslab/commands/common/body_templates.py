@@ -93,7 +93,8 @@ class Template:
             low, high = sorted(map(_parse_length, args))
             if high > _MAX_EXPANSION:
                 raise CommandError(
-                    f"{{{{Random {args[0][:20]} {args[1][:20]}}}}} would be longer than 8 MiB.",
+                    f"The template {{{{Random {args[0][:20]} {args[1][:20]}}}}} would expand to more than "
+                    "8 MiB.",
                     "Use a smaller length.",
                 )
             return lambda _c, _r: _random_text(low, high)

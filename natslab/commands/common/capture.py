@@ -216,7 +216,7 @@ class AuditArchive:
         kind = (ACCOUNT_ARTIFACTS if account else SERVER_ARTIFACTS).get(endpoint)
         if kind is None:
             raise CommandError(
-                f"Archives do not contain {endpoint} data for servers.",
+                f"Audit archives do not contain the servers' {endpoint} data.",
                 "Omit --archive to query the servers directly.",
             )
         by_server: dict[tuple[str, str], dict[str, Any]] = {}

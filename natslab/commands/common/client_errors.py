@@ -66,7 +66,7 @@ def translate_error(
         operation = "publish to" if denied[1].lower() == "publish" else "subscribe to"
         return ClientError(
             f"This user is not allowed to {operation} {denied[2]}.",
-            "Check its permissions with %nats account info, or connect as another user.",
+            "Check the user's permissions with %nats account info, or connect as another user.",
         )
     if isinstance(
         error, (nats.errors.ConnectionClosedError, nats.errors.StaleConnectionError, ConnectionResetError)
@@ -83,14 +83,14 @@ def translate_error(
         )
     if isinstance(error, nats.errors.OutboundBufferLimitError):
         return ClientError(
-            f"{action}: {server} is not connected and the client's buffer is full.",
+            f"{action}: the client is disconnected from {server}, and its outgoing buffer is full.",
             "Check the server with %natslab status.",
         )
     if isinstance(error, (nats.errors.TimeoutError, TimeoutError, asyncio.TimeoutError)):
         waited = f" within {timeout:g} s" if timeout else ""
         return Timeout(
             f"{action}: {server} did not respond{waited}.",
-            "It may be frozen or down. Check with %natslab status, or wait longer with --timeout.",
+            "The server may be frozen or down. Check with %natslab status, or wait longer with --timeout.",
         )
     if isinstance(error, ConnectionRefusedError) or "connect call failed" in str(error).lower():
         return ClientError(

@@ -265,7 +265,8 @@ def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
     if "apiVersion" in config:
         raise CommandError(
             f"This is a Kubernetes resource, not a plain {noun} configuration.",
-            "Use only the contents of its spec, with the server's field names: max_age, not maxAge.",
+            "Use only the contents of its spec section, with the server's field names (for example, "
+            "max_age instead of maxAge).",
         )
     if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
         config = config["config"]
@@ -365,7 +366,7 @@ def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
         return converted
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
         raise CommandError(
-            f"{path}: {value} would be read as nanoseconds, as in the server's JSON.",
+            f"{path}: {value} has no unit, so it would be interpreted as nanoseconds.",
             f"Add a unit, for example: {value}s",
         )
     if isinstance(kind, Choice) and isinstance(value, str):

@@ -31,7 +31,7 @@ async def pick_consumer(
         return stream, candidates[0]
     if not candidates:
         raise CommandError(
-            f"{stream} has no consumers.",
+            f"The stream {stream} has no consumers.",
             "To create one, run: "
             f"{command('%js consumer add', stream, 'billing', flags='--pull --defaults')}",
         )

@@ -263,7 +263,9 @@ class Context:
         been detached, and CommandError for --on.
         """
         if attached.tape.over:
-            raise LabError(f"{attached.name} is no longer attached.", "Attach it again: %natslab attach")
+            raise LabError(
+                f"natslab is no longer attached to {attached.name}.", "Attach it again: %natslab attach"
+            )
         if self.common.get("on"):
             raise CommandError(
                 f"--on selects a lab server, but {attached.name} is an external system.", "Omit --on."
@@ -295,7 +297,7 @@ class Context:
         if not client.is_connected:
             raise ClientError(
                 f"The connection to {self.target_name} was lost.",
-                "Use %natslab status to see when it has been restored.",
+                "Use %natslab status to check whether the connection has been restored.",
             )
         before = client.last_error
         try:
@@ -315,8 +317,8 @@ class Context:
         chosen = self.common.get("as_name") or self.common.get("connection_name") or default
         if not chosen.isprintable() or len(chosen) > 100:
             raise CommandError(
-                "That name cannot be used for a connection.",
-                "Use a short, printable name, for example: --as audit",
+                "The connection name is too long or contains unprintable characters.",
+                "Use at most 100 printable characters, for example: --as audit",
             )
         return str(chosen)
 
@@ -427,8 +429,9 @@ class Context:
         if self.attached is not None and self._same_login:
             if (observer := self.attached.survey.system) is None:
                 raise ClientError(
-                    f"This command needs the system account, but {self.target_name} was attached without it.",
-                    "Attach again and supply system account credentials with --system CONTEXT.",
+                    f"This command needs the system account, but {self.target_name} was attached without "
+                    "system account credentials.",
+                    "Attach again, and supply those credentials with --system CONTEXT.",
                 )
             async with self._borrow(observer.client) as shared:
                 yield shared
@@ -474,7 +477,11 @@ class Context:
         try:
             servers = self.lab.fleet.servers
         except LabError as e:
-            return None if self.is_external else LabError("The lab went down while the command ran.", e.hint)
+            return (
+                None
+                if self.is_external
+                else LabError("The lab stopped while the command was running.", e.hint)
+            )
         if self.is_external:
             return None
         on = self.common.get("on")
@@ -489,8 +496,8 @@ class Context:
             if server.state == "frozen":
                 return ServerError(
                     f"{server.name} is frozen and is not responding.",
-                    f"Resume it with %natslab thaw {server.name}. Anything already sent may still be "
-                    "processed then.",
+                    f"Resume it with %natslab thaw {server.name}. Anything that was already sent may be "
+                    "processed once it resumes.",
                 )
         return None
 
@@ -531,7 +538,8 @@ class Context:
         server = address.url
         if isinstance(error, ImportError):
             return ClientError(
-                f"{server} is a WebSocket address, which requires aiohttp.", "Run: pip install aiohttp"
+                f"{server} is a WebSocket address, and WebSocket connections require the aiohttp package.",
+                "Install it with: pip install aiohttp",
             )
         if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
             server = self.target_name

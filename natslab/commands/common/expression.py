@@ -91,7 +91,7 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
         except RecursionError:
             raise CommandError(
                 f"The condition {text[:60]!r} cannot be evaluated: it chains too many operations.",
-                "Shorten it. For example, `x in [...]` can replace many comparisons.",
+                "Shorten the condition. For example, one `x in [...]` can replace many comparisons.",
             ) from None
         except (TypeError, ValueError, ArithmeticError, re.error) as e:
             raise CommandError(
@@ -100,7 +100,8 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
             ) from None
         if not isinstance(result, bool):
             raise CommandError(
-                f"The condition {text[:60]!r} does not evaluate to true or false.", "Compare it with a value."
+                f"The condition {text[:60]!r} does not evaluate to true or false.",
+                "Use a comparison operator, such as == or >.",
             )
         return result
 

@@ -254,9 +254,12 @@ def common_flags() -> list[click.Parameter]:
         opt("--context", help="use this context, by name or .json file; see `nats context`"),
         boolean("trace", help="show the API requests and replies"),
         click.Option(
-            ["--no-context"], is_flag=True, default=False, help="ignore the selected context (in a terminal)"
+            ["--no-context"],
+            is_flag=True,
+            default=False,
+            help="ignore the selected context (applies only in a terminal)",
         ),
-        opt("--as", "as_name", help="run the command as the lab client with this name"),
+        opt("--as", "as_name", help="run the command as a lab client with this name"),
         opt("--on", help="connect to this lab server"),
         click.Option(
             ["--force", "-f"],

@@ -186,6 +186,6 @@ def _check_transferable(raft: Leadership, name: str, preferred: str | None, repl
         )
     if preferred is not None and preferred not in raft.peers:
         raise CommandError(
-            f"{one_line(preferred, 40)} has no replica of {name}, so it cannot become the leader.",
+            f"{one_line(preferred, 40)} does not hold a replica of {name}, so it cannot become the leader.",
             available_hint(raft.peers),
         )

@@ -27,7 +27,7 @@ def file_path(location: Path | str, flag: str) -> Path:
     """
     scheme = scheme_of(location)
     if scheme not in ("", "file"):
-        raise ClientError(f"--{flag} cannot be read from a {scheme}: URI.", "Specify a file.")
+        raise ClientError(f"--{flag} does not accept {scheme}: URIs.", "Specify a file path instead.")
     path = _expand_path(str(location)[len("file://") :] if scheme else str(location), flag)
     if not os.path.isfile(path):
         raise ClientError(f"The file {path[:300]!r} (--{flag}) does not exist.", "Check the file name.")
@@ -54,7 +54,8 @@ def _expand_path(path: str, flag: str) -> str:
     unset = [match[0] for match in _VARIABLE.finditer(path) if not os.environ.get(match[1] or match[2])]
     if unset and not os.path.isfile(expanded):
         raise ClientError(
-            f"The file {path[:300]!r} (--{flag}) was not found because {unset[0][:60]} is not set.",
+            f"The file {path[:300]!r} (--{flag}) was not found because the environment variable "
+            f"{unset[0][:60]} is not set.",
             "Set the variable, or use the full path.",
         )
     return expanded
@@ -66,7 +67,10 @@ def read_file(path: Path) -> str:
         return decode_text(read_bytes(path, MB))
     except (OSError, LimitError) as error:
         reason = getattr(error, "strerror", None) or error
-        raise ClientError(f"{str(path)!r} cannot be read: {reason}.", "Check the file.") from None
+        raise ClientError(
+            f"{str(path)!r} cannot be read: {reason}.",
+            "Check that the path is correct and that the file is readable and no larger than 1 MB.",
+        ) from None
     except ValueError:
         raise ClientError(
             f"{str(path)!r} is not a text file.", "Specify the file that contains the credentials."
@@ -84,8 +88,8 @@ def read(location: Path | str, flag: str) -> str:
         name = text.partition("://")[2]
         if not (name.isprintable() and os.environ.get(name)):
             raise ClientError(
-                f"--{flag} is read from the variable {name[:60]!r}, which is not set.",
-                "Set it in the environment.",
+                f"--{flag} refers to the environment variable {name[:60]!r}, which is not set.",
+                "Set the variable and try again.",
             )
         return os.environ[name]
     if scheme == "data":
@@ -103,7 +107,8 @@ def read(location: Path | str, flag: str) -> str:
     if scheme == "op":
         raise ClientError(
             f"--{flag} refers to a 1Password secret (op://), which natslab cannot read.",
-            "Put it in an environment variable with `op read` or `op run`, and use env://NAME.",
+            "Load the secret into an environment variable with `op read` or `op run`, and refer to it as "
+            "env://NAME.",
         )
     return read_file(file_path(location, flag))
 

@@ -94,7 +94,8 @@ def _read_keys(kind: str, flags: Mapping[str, Any]) -> dict[str, str]:
         token = parse_creds(locations.read_secret(flags["jwt"], "jwt"))[0]
         if not token:
             raise ClientError(
-                "--jwt is not a JWT.", "Pass the JWT itself (eyJ…), or its file as file://PATH."
+                "The value given for --jwt is not a valid JWT.",
+                "Pass either the JWT itself (eyJ…) or a file that contains it (file://PATH).",
             )
         if not flags.get("seed"):
             return {"jwt": token}  # a bearer token

@@ -28,11 +28,14 @@ def check_name(name: str, noun: str) -> str:
         char = {" ": "a space", ".": "a dot", "\t": "a tab"}.get(match[0], repr(match[0]))
         raise CommandError(
             f"{name[:60]!r} is not a valid {noun} name because it contains {char}.",
-            f"Use only letters, digits, - and _{', for example: ' + suggestion if suggestion else '.'}",
+            "Use only letters, digits, hyphens and "
+            f"underscores{', for example: ' + suggestion if suggestion else '.'}",
         )
     if (length := len(name.encode())) > _MAX_BYTES:
         unit = "characters" if name.isascii() else "bytes"
-        raise CommandError(f"The {noun} name is too long ({length} {unit}).", f"Use at most {_MAX_BYTES}.")
+        raise CommandError(
+            f"The {noun} name is too long ({length} {unit}).", f"Use at most {_MAX_BYTES} {unit}."
+        )
     return name
 
 
@@ -44,7 +47,7 @@ def is_internal(stream: str) -> bool:
 def all_streams_flag() -> list[click.Parameter]:
     """Return, in a list, the --all flag that a group shares; its commands pass it to `pick_stream`."""
     return [
-        click.Option(["--all/--no-all", "-a"], default=False, help="include the streams that back buckets")
+        click.Option(["--all/--no-all", "-a"], default=False, help="include the streams that store buckets")
     ]
 
 

@@ -635,8 +635,9 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
         add_command = ctx.parent.command.find("add") if ctx and ctx.parent and name == "edit" else None
         if add_command is not None and any(option in p.opts for p in add_command.params):
             return CommandError(
-                f"{option} can only be set at creation and cannot be changed.",
-                f"Create a new one instead. See: %{path.removesuffix('edit')}add --help",
+                f"{option} can only be set when the resource is created.",
+                f"To use a different value, create a new resource. See: %{path.removesuffix('edit')}add "
+                "--help",
                 option,
             )
         suggestions = _suggest_flag(command, option)
@@ -680,7 +681,7 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
         )
     if isinstance(error, click.ClickException):
         return CommandError(f"{name}: {_as_sentence(error.message)}", hint)
-    return CommandError(f"{_short_repr(' '.join(args))} cannot be parsed.", hint)
+    return CommandError(f"The arguments {_short_repr(' '.join(args))} cannot be parsed.", hint)
 
 
 def _command_names(root: Group, args: list[str]) -> list[str]:

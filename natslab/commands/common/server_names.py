@@ -138,7 +138,8 @@ def pick_server(spec: str | None, states: tuple[str, ...] = ()) -> ServerRef:
         return ServerRef(lab.server(candidates[0]), f"which was {state}")
     if len(candidates) > 1:
         raise CommandError(
-            f"More than one server qualifies: {join_names(candidates)} are {format_states(lab, candidates)}.",
+            f"No server was specified, and there is more than one candidate: {join_names(candidates)} are "
+            f"{format_states(lab, candidates)}.",
             "Specify one of them.",
         )
     raise CommandError("Specify a server.", available_hint(lab.fleet.servers))

@@ -95,7 +95,8 @@ def _tokenize(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
         if c == "\\":
             if i == len(text):
                 raise CommandError(
-                    "The command ends with a backslash.", "Remove it, or write two for a literal backslash."
+                    "The command ends with a backslash.",
+                    "Remove the backslash, or write two for a literal backslash.",
                 )
             if text.startswith("\r\n", i):
                 i += 1
@@ -173,8 +174,8 @@ def _unclosed_quote_error(quote: str, rest: str) -> CommandError:
     name = "single" if quote == "'" else "double"
     return CommandError(
         f"The {name} quote before {_excerpt(rest)} is never closed.",
-        f"Close it with {quote}. If the text contains an apostrophe, wrap it in double quotes or put it in "
-        "the cell body of %%nats pub SUBJECT",
+        f"Add the closing quote ({quote}). If the text contains an apostrophe, wrap the text in double "
+        "quotes, or send it in the cell body of %%nats pub SUBJECT",
     )
 
 
@@ -321,7 +322,7 @@ def _evaluate(code: str, names: Mapping[str, Any]) -> Any:
         missing = isinstance(e, NameError)
         raise CommandError(
             f"{{={code}}} raised {type(e).__name__}: {e}.",
-            "Run the cell that defines the name first."
+            "First run the cell that defines this variable."
             if missing
             else "Try the expression in a separate cell first.",
         ) from None

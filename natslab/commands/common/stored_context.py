@@ -98,7 +98,7 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     except ValueError:
         content = None
     if not isinstance(content, dict):
-        raise CommandError(f"{path} is not a valid JSON object.", remedy)
+        raise CommandError(f"{path} does not contain a valid JSON object.", remedy)
     # Go matches the names of fields in any case.
     types = {**dict.fromkeys((*FIELDS.values(), "description", "nsc"), str), "tls_first": bool}
     fields = {(key.lower() if key.lower() in types else key): value for key, value in content.items()}

@@ -96,7 +96,7 @@ def _disk_full_error(context: Context, error: NatslabError) -> NatslabError | No
     for server in context.lab.fleet.servers.values():
         store = server.config.store
         if store.exists() and shutil.disk_usage(store).free < MIN_FREE_BYTES:
-            message = f"The disk of {server.name} is full, so nothing more can be stored."
+            message = f"The disk on {server.name} is full, so nothing more can be stored."
             return type(error)(message, f"Free some space on the disk that holds {store}, then try again.")
     return None
 

@@ -92,7 +92,7 @@ def _reset_body(sequence: int | None) -> dict[str, Any] | None:
 async def reset(
     context: Context, stream: str | None, consumer: str | None, sequence: int | None, force: bool
 ) -> Result:
-    """Reset a consumer's delivery state, so that it resumes from its ack floor or a given sequence."""
+    """Reset a consumer's delivery state so that it resumes from its ack floor or a given sequence number."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
@@ -137,7 +137,7 @@ async def pause(
     """Pause delivery for a duration or until a given time. Acks are still accepted."""
     if not until:
         raise CommandError(
-            "consumer pause needs a duration or a time.",
+            "`consumer pause` needs a duration or an end time.",
             command("For example: %js consumer pause", stream or "ORDERS", consumer or "billing", "30s"),
         )
     at = parse_deadline(until, "until")
@@ -204,9 +204,9 @@ async def unpin(
         groups = list(state["config"].get("priority_groups") or [])
         if state["config"].get("priority_policy") != "pinned_client" or not groups:
             raise CommandError(
-                f"{consumer} does not pin clients.",
-                "Only consumers created with --pinned-groups do. Check its configuration with %js "
-                "consumer info.",
+                f"The consumer {consumer} does not use pinned clients.",
+                "Only consumers created with --pinned-groups pin clients. Check the configuration with "
+                "%js consumer info.",
             )
         if group is None and len(groups) == 1:
             group = str(groups[0])

@@ -83,7 +83,7 @@ async def balance(context: Context, stream: str | None, **flags: Any) -> Balance
         stream, consumers = await find_consumers(api, stream, flags)
         if not consumers:
             raise CommandError(
-                f"No consumer of {one_line(stream)} matches.",
+                f"None of the consumers on {one_line(stream)} match the filters.",
                 f"To list the consumers, run: {command('%js consumer ls', stream)}",
             )
         names = [str(c["name"]) for c in consumers]

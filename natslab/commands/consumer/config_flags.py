@@ -81,7 +81,9 @@ _FLAGS: dict[str, Callable[[Any], Any]] = {
         "--backoff-max", type=DURATION, default="20m", show_default=True, help="longest backoff delay"
     ),
     "deliver": flag(
-        "--deliver", help="where to start: all, new, last, subject, a duration (1h) or a sequence number"
+        "--deliver",
+        help="where to start: all, new, last, subject (last message per subject), a duration (1h) or a "
+        "sequence number",
     ),
     "deliver_group": flag("--deliver-group", default="_unset_", help="queue group of a push consumer"),
     "description": flag("--description", help="description of the consumer"),
@@ -204,13 +206,16 @@ def apply_flags(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, 
         config["pause_until"] = parse_deadline(given["pause"], "--pause")
     if given.get("pull"):
         if config.get("deliver_subject"):
-            raise CommandError("--pull cannot be used with a target subject.", "Use only one of them.")
+            raise CommandError(
+                "--pull cannot be used with a target subject, which only push consumers have.",
+                "Remove either --pull or the target subject.",
+            )
         config.pop("deliver_subject", None)
     if config.get("deliver_subject"):
         check_subject(config["deliver_subject"])
     elif config.get("deliver_group"):
         raise CommandError(
-            "Only push consumers have a queue group. Clients can share a pull consumer without one.",
+            "Only push consumers can have a queue group. Clients can share a pull consumer without one.",
             "Remove the queue group, or add a delivery subject with --target SUBJECT.",
         )
     return config
@@ -298,7 +303,8 @@ def _apply_backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         steps = given["backoff_steps"]
         if low <= 0 or steps > 1000:
             raise CommandError(
-                "The backoff settings are invalid.", "Use at most 1000 steps, and durations greater than 0."
+                "The backoff has too many steps or a delay that is not positive.",
+                "Use at most 1000 steps, with delays greater than 0.",
             )
         size = (high - low) / steps
         config["backoff"] = [round((low + i * size) * 1000) * 10**6 for i in range(steps)]

@@ -152,14 +152,14 @@ def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) 
     configured = config.get("name") or config.get("durable_name")
     if name and configured and name != configured:
         raise CommandError(
-            f"The command names the consumer {one_line(name, 60)}, but the configuration names "
-            f"{one_line(configured, 60)}.",
+            f"The consumer name is {one_line(name, 60)} in the command but {one_line(configured, 60)} in "
+            "the configuration.",
             "Remove one of the two names.",
         )
     name = name or configured
     if not name and not ephemeral:
         raise CommandError(
-            "consumer add needs a name for the consumer.",
+            "`consumer add` needs a name for the consumer.",
             "Add a name, or use --ephemeral. For example: %js consumer add ORDERS billing --pull --defaults",
         )
     config.setdefault("ack_policy", "none" if config.get("deliver_subject") else "explicit")
@@ -314,7 +314,7 @@ async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> 
 @click.argument("consumer", required=False)
 @flag("--config", type=FILE, help="read the fields to change from this JSON or YAML file")
 @switch("--force", "-f", help="ignored: no confirmation is needed")
-@switch("--interactive", "-i", help="not possible here")
+@switch("--interactive", "-i", help="not possible in natslab")
 @switch("--dry-run", help="show the changes without applying them")
 @config_options(EDITABLE_FLAGS)
 async def edit(
@@ -327,7 +327,7 @@ async def edit(
     dry_run: bool,
     **flags: Any,
 ) -> Result:
-    """Change the specified fields of a consumer and show what changed."""
+    """Change a consumer's configuration and show what changed."""
     if interactive:
         refuse(
             "Interactive editing is not supported.",
@@ -395,7 +395,7 @@ _PULL_FIELDS = (
 @click.argument("destination")
 @config_options()
 async def copy(context: Context, stream: str, source: str, destination: str, **flags: Any) -> Result:
-    """Create a consumer with the configuration of another one. Flags override the copied settings."""
+    """Create a consumer by copying another consumer's configuration. Flags override the copied settings."""
     check_name(stream, "stream")
     check_name(source, "consumer")
     check_name(destination, "consumer")

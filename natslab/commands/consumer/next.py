@@ -172,11 +172,13 @@ def _explain_next(context: Context) -> list[str]:
 @flag(
     "--wait",
     type=DURATION,
-    help="how long to wait for all messages; by default, fetch only what is available, or with --timeout "
-    "wait for one",
+    help="how long to wait for all messages; by default, fetch only those available now, or wait for one "
+    "message if --timeout is given",
 )
 @flag("--count", type=COUNT, default=1, show_default=True, help="number of messages to fetch")
-@switch("--hold", help="hold the messages, to respond later with %natslab ack, nak, wpi or term")
+@switch(
+    "--hold", help="leave the messages unacknowledged, to respond later with %natslab ack, nak, wpi or term"
+)
 @flag("--group", help="priority group to fetch from")
 @flag("--id", "pin", help="pin ID, from the .pin attribute of an earlier result")
 @flag(
@@ -211,13 +213,17 @@ async def next_(
     if sum((nak, term, hold)) > 1:
         raise CommandError("--nak, --term and --hold cannot be used together.", "Use only one of them.")
     if count > _MAX_COUNT:
-        raise CommandError(f"{count} messages are too many for one fetch.", f"Fetch at most {_MAX_COUNT:,}.")
+        raise CommandError(
+            f"Cannot fetch {count:,} messages at once.", f"Fetch at most {_MAX_COUNT:,} at a time."
+        )
     if hold and context.lab_user:
         raise CommandError(
             "--hold works only with the lab's default user.", "Omit --user, or use --no-ack instead."
         )
     if hold and context.is_external:
-        raise CommandError("Messages can only be held in a lab.", "Omit either --server or --hold.")
+        raise CommandError(
+            "--hold works only with a lab, not with an external server.", "Omit either --server or --hold."
+        )
     action = "nak" if nak else "term" if term else "hold" if hold else "ack" if ack else "none"
     async with context.jetstream(HOLDER if hold else "you") as api:
         state = await fetch_consumer_info(api, stream, consumer)
@@ -375,7 +381,8 @@ async def _record_ending(
     if ending.status == 503:
         await fetch_consumer_info(api, stream, consumer)  # raises an error that names what is missing
         raise ClientError(
-            f"JetStream is not responding for {consumer}.", "Check the server with %natslab status."
+            f"JetStream did not respond to the pull request for {consumer}.",
+            "Check the server with %natslab status.",
         )
     if "deleted" in lowered:
         if not result.messages:
@@ -390,7 +397,7 @@ async def _record_ending(
     if ending.status == 409 and "exceeded" in lowered:
         raise ClientError(
             f"{consumer} rejected the pull request: {description} (409).",
-            "Request less, or raise the consumer's limits. To see them, run: "
+            "Make a smaller request, or raise the consumer's limits. To see the limits, run: "
             f"{command('%js consumer info', stream, consumer)}",
         )
     if ending.status == 423:
@@ -418,9 +425,14 @@ async def _bad_request_error(
             else "has priority groups, but none was specified"
         )
         return ClientError(
-            f"{consumer} {problem} (400).", f"Specify one, for example: --group {quoted(groups[0])}"
+            f"{consumer} {problem} (400).",
+            f"Specify one of its groups, for example: --group {quoted(groups[0])}",
         )
-    return ClientError(f"{consumer} rejected the pull request: {description} (400).", "Check the flags.")
+    return ClientError(
+        f"{consumer} rejected the pull request: {description} (400).",
+        "Compare the flags with the consumer's configuration: "
+        f"{command('%js consumer info', stream, consumer)}",
+    )
 
 
 async def _diagnose_shortfall(

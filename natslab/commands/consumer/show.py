@@ -56,7 +56,7 @@ _SELECT = switch("--no-select", help="ignored: natslab never prompts for input")
 @switch("--names", "-n", help="show only the names")
 @_SELECT
 async def ls(context: Context, stream: str | None, names: bool, no_select: bool) -> Result:
-    """List the consumers of a stream."""
+    """List a stream's consumers."""
     async with context.jetstream() as api:
         stream = await pick_stream(api, stream, context.all)
         empty = f"{one_line(stream)} has no consumers."
@@ -142,7 +142,7 @@ async def state(context: Context, stream: str | None, consumer: str | None, no_s
 @switch("--raw", "-r", help="show unformatted numbers")
 @switch("--leaders", "-l", help="ignored: leaders are always shown in a cluster")
 async def report(context: Context, stream: str | None, raw: bool, leaders: bool) -> Listing:
-    """Show all consumers of a stream side by side."""
+    """Compare all of a stream's consumers in one table."""
     async with context.jetstream() as api:
         stream = await pick_stream(api, stream, context.all)
         infos = await fetch_consumers(api, stream)
@@ -221,7 +221,7 @@ filter_flags = combine_flags(
 @filter_flags
 @flag("--api-level", type=NUMBER, help="match consumers that need at least this API level")
 async def find(context: Context, stream: str | None, **flags: Any) -> Result:
-    """Find the consumers of a stream that match all of the flags."""
+    """Find a stream's consumers that match all of the given flags."""
     async with context.jetstream() as api:
         stream, matches = await find_consumers(api, stream, flags, context.all)
     return _make_listing(stream, matches, f"No consumer of {one_line(stream)} matches.")
@@ -241,7 +241,8 @@ async def find_consumers(
         leader = re.compile(flags["leader"] or "")
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--leader is not a valid regular expression: {e}.", "A plain server name also works: --leader n1"
+            f"--leader is not a valid regular expression: {e}.",
+            "To match one server, use its name: --leader n1",
         ) from None
     stream = await pick_stream(api, stream, all)
     now = datetime.datetime.now(datetime.UTC)

@@ -99,7 +99,7 @@ async def _select_reader(
     stream, durable = flags["stream"], flags["durable"]
     if not subjects and not stream:
         raise CommandError(
-            "subscribe needs a subject or --stream.", "For example: %nats sub --stream ORDERS --all"
+            "`subscribe` needs a subject or --stream.", "For example: %nats sub --stream ORDERS --all"
         )
     start = _parse_start(subjects, flags)
     if stream:
@@ -114,7 +114,8 @@ async def _select_reader(
     elif flags["queue"]:
         raise CommandError(
             "An ordered consumer cannot be shared, so it cannot be used with a queue group.",
-            "Use the same --durable in several subscribers to share the messages, or omit --queue.",
+            "To share messages between subscribers, give them the same --durable name. Otherwise, omit "
+            "--queue.",
         )
     if not stream:
         stream = await find_stream(api, subjects)
@@ -214,7 +215,7 @@ async def _durable_reader(
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without a message",
+    help="stop after this long without a message; with --count, the maximum time to wait",
 )
 async def sub(
     context: Context,

@@ -226,7 +226,7 @@ async def info(context: Context, name: str | None, connect: bool) -> Facts:
 @_OPTIONAL_NAME
 @_CONNECT
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
-    """Check that the files used by one or all contexts exist. With --connect, also try to connect."""
+    """Check that the files used by one context, or by all, exist. With --connect, also try to connect."""
     rows = []
     for candidate in [name] if name else stored_context.list_names():
         try:

@@ -44,8 +44,8 @@ class Outgoing:
         if send_on == "newline":
             if context.body is None and body is None:
                 raise CommandError(
-                    "--send-on newline reads its messages from the cell body.",
-                    "Use %%nats … and write one message per line.",
+                    "--send-on newline reads messages from the cell body, but there is no input.",
+                    "Use %%nats … with one message per line.",
                 )
             texts = [t for t in re.split(r"\r?\n", text.removeprefix("\ufeff")) if t] or [""]
         else:
@@ -161,11 +161,11 @@ def parse_header(text: str) -> tuple[str, str]:
     if not _HEADER_NAME.fullmatch(key):
         raise CommandError(
             f"{one_line(key, 60)!r} is not a valid header name.",
-            "Use letters, digits and hyphens, as in -H Order-Id:7",
+            "Use only letters, digits and hyphens in the name, as in -H Order-Id:7",
         )
     if "\r" in value or "\n" in value or "\0" in value:
         raise CommandError(
-            f"The value of the header {key} contains a line break.",
+            f"The {key} header contains a line break.",
             "Put multi-line text in the payload instead.",
         )
     return key, value.strip()

@@ -99,13 +99,13 @@ def _subscribe_wire(context: Context) -> list[str]:
 @switch("--last", help="read a stream starting at its last message")
 @flag("--since", help="read a stream starting this long ago, such as 10m")
 @switch("--last-per-subject", help="read the last message on each subject")
-@switch("--terminate-at-end", "-T", help="wait until the end of the stream is reached, then stop")
+@switch("--terminate-at-end", "-T", help="stop when the end of the stream is reached")
 @flag("--stream", help="read this stream")
 @multi_flag("--ignore-subject", "-I", help="ignore messages on this subject")
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without a message",
+    help="stop after this long without a message; with --count, the maximum time to wait",
 )
 @switch("--report-subjects", help="show message counts by subject")
 @switch("--report-subscriptions", help="show message counts by subscription")
@@ -122,15 +122,18 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     """
     reads_stream = streams.has_stream_flags(flags)
     if not subjects and not flags["inbox"] and not reads_stream:
-        raise CommandError("subscribe needs a subject.", "For example: %nats sub 'orders.>'")
+        raise CommandError("`subscribe` needs a subject.", "For example: %nats sub 'orders.>'")
     if subjects and flags["inbox"]:
-        raise CommandError("--inbox generates its own subject.", "Omit either the subject or --inbox.")
+        raise CommandError(
+            "--inbox generates its own subject, so it cannot be combined with another subject.",
+            "Omit either the subject or --inbox.",
+        )
     if flags["timestamp"] and flags["delta_time"]:
         raise CommandError("--timestamp and --delta-time cannot be used together.", "Use only one of them.")
     extra = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
     if operator := shell_words.find_shell_operator(extra):
         raise CommandError(
-            f"The {operator} would be treated as another subject.",
+            f"The shell operator {operator} would be treated as another subject.",
             shell_words.shell_operator_hint(operator),
             operator,
         )
@@ -346,7 +349,11 @@ async def request_replies(
                 raise nats.errors.NoRespondersError
             if until_empty and not msg.data:
                 if not count:
-                    raise ClientError(f"The first reply on {subject} was empty.", "Omit --wait-for-empty.")
+                    raise ClientError(
+                        f"The first reply on {subject} was empty, so --wait-for-empty stopped without "
+                        "collecting any replies.",
+                        "Omit --wait-for-empty.",
+                    )
                 break
             count += 1
             yield _to_message(msg), time.monotonic() - started
@@ -393,7 +400,7 @@ def _reply_wire(context: Context) -> list[str]:
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without a request",
+    help="stop after this long without a request; with --count, the maximum time to wait",
 )
 async def reply(
     context: Context,
@@ -409,8 +416,8 @@ async def reply(
 ) -> Replies:
     """Reply to requests on a subject.
 
-    The reply can be the argument (a template in which {{Request}} is the request's payload), an echo or a
-    program's output.
+    The reply can be the text given as an argument, an echo of the request, or a program's output. In the
+    text, {{Request}} is replaced by the request's payload.
 
     In a notebook, the responder runs in the background and returns a handle that collects the requests. It
     can also reply with the return value of a Python function: use %%nats reply SUBJECT followed by def
@@ -487,7 +494,7 @@ def _program_responder(program: external_program.Program, headers: HeaderTemplat
         if code != 0:
             raise HandlerError(
                 f"{program.argv[0]} exited with code {code}: {one_line(output, 100)}",
-                "All errors are in the handle's errors attribute (h.errors).",
+                "To see all errors, read the errors attribute of the returned handle (h.errors).",
             )
         return output, _render_headers(headers, n, message)
 
@@ -575,7 +582,7 @@ async def trace(
 @click.argument("iterations", type=Number(1, 100_000), default=5)
 @switch("--json", "-j", help="show the times as JSON")
 async def rtt(context: Context, iterations: int) -> RoundTrips:
-    """Measure the round-trip time to the server. The returned result holds the times."""
+    """Measure the round-trip time to the server. The returned object contains the measurements."""
     async with context.client() as client:
         times = [await _measure_rtt(client, context.timeout) for _ in range(iterations)]
         info = getattr(client, "_server_info", {})
@@ -642,7 +649,7 @@ def _events_wire(context: Context) -> list[str]:
 @flag(
     "--wait",
     type=DURATION,
-    help="with --count, the maximum time to wait; otherwise, stop after this long without an event",
+    help="stop after this long without an event; with --count, the maximum time to wait",
 )
 async def events(context: Context, wait: float | None, **flags: Any) -> Events:
     """Subscribe to server events and JetStream advisories.

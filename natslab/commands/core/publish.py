@@ -119,7 +119,10 @@ def _publish_wire(context: Context) -> list[str]:
     "--schedule-dest", help="subject to publish the scheduled message to; it must belong to the same stream"
 )
 @flag("--schedule-every", help="publish repeatedly at this interval, such as 5s (at least 1s)")
-@flag("--schedule-source", help="publish the last message on this subject instead of the payload")
+@flag(
+    "--schedule-source",
+    help="have the schedule publish the last message on this subject instead of the payload",
+)
 @flag("--schedule-ttl", help="time to live for the messages that the schedule publishes")
 @flag(
     "--send-on", type=click.Choice(["newline", "eof"]), default="eof", show_default=True,
@@ -160,7 +163,9 @@ async def publish(
     """
     planned = Schedule.from_flags(subject, schedule)
     if atomic and planned is not None:
-        raise CommandError("A batch cannot be scheduled.", "Use --atomic or a --schedule flag, not both.")
+        raise CommandError(
+            "An atomic batch cannot be scheduled.", "Use --atomic or a --schedule flag, not both."
+        )
     if atomic and sleep:
         raise CommandError("An atomic batch cannot pause between messages.", "Omit --sleep.")
     check_force_stdin(context, force_stdin, body)
@@ -177,8 +182,8 @@ async def publish(
     total = count * outgoing.body_count
     if atomic and total > _MAX_BATCH:
         raise CommandError(
-            f"{total:,} messages are too many for one batch.",
-            f"Send at most {_MAX_BATCH:,}, or omit --atomic.",
+            f"An atomic batch cannot contain {total:,} messages.",
+            f"Send at most {_MAX_BATCH:,} messages, or omit --atomic.",
         )
     async with context.client() as client:
         before = client.last_error

@@ -40,7 +40,7 @@ class Schedule:
             for name, value in (("dest", dest), ("source", source), ("ttl", ttl)):
                 if value:
                     raise CommandError(
-                        f"--schedule-{name} also needs a flag that sets when to publish.",
+                        f"--schedule-{name} must be combined with a flag that specifies when to publish.",
                         "For example, add --schedule-after 30s.",
                     )
             return None
@@ -50,14 +50,14 @@ class Schedule:
         if not dest:
             raise CommandError(
                 "A schedule needs a destination subject.",
-                "Add --schedule-dest SUBJECT, using another subject of the same stream.",
+                "Add --schedule-dest SUBJECT, with a different subject in the same stream.",
             )
         check_subject(dest)
         if dest == subject:
             raise CommandError(
                 f"The schedule is stored on {one_line(subject, 60)}, so it cannot also publish to that "
                 "subject.",
-                "Use another of the stream's subjects for --schedule-dest.",
+                "Set --schedule-dest to a different subject in the same stream.",
             )
         if source:
             check_subject(source)

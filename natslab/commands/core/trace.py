@@ -97,7 +97,7 @@ async def _collect_reports(queue: asyncio.Queue[Msg], subject: str, timeout: flo
                 except ValueError:
                     raise ClientError(
                         "The server's trace report is not valid JSON.",
-                        "Check that the server is a nats-server.",
+                        "Check that you are connected to an official nats-server.",
                     ) from None
     except TimeoutError:
         if not events:

@@ -81,7 +81,7 @@ class Traffic(Rate):
 @NATS.verb("traffic", example="%nats traffic 'orders.>'")
 @click.argument("subjects", default=">")
 async def traffic(context: Context, subjects: str) -> Traffic:
-    """Count messages live by kind: requests, replies, JetStream and, in the system account, RAFT.
+    """Show live message counts by kind: requests, replies, JetStream and (in the system account) RAFT.
 
     This creates a subscription. While it is active, a request on these subjects that has no responder times
     out instead of failing immediately.

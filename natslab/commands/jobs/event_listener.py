@@ -63,7 +63,7 @@ class Events(Handle):
             return
         if not (account or system or extra):
             raise CommandError(
-                "No events were selected.", "Add --js-advisory, --js-metric, --srv-advisory or --all."
+                "No event types were selected.", "Add --js-advisory, --js-metric, --srv-advisory or --all."
             )
         self.name = context.client_name(next_name(context.session, "events"))
         try:

@@ -34,11 +34,13 @@ class Program:
         self.argv = shell.split(line)
         if not self.argv:
             raise CommandError(
-                "The command is empty.", "Specify a program and its arguments, for example: --command 'date'"
+                "The command to run is empty.",
+                "Specify a program and its arguments, for example: --command 'date'",
             )
         if _PLACEHOLDER.search(self.argv[0]):
             raise CommandError(
-                f"{self.argv[0]!r} is not allowed, because it would let a message choose which program runs.",
+                f"The program name {self.argv[0]!r} contains a placeholder, which would let a message "
+                "choose which program runs.",
                 "Use a fixed program name.",
             )
 
@@ -58,8 +60,8 @@ class Program:
         for before, after in zip(self.argv, filled, strict=True):
             if after.startswith("-") and not before.startswith("-"):
                 raise CommandError(
-                    f"The message would pass the option {after!r} to {self.argv[0]}.",
-                    "The program was not run.",
+                    f"Text from the message would be passed to {self.argv[0]} as the option {after!r}.",
+                    "For safety, the program was not run.",
                 )
         return filled
 

@@ -695,7 +695,7 @@ class Replies(Handle):
             error_reply = self._record_failure(
                 HandlerError(
                     f"The handler raised {description}.",
-                    "All errors are in the handle's errors attribute (h.errors).",
+                    "To see all errors, read the errors attribute of the returned handle (h.errors).",
                 ),
                 description,
             )

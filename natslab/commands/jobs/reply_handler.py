@@ -96,6 +96,6 @@ def to_payload(result: Any) -> bytes | None:
         return json.dumps(result).encode()
     except (TypeError, ValueError):
         raise HandlerError(
-            f"The handler returned {type(result).__name__}, which cannot be sent.",
+            f"The handler returned a value of type {type(result).__name__}, which cannot be sent as a reply.",
             "Return a string, bytes, a dict or list of JSON-compatible values, or None to send no reply.",
         ) from None

@@ -463,7 +463,7 @@ class DirectReader(Reader):
             raise await explain_not_found(self.api, self.stream, "", e) from None
         if not details["config"].get("allow_direct"):
             raise CommandError(
-                f"{self.stream} does not allow direct gets.",
+                f"The stream {self.stream} does not allow direct gets.",
                 f"Enable them with {command('%js stream edit', self.stream, flags='--allow-direct -f')}, "
                 "or omit --direct.",
             )
@@ -532,7 +532,7 @@ async def find_stream(api: Api, subjects: tuple[str, ...]) -> str:
     label = " and ".join(map(one_line, subjects))
     if not streams:
         raise CommandError(
-            f"No stream captures {label}.", "%js stream ls shows the streams and their subjects."
+            f"No stream captures {label}.", "To list the streams and their subjects, run: %js stream ls"
         )
     raise CommandError(
         f"Several streams match {label}: {', '.join(sorted(streams))}.",

@@ -44,7 +44,7 @@ class Subscribed(Handle):
                 self.line_end, self._dump = b"\0", None
             else:
                 raise CommandError(
-                    "A magic has no standard output to dump messages to.",
+                    "Messages cannot be dumped to standard output from a notebook.",
                     "Specify a folder with --dump FOLDER.",
                 )
 

@@ -76,7 +76,7 @@ def rm(context: Context, name: str) -> Text:
 @click.argument("subject")
 @switch(
     "--service",
-    help="export a service that others send requests to, rather than a stream that they subscribe to",
+    help="export a service (request-reply) instead of a stream (publish-subscribe)",
 )
 @switch("--many-responses", help="allow the service to send several replies to one request")
 @multi_flag("--to", help="make the export private, so that only this account may import it")
@@ -90,7 +90,7 @@ def export(
     to: tuple[str, ...],
     rm: bool,
 ) -> Text:
-    """Export a subject to other accounts. No messages cross until another account imports it."""
+    """Export a subject to other accounts. No messages are shared until another account imports it."""
     lab = context.lab
     if rm:
         lab.do(lab.fleet.accounts.remove_export(account, subject))

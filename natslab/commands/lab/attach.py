@@ -68,7 +68,7 @@ TARGET_FLAGS = combine_flags(
 
 @NATSLAB.verb("attach", example="%natslab attach shop --system shop-sys", records="", help=READ_ONLY_HELP)
 @TARGET_FLAGS
-@flag("--name", help="name to show in views")
+@flag("--name", help="name to show for this system in views")
 @flag(
     "--every",
     type=DURATION,
@@ -139,7 +139,7 @@ def attach(
                 if reason := interference.push_consumer_risk(reports, reports.account, [traces]):
                     raise CommandError(
                         f"Traces cannot be sampled: {reason}.",
-                        "Specify the subject that is configured as dest in msg_trace.",
+                        "Specify the destination subject (dest) from the account's msg_trace setting.",
                     )
             run(attached.traces.listen(attached.survey.account, traces))
             undo.pop_all()
@@ -163,12 +163,17 @@ def connect_external(
         *(f"system_{suffix}" for suffix in _SYSTEM_FLAGS),
     }
     if unknown := sorted(flags.keys() - valid):
-        raise CommandError(f"attach has no option {unknown[0]}.", available_hint(sorted(valid), 99))
+        raise CommandError(f"Unknown option {unknown[0]} for `attach`.", available_hint(sorted(valid), 99))
     if not every >= 1:
         raise CommandError("The polling interval must be at least one second.", "For example: --every 10s")
     if name is not None and (not name.isprintable() or len(name) > 60 or name == "lab"):
         raise CommandError(
-            "That name cannot be used for an attached system.", "Use a short name, for example: --name prod"
+            (
+                'The name "lab" is reserved for the local lab.'
+                if name == "lab"
+                else "The system name is too long or contains unprintable characters."
+            ),
+            "Choose another name of at most 60 printable characters, for example: --name prod",
         )
     options = {key: value for key, value in flags.items() if value}
     system_options = {
@@ -246,7 +251,7 @@ async def _start_attached(name: str | None, every: float, logins: list[dict[str,
             wrong = "first user belongs" if first.system else "--system user does not belong"
             raise ClientError(
                 f"The {wrong} to the system account.",
-                "Give your own account's credentials first, and the system account's credentials with "
+                "Connect as a user in your own account, and pass the system account's credentials with "
                 "--system.",
             )
         flags = logins[0]
@@ -298,7 +303,7 @@ async def _start_observer(context: Context, undo: contextlib.AsyncExitStack) -> 
 
 @NATSLAB.verb("detach", example="%natslab detach", records="")
 def detach(context: Context) -> Text:
-    """Close all connections to the attached NATS system. Its views remain readable."""
+    """Close all connections to the attached NATS system. Its views keep showing the recorded data."""
     if (attached := context.session.attached) is None:
         return Text("No NATS is attached.")
     attached.detach()

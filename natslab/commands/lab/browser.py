@@ -16,11 +16,11 @@ from natslab.lab import Lab
 
 
 @NATSLAB.verb("browser", example="%natslab browser")
-@flag("--pub", default="chat.browser", show_default=True, help="subject to publish typed messages to")
+@flag("--pub", default="chat.browser", show_default=True, help="subject to publish your chat messages to")
 @flag("--sub", default="chat.>", show_default=True, help="subject to subscribe to")
 @flag("--user", default="app", show_default=True, help="lab user to connect as")
 def browser(context: Context, pub: str, sub: str, user: str) -> Chat:
-    """Open a small chat that connects this browser to the lab over WebSocket.
+    """Open a small chat window that connects this browser to the lab over WebSocket.
 
     The lab must have been started with --websocket. If the browser cannot reach the server (as on Binder or
     JupyterHub) or does not trust its certificate, the kernel relays the frames.
@@ -45,7 +45,10 @@ class Chat(Text):
     def _websocket_url(self) -> str:
         """Return the lab's WebSocket URL. Raises LabError if the lab has stopped."""
         if not self._lab.running:
-            raise LabError("This chat's lab is no longer running.", "Start a lab and run the cell again.")
+            raise LabError(
+                "The lab that this chat was connected to is no longer running.",
+                "Start a lab and run the cell again.",
+            )
         return self._endpoint.url
 
     def _build_connect_line(self, info: str) -> str:
@@ -62,7 +65,7 @@ class Chat(Text):
             if fields["server_id"] in [server.id for server in fleet.servers.values() if server.id]:
                 return connect_line("browser", fleet.login(self._user), fields.get("nonce", ""))
         raise ClientError(
-            "The server that the browser reached does not belong to this lab.", "Restart the lab."
+            "The browser connected to a server that does not belong to this lab.", "Restart the lab."
         )
 
     def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:

@@ -16,7 +16,7 @@ from natslab.commands.common.server_names import pick_server
 if TYPE_CHECKING:
     from natslab.servers.tls.certificates import Certificate
 
-CERT = NATSLAB.group("cert", help="Issue and rotate the certificates of a lab with --tls.")
+CERT = NATSLAB.group("cert", help="Issue and rotate certificates in a lab that was started with --tls.")
 
 
 @CERT.verb("issue", example="%natslab cert issue renewed --valid 90d")
@@ -83,7 +83,7 @@ def ls(context: Context) -> Rows:
 @CERT.verb("rotate", example="%natslab cert rotate renewed n1")
 @click.argument("name")
 @click.argument("server", required=False)
-@flag("--key", help="use the key of this other certificate, to simulate an incomplete deployment")
+@flag("--key", help="use another certificate's key, to simulate an incomplete deployment")
 def rotate(context: Context, name: str, server: str | None, key: str | None) -> Text:
     """Replace a server's certificate and reload its configuration. Existing connections stay open."""
     lab = context.lab

@@ -14,7 +14,7 @@ from natslab.commands.common.server_names import pick_server
 
 @NATSLAB.verb("conf", "config", example="%natslab conf n1", records="", takes_body=True)
 @click.argument("server", required=False)
-@switch("--reset", help="first discard the settings that earlier cells added")
+@switch("--reset", help="first discard the settings added by earlier cells")
 @switch("--force", "-f", help="restart even if a memory stream would be lost")
 def conf(context: Context, server: str | None, reset: bool, force: bool) -> Text:
     """Show a server's running configuration, with passwords masked.

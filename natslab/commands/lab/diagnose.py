@@ -140,17 +140,17 @@ def _format_finding(finding: Finding) -> str:
 @flag(
     "--wait",
     type=DURATION,
-    help="observe for this long before reporting (10s by default if the command names a system)",
+    help="observe for this long before reporting (default: 10s if a system is specified)",
 )
 @switch("--sample", help="also sample the traffic, as %natslab sample does")
 @switch("--json", help="show the result as JSON")
 def doctor(
     context: Context, /, target: str | None, wait: float | None, sample: bool, **flags: Any
 ) -> Diagnosis:
-    """Diagnose problems in a named or attached NATS system, or else on this machine and in the lab.
+    """Diagnose problems in a NATS system that you specify or have attached to.
 
-    In a terminal, the exit status is 0 if everything is healthy, 2 if there is a problem, and 1 if the health
-    cannot be determined.
+    If there is no such system, this machine and the lab are checked instead. In a terminal, the exit status
+    is 0 if everything is healthy, 2 if there is a problem, and 1 if the health cannot be determined.
     """
     if not 0 <= (wait or 0) <= _MAX_WAIT:
         raise CommandError(
@@ -239,11 +239,11 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
 )
 @flag("--wait", type=DURATION, default="10s", show_default=True, help="maximum time to sample")
 def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
-    """Sample traffic to find subjects without subscribers, near misses and requests without replies.
+    """Sample traffic to find subjects without subscribers, likely subject typos and unanswered requests.
 
-    If no subjects are given, it subscribes below the first token of every subscription and stream subject.
-    Payloads are discarded without being read. During the sample, a request that has no other subscriber times
-    out instead of failing with "no responders".
+    If no subjects are given, the command subscribes to everything under the first token of each subscription
+    and stream subject. Payloads are discarded without being read. During the sample, a request that has no
+    other subscriber times out instead of failing with "no responders".
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)

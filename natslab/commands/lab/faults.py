@@ -18,7 +18,7 @@ from natslab.servers.process import config_check
 from natslab.session import current_lab
 
 _SERVER = click.argument("server", required=False)
-_FORCE = switch("--force", "-f", help="allow this even for the last running server")
+_FORCE = switch("--force", "-f", help="proceed even if this is the last running server")
 
 
 @NATSLAB.verb("kill", example="%natslab kill n1", records="fault")
@@ -61,11 +61,14 @@ def term(
     reason: str | None,
     force: bool,
 ) -> Text:
-    """Shut down a server gracefully (SIGTERM), or terminate a held message (STREAM CONSUMER SEQ)."""
+    """Shut down a server gracefully (SIGTERM), or terminate a message.
+
+    To terminate a message that was fetched with --hold, specify STREAM CONSUMER SEQ.
+    """
     if server is not None and consumer is not None:
         if seq is None:
             raise CommandError(
-                "term also needs the message's sequence number.",
+                "To terminate a message, `term` also needs the message's sequence number.",
                 f"Usage: %natslab term {server} {consumer} SEQ",
             )
         return context.lab.do(
@@ -196,6 +199,6 @@ def _check_not_last(target: ServerRef, force: bool) -> None:
     names = tuple(lab.fleet.servers)
     if len(names) > 1 and _running(names) == [target.name] and not force:
         raise LabError(
-            f"{target.name} is the last running server, so the lab would stop responding.",
+            f"{target.name} is the last running server, so the lab would stop responding without it.",
             "Start another server first with %natslab restart NAME, or add --force.",
         )

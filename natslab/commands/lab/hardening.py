@@ -34,8 +34,9 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     """
     if sum(given is not None for given in (server, config, context.body)) > 1:
         raise CommandError(
-            "More than one configuration was specified.",
-            "Specify only one of a server, --config or a cell body.",
+            "Only one configuration can be checked at a time.",
+            "Name a server, pass a file with --config, or supply the configuration in the cell body, but "
+            "do not combine them.",
         )
     source = config or context.body
     warnings: list[str] = []
@@ -97,7 +98,7 @@ def _audit_all(configurations: list[syntax.Settings], exempt: Collection[str]) -
     except (TypeError, AttributeError):
         raise CommandError(
             "The users, permissions or exports in this configuration have an invalid structure.",
-            "Run `nats-server -t -c FILE` to find the line.",
+            "Run `nats-server -t -c FILE` to find the line with the error.",
         ) from None
     return list(by_check.values())
 

@@ -32,7 +32,7 @@ def _message_arguments(function: Any) -> Any:
 @NATSLAB.verb("ack", example="%natslab ack ORDERS billing 7")
 @_message_arguments
 async def ack(context: Context, stream: str, consumer: str, seq: int) -> Text:
-    """Acknowledge a held message, marking it as processed."""
+    """Acknowledge a message fetched with --hold, marking it as processed."""
     return await _acknowledge(context, "ack", b"", stream, consumer, seq)
 
 
@@ -40,7 +40,7 @@ async def ack(context: Context, stream: str, consumer: str, seq: int) -> Text:
 @_message_arguments
 @flag("--delay", type=DURATION, help="wait this long before redelivering")
 async def nak(context: Context, stream: str, consumer: str, seq: int, delay: float | None) -> Text:
-    """Negatively acknowledge a held message, so that the consumer redelivers it."""
+    """Negatively acknowledge a message fetched with --hold, so that the consumer redelivers it."""
     body = b"-NAK"
     if delay:
         body += b" " + json.dumps({"delay": round(delay * 1e9)}).encode()
@@ -50,7 +50,7 @@ async def nak(context: Context, stream: str, consumer: str, seq: int, delay: flo
 @NATSLAB.verb("wpi", example="%natslab wpi ORDERS billing 7")
 @_message_arguments
 async def wpi(context: Context, stream: str, consumer: str, seq: int) -> Text:
-    """Send an in-progress ack for a held message, which restarts its ack wait."""
+    """Send an in-progress ack for a message fetched with --hold, which restarts its ack wait."""
     return await _acknowledge(context, "wpi", b"+WPI", stream, consumer, seq)
 
 
@@ -96,7 +96,7 @@ async def _acknowledge(
         del lab.held[(stream, consumer, seq)]
         raise ClientError(
             f"The client that held {name} has disconnected, so the message is no longer held.",
-            "The consumer will redeliver it when the ack wait expires.",
+            "The consumer will redeliver the message when the ack wait expires.",
         )
     confirmed = await send_ack(message, body, _ACK_TIMEOUT)
     after = await _fetch_consumer(api, lab, message)
@@ -202,7 +202,7 @@ async def _fetch_consumer(api: Api, lab: Lab, message: StreamMessage) -> dict[st
         name = message.consumer if e.code == NO_CONSUMER else message.stream
         raise ClientError(
             f"The {noun} {name} no longer exists, so its messages cannot be acknowledged.",
-            "The messages held from it have been released.",
+            "Its held messages have been released.",
         ) from None
 
 
@@ -212,7 +212,7 @@ def _not_held_error(lab: Lab, stream: str, consumer: str, seq: int) -> CommandEr
     keys = sorted(lab.held)
     listing = ", ".join(f"{s} {c} {n}" for s, c, n in keys[:10]) + (", …" if len(keys) > 10 else "")
     return CommandError(
-        f"Message {seq} of {stream} is not being held for {consumer}.",
+        f"Message {seq} in stream {stream} is not being held for consumer {consumer}.",
         f"The held messages are: {listing}."
         if keys
         else (

@@ -126,7 +126,7 @@ def jobs(context: Context) -> Rows:
 @NATSLAB.verb("stop", example="%natslab stop 2")
 @click.argument("ids", type=NUMBER, nargs=-1)
 def stop(context: Context, ids: tuple[int, ...]) -> Text:
-    """Stop background jobs by their IDs in %natslab jobs, or stop all of them."""
+    """Stop background jobs by ID (see %natslab jobs), or stop all of them."""
     handles = dict(running_jobs(context.session))
     for number in ids:
         if number not in handles:

@@ -28,11 +28,13 @@ from natslab.sources.survey.source import POLL_INTERVAL
     type=click.Path(path_type=Path),
     help="write prometheus.yml, nats-rules.yml and dashboard.html to this folder",
 )
-@flag("--port", type=click.IntRange(1, 65535), help="port to listen on at 127.0.0.1 (a free port by default)")
+@flag(
+    "--port", type=click.IntRange(1, 65535), help="port to listen on, on 127.0.0.1 (default: any free port)"
+)
 @flag(
     "--speed",
     type=float,
-    help="divide the rules' durations by this factor (default: 60 in a lab, otherwise 1)",
+    help="divide the alerting rules' durations by this factor (default: 60 in a lab, otherwise 1)",
 )
 @switch("--rules", help="only show the Prometheus rule file")
 @switch("--stop", help="stop collecting and serving metrics")

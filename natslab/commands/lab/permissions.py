@@ -12,7 +12,7 @@ from natslab.commands.common.results import Rows, Text, escape_text
 from natslab.errors import CommandError
 
 PERMISSIONS = NATSLAB.group(
-    "permissions", help="Test permissions, explain violations and work out what a client needs."
+    "permissions", help="Test permissions, explain violations and work out which permissions a client needs."
 )
 
 _PUBLISH_LABELS = {"allowed": "pub", "answer": "answer", "refused": ""}
@@ -26,12 +26,12 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
     """Test whether each user can publish and subscribe to each subject.
 
     The `permissions` view shows the result. The test runs on a separate server with the same rules, so no
-    messages reach the lab's subscribers or streams. If no subjects are given, it tests those that appear in
-    the rules or were denied to a client, as many as fit.
+    messages reach the lab's subscribers or streams. If no subjects are given, the command tests as many as it
+    can of the subjects that appear in the rules or were denied to a client.
     """
     if again and (subjects or user):
         raise CommandError(
-            "--again reuses the subjects and users from the previous test.",
+            "--again repeats the previous test, so it cannot be combined with new subjects or users.",
             "Omit either --again or the subjects and users.",
         )
     matrix = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
@@ -69,7 +69,7 @@ def why(context: Context, name: str | None) -> Text:
 @PERMISSIONS.verb("allow", example="%natslab permissions allow shop")
 @click.argument("user")
 def allow(context: Context, user: str) -> Text:
-    """Make the smallest change that allows a user's last denied operation, then repeat the test."""
+    """Make the smallest permission change that allows a user's last denied operation, then test again."""
     violation, updated = context.lab.permissions.allow(user)
     result = Text(escape_text(f"{user} now has these {updated.config()}"), permissions=updated.settings())
     if violation.wanted != violation.right:
@@ -94,6 +94,6 @@ def needs(context: Context, client: str) -> Text:
 @PERMISSIONS.verb("forget", example="%natslab permissions forget billing", records="")
 @click.argument("client")
 def forget(context: Context, client: str) -> Text:
-    """Clear a client's recorded activity, so that `needs` ignores what it has done so far."""
+    """Clear a client's recorded activity, so that `permissions needs` ignores what it has done so far."""
     context.lab.permissions.forget(client)
     return Text(escape_text(f"The recorded activity of {client} was cleared."))

@@ -34,7 +34,7 @@ def record(context: Context, what: str) -> Text | Recording:
             )
         target.recording = target.record()
         target.recording.start()
-        return Text("Recording. End it with: rec = %natslab record off")
+        return Text("Recording has started. To stop it, run: rec = %natslab record off")
     if target.recording is None:
         raise CommandError("Nothing is being recorded.", "Start a recording first: %natslab record on")
     recording, target.recording = target.recording, None
@@ -64,10 +64,10 @@ def save(context: Context, path: Path) -> Text:
 @NATSLAB.verb("open", example="rec = %natslab open run1", records="")
 @click.argument("path", type=FILE)
 def open_(context: Context, path: Path) -> Recording:
-    """Open a saved tape. Its views, such as rec.view('routing'), work without a server.
+    """Open a saved tape (event log). Its views, such as rec.view('routing'), work without a server.
 
-    As the last line of a cell, it displays the views that were shown most recently before the tape was saved.
-    While no lab is running, %natslab view, picture and export also use this tape.
+    When this is the last line of a cell, it displays the views that were shown most recently before the tape
+    was saved. While no lab is running, %natslab view, picture and export also use this tape.
     """
     context.session.recording = open_tape(path)
     return context.session.recording

@@ -14,7 +14,7 @@ from natslab.errors import CommandError
 @NATSLAB.verb("tap", example="%natslab tap ann")
 @click.argument("clients", nargs=-1)
 def tap(context: Context, clients: tuple[str, ...]) -> Text:
-    """Route the named clients' connections through a relay, so that the wire view shows their traffic."""
+    """Route the named clients' connections through a relay, so that the `wire` view shows their traffic."""
     if not clients:
         raise CommandError(
             "Specify at least one client.", "For example: %natslab tap ann, then %nats pub a hi --as ann"
@@ -23,7 +23,7 @@ def tap(context: Context, clients: tuple[str, ...]) -> Text:
     connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.redirects]
     lab.tap(*clients)
     result = Text(
-        f"New connections of {one_line(join_names(clients))} pass through a tap.", clients=list(clients)
+        f"New connections from {one_line(join_names(clients))} pass through a tap.", clients=list(clients)
     )
     result.notes += [
         command(f"{name} is already connected. To disconnect it, run: %natslab kill", name)

@@ -47,7 +47,8 @@ _LAB_FLAGS = combine_flags(
     switch(
         "--watch",
         default=True,
-        help="record events (the default); --no-watch disables views and adds nothing to messages",
+        help="record events for views (the default); with --no-watch, views are disabled and messages are "
+        "left untouched",
     ),
     switch(
         "--wires",
@@ -91,7 +92,7 @@ _NAME = flag("--name", help="name of the lab, shown in views")
     help="number of servers; several servers form one cluster",
 )
 @_LAB_FLAGS
-@switch("--cluster", help="configure even a single server as a cluster, so that %natslab add can add more")
+@switch("--cluster", help="run a single server in cluster mode, so that you can add more with %natslab add")
 @switch("--js", default=True, hidden=True, help="ignored: JetStream is always enabled")
 def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **flags: Any) -> Text:
     """Start a lab of real NATS servers for this notebook."""
@@ -137,11 +138,13 @@ def leaf(
 ) -> Text:
     """Start a hub and leafnodes that connect to it.
 
-    Each has its own JetStream domain of the same name, for example: %js --js-domain edge1 stream ls
+    The hub and each leafnode have their own JetStream domain, named after them. For example: %js --js-domain
+    edge1 stream ls
     """
     if hub is None:
         raise CommandError(
-            "leaf needs the names of a hub and at least one leafnode.", "For example: %natslab leaf hub edge1"
+            "`leaf` needs a name for the hub and for at least one leafnode.",
+            "For example: %natslab leaf hub edge1",
         )
     options = _lab_options(**flags)
     previous = context.session.lab
@@ -182,7 +185,7 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     )
     if degraded:
         have = "has" if len(degraded) == 1 else "have"
-        result.notes.append(f"{join_names(degraded)} {have} fewer replicas now than asked for.")
+        result.notes.append(f"{join_names(degraded)} now {have} fewer replicas than configured.")
     result.notes += _even_size_notes(lab)
     return result
 
@@ -198,7 +201,10 @@ def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dic
         )
     if max_payload is not None:
         if not 1 <= max_payload <= 64 * 1024 * 1024:
-            raise CommandError("--max-payload must be between 1 byte and 64 MiB.", "The usual limit is 1M.")
+            raise CommandError(
+                "--max-payload must be between 1 byte and 64 MiB.",
+                "For example, the usual limit is: --max-payload 1M",
+            )
         flags["max_payload"] = max_payload
     return {"port": port, **flags}
 
@@ -207,7 +213,8 @@ def _lab_name(name: str | None, previous: Lab | None) -> str:
     """Return `name`, or else the running lab's name, or else "lab". Raises CommandError if it is invalid."""
     if name is not None and (not name.isprintable() or len(name) > 60):
         raise CommandError(
-            "That name cannot be used for a lab.", "Use a short name, for example: %natslab up demo"
+            "The lab name is too long or contains unprintable characters.",
+            "Use at most 60 printable characters, for example: %natslab up demo",
         )
     return name or (previous.name if previous else "lab")
 
@@ -277,7 +284,7 @@ def _lab_json(lab: Lab) -> dict[str, Any]:
 
 @NATSLAB.verb("down", example="%natslab down", records="")
 def down(context: Context) -> Text:
-    """Stop the servers and delete their data. The lab's views remain readable."""
+    """Stop the servers and delete their data. The lab's views keep showing the recorded events."""
     lab = context.session.lab
     if lab is None:
         return Text("There is no lab to stop.")
@@ -287,7 +294,7 @@ def down(context: Context) -> Text:
 
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
-    """Show the servers, clients and background jobs, or the monitoring cost of an attached system."""
+    """Show the lab's servers, clients and background jobs, or the monitoring load on an attached system."""
     if (attached := context.session.remote) is not None:
         return _attached_status(attached, context.session.lab)
     lab = context.lab

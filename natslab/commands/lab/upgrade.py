@@ -23,7 +23,7 @@ from natslab.commands.common.server_names import pick_server
 @switch(
     "--force",
     "-f",
-    help="proceed even if streams would be lost or go offline, or another server is unavailable",
+    help="proceed even if streams would be lost or go offline, or if another server is unavailable",
 )
 def upgrade(context: Context, server: str | None, to: str | None, force: bool) -> Text:
     """Switch a server to another nats-server version.

@@ -23,11 +23,11 @@ NATSLAB_USER = NATSLAB.group(
 
 @NATSLAB_USER.verb("add", example="%natslab user add ann --pub-allow 'orders.>'")
 @click.argument("name")
-@flag("--account", help="account of the user; new users are in the default account A unless you specify one")
+@flag("--account", help="account that the user belongs to (default for new users: A)")
 @combine_flags(*PERMISSION_FLAGS)
 @switch(
     "--allow-responses",
-    help="allow one reply to each request, and otherwise only explicitly allowed publishes",
+    help="let the user send one reply to each request; other publishes must be explicitly allowed",
 )
 def add(context: Context, name: str, account: str | None, **permissions: Any) -> Text:
     """Add a user, or replace the permissions of an existing one."""
@@ -52,7 +52,7 @@ def ls(context: Context) -> Rows:
 @NATSLAB_USER.verb("rm", "remove", example="%natslab user rm ann")
 @click.argument("name")
 def rm(context: Context, name: str) -> Text:
-    """Remove a user; the servers close its connections."""
+    """Remove a user and close its connections."""
     context.lab.do(context.lab.fleet.accounts.remove_user(name))
     return Text(f"The user {name} is removed.", name=name)
 

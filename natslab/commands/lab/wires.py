@@ -24,7 +24,7 @@ _SERVERS = click.argument("servers", nargs=-1)
 _ISOLATE = flag(
     "--isolate",
     metavar="SERVER",
-    help="apply to all links of this server, or all links from this cluster to others",
+    help="apply to all of this server's links, or to all links between this cluster and other clusters",
 )
 
 
@@ -62,12 +62,12 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
     """Add latency to a link in both directions. The last argument is the delay."""
     if not servers:
         raise CommandError(
-            "delay needs two servers and a duration.", "For example: %natslab delay n1 n2 80ms"
+            "`delay` needs two servers and a duration.", "For example: %natslab delay n1 n2 80ms"
         )
     seconds = duration(servers[-1])
     if seconds is None:
         raise CommandError(
-            f"The last argument of delay must be a duration, not {servers[-1]!r}.",
+            f"The last argument to `delay` must be a duration, not {servers[-1]!r}.",
             "For example: %natslab delay n1 n2 80ms",
         )
     if not seconds:
@@ -93,7 +93,7 @@ def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Te
 @_SERVERS
 @_ISOLATE
 def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Restore the link between two servers, all links of one server, or every link."""
+    """Restore the link between two servers, all of one server's links, or every link in the lab."""
     lab = context.lab
     specs = (*servers, isolate) if isolate is not None else servers
     sides = [resolve_link_end(spec, lab) for spec in specs]
@@ -208,16 +208,16 @@ def _change_links(
     lab = current_lab()
     if isolate is not None and servers:
         raise CommandError(
-            f"--isolate {isolate} already selects all links of {isolate}, so it cannot be combined with "
+            f"--isolate {isolate} already selects every link to {isolate}, so it cannot be combined with "
             f"{join_names(servers)}.",
             "Use either --isolate or two server names.",
         )
     if isolate is None and len(servers) != 2:
         suffix = " 80ms" if action == "delay" else ""
         raise CommandError(
-            f"{action} needs two servers{' and a duration' if suffix else ''}.",
-            f"For example: %natslab {action} n1 n2{suffix}. For all links of one server, use --isolate "
-            f"n1{suffix}",
+            f"`{action}` needs two servers{' and a duration' if suffix else ''}.",
+            f"For example: %natslab {action} n1 n2{suffix}. To select all of one server's links, use "
+            f"--isolate n1{suffix}",
         )
     sides = [resolve_link_end(spec, lab) for spec in (servers if isolate is None else (isolate,))]
     changed = lab.change(change, excluded, *(end.name for end in sides))

@@ -242,24 +242,28 @@ def _describe_position(name: str) -> str:
 @NATSLAB.verb("answer", example="%%natslab answer copies {=count}", records="", takes_body=True)
 @click.argument("name")
 @click.argument("seen", nargs=-1)
-@flag("--band", metavar="FROM-TO", help="the range of predictions that count as correct, for a random result")
+@flag(
+    "--band",
+    metavar="FROM-TO",
+    help="range of predictions that count as correct, for a result that varies between runs",
+)
 def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None) -> AnswerCard:
-    """Compare a prediction with the result, given as values such as `{=view.state.last.receivers}`.
+    """Compare a prediction with the actual result, given as values such as `{=view.state.last.receivers}`.
 
-    The cell body may have a sentence in which {} is replaced by the result, followed by one explanation per
-    option: `1: One copy leaves the publisher.`
+    The cell body may contain a sentence in which {} is replaced by the result, followed by one explanation
+    per option: `1: One copy leaves the publisher.`
     """
     cards = context.session.state(BetCards)
     if name not in cards:
         raise CommandError(
-            f"The prediction {name} has not been asked in this kernel yet.",
+            f"The prediction question {name} has not been shown in this kernel yet.",
             f"Run the cell with %%natslab predict {name} first, then the cells below it.",
         )
     card = cards[name]
     if _follows_bet_directly(name):
         raise CommandError(
-            "No cell has run since the prediction.",
-            "First run the cells between the prediction and this one.",
+            "There is no result to compare yet, because no cell has run since the prediction.",
+            "First run the cells between the prediction and this cell.",
         )
     if not seen and card.bet.kind != "several":
         raise CommandError(

@@ -34,11 +34,12 @@ from natslab.views import _contract as views
 
 CLASS = NATSLAB.group(
     "class",
-    help="Run a live class: collect votes, share the teacher's view, and inject faults into every lab.",
+    help="Run a live class: collect votes, share the teacher's view, and inject faults into the learners' "
+    "labs.",
 )
 
 _CODE_ALPHABET = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
-_COPY_HINT = "Copy the command from the teacher's card, and put your name at the end."
+_COPY_HINT = "Copy the join command from the teacher's notebook, and put your name at the end."
 
 
 @CLASS.verb("open", example="%natslab class open", records="")
@@ -69,24 +70,32 @@ def open_(context: Context, port: int | None) -> ClassCard:
 @click.argument("code")
 @click.argument("name", nargs=-1)
 def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> ClassCard:
-    """Join a class with all the notebooks in this folder.
+    """Join a class. This applies to all notebooks in this folder.
 
     The teacher sees your name and votes, and can inject faults into your lab.
     """
     full_name, code = " ".join(" ".join(name).split()), code.lower()
     match = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
     if match is None or not 0 < int(match[2]) < 65536:
-        raise CommandError("The first argument must be the address of the class, as HOST:PORT.", _COPY_HINT)
+        raise CommandError(
+            "The first argument must be the class address, in the format HOST:PORT.", _COPY_HINT
+        )
     if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
-        raise CommandError("A class code consists of three groups of four characters.", _COPY_HINT)
+        raise CommandError(
+            "The class code is invalid: it must be three groups of four characters, separated by hyphens.",
+            _COPY_HINT,
+        )
     if full_name in ("", NAME_PLACEHOLDER):
-        raise CommandError("Your name is missing.", _COPY_HINT)
+        raise CommandError("The join command does not include your name.", _COPY_HINT)
     if len(full_name) > MAX_NAME_LENGTH:
-        raise CommandError(f"The name has more than {MAX_NAME_LENGTH} characters.", "Use a shorter name.")
+        raise CommandError(
+            f"Your name is longer than the limit of {MAX_NAME_LENGTH} characters.", "Use a shorter name."
+        )
     member = attendance.current_member()
     if isinstance(member, Teacher):
         raise LabError(
-            "This folder belongs to the teacher of a class.", "Join from a notebook in another folder."
+            "The notebooks in this folder are hosting a class, so they cannot join one.",
+            "Join from a notebook in another folder.",
         )
     new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
     # the same learner, who must not get a second vote
@@ -102,9 +111,12 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
 
 @CLASS.verb("status", "follow", example="%natslab class follow", records="")
 def status(context: Context) -> ClassCard:
-    """Show the live class card: learners see the teacher's view, and the teacher sees who has joined."""
+    """Show the live class status.
+
+    Learners see the teacher's shared view, and the teacher sees who has joined.
+    """
     if (member := attendance.current_member()) is None:
-        raise LabError("The notebooks in this folder have not joined a class.", _COPY_HINT)
+        raise LabError("You have not joined a class from this folder.", _COPY_HINT)
     return ClassCard(member)
 
 
@@ -112,7 +124,7 @@ def status(context: Context) -> ClassCard:
 @click.argument("view")
 @click.argument("of", nargs=-1)
 def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
-    """Share a view of this lab with all learners, following your timeline position; `off` stops sharing."""
+    """Share one of this lab's views with all learners, in sync with your timeline; `off` stops sharing."""
     teacher = _require_teacher()
     if view == "off":
         run(teacher.show(lambda: None))
@@ -143,7 +155,7 @@ def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scen
 @CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {join_names(FAULTS)}.")
 @click.argument("fault")
 @click.argument("words", nargs=-1)
-@flag("--isolate", metavar="SERVER", help="apply a link fault to all links of this server")
+@flag("--isolate", metavar="SERVER", help="apply a link fault to all of this server's links")
 @flag("--for", "for_", metavar="DURATION", help="resume a frozen server after this duration")
 def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | None, for_: str | None) -> Rows:
     """Inject a fault into every learner's lab. Your own lab is not affected."""
@@ -214,5 +226,5 @@ def _require_teacher() -> Teacher:
     if member is None:
         raise LabError("No class is open.", "Open one: %natslab class open")
     if not isinstance(member, Teacher):
-        raise LabError("Only the teacher can do that.", "To leave this class: %natslab class leave")
+        raise LabError("Only the teacher can run this command.", "To leave this class: %natslab class leave")
     return member

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 NATSLAB_CLINIC = NATSLAB.group(
     "clinic",
-    help="Practise troubleshooting on patients: labs with running programs and one hidden fault.",
+    help='Practise troubleshooting on a "patient": a lab with running programs and one hidden fault.',
     why="A patient is a real lab, and its programs are NATS clients that run in this kernel.",
 )
 
@@ -48,9 +48,9 @@ class Admission(Text):
 @NATSLAB_CLINIC.verb("admit", example="%natslab clinic admit 7", records="")
 @click.argument("seed", required=False, type=COUNT)
 def admit(context: Context, seed: int | None) -> Admission:
-    """Start a patient, replacing the current one.
+    """Start a lab with a hidden fault (a "patient") for you to diagnose, replacing the current one.
 
-    The same number always gives the same patient. Without a number, a patient is chosen at random.
+    The same number always gives the same fault. Without a number, one is chosen at random.
     """
     result = Admission(_patient_class()(random.randint(1, 9999) if seed is None else seed))
     result.notes.append("Fix the fault without losing stored messages, then run `%natslab clinic check`.")
@@ -59,7 +59,7 @@ def admit(context: Context, seed: int | None) -> Admission:
 
 @NATSLAB_CLINIC.verb("programs", example="%natslab clinic programs", records="")
 def programs(context: Context) -> Rows:
-    """List the patient's programs with their settings."""
+    """List the programs that run in the troubleshooting exercise, with their settings."""
     deployed = _patient_class().current().programs.values()
     rows = [
         [
@@ -97,7 +97,7 @@ def logs(context: Context) -> Rows:
     "--rollback", help="deploy the previous release, which removes a bug in the code but keeps the settings"
 )
 def deploy(context: Context, program: str, rollback: bool, **settings: str | None) -> Text:
-    """Restart one of the patient's programs, optionally with new settings or its previous release."""
+    """Restart one of the exercise's programs, optionally with new settings or its previous release."""
     given = {key: value for key, value in settings.items() if value is not None}
     _patient_class().current().deploy(program, given, rollback=rollback)
     return Text(f"Restarted {program}{' with its previous release' if rollback else ''}.", program=program)
@@ -109,10 +109,10 @@ def deploy(context: Context, program: str, rollback: bool, **settings: str | Non
     type=DURATION,
     default="5s",
     show_default=True,
-    help="how long to wait for the patient to recover",
+    help="how long to wait for the lab to recover",
 )
 def check(context: Context, wait: float) -> Text:
-    """Check whether the patient is cured, and show the diagnosis if it is."""
+    """Check whether you have fixed the hidden fault, and show the diagnosis if you have."""
     patient = _patient_class().current()
     if symptoms := _symptoms(patient, wait):
         result = Text(f"Not cured: {symptoms}.", cured=False, symptoms=symptoms)
@@ -125,7 +125,7 @@ def check(context: Context, wait: float) -> Text:
 
 @NATSLAB_CLINIC.verb("reveal", example="%natslab clinic reveal", records="")
 def reveal(context: Context) -> Text:
-    """Show the diagnosis and the commands that fix the fault."""
+    """Reveal the hidden fault and the commands that fix it."""
     patient = _patient_class().current()
     return Text("\n".join([_diagnosis(patient), *patient.case.cure]), cure=patient.case.cure)
 

@@ -45,7 +45,7 @@ def show(context: Context) -> Rows:
         notebook = lessons.read_author_edition(name, folder)
         if notebook is None:
             context.problems.append(
-                f"The author's edition of {name} cannot be read, so that lesson is not counted."
+                f"The original version of {name} cannot be read, so that lesson is not counted."
             )
         for item in editions.find_exercises(notebook or {"cells": []}):
             key = name[:2], item.kind, item.id
@@ -75,7 +75,7 @@ def show(context: Context) -> Rows:
 @click.argument("number", required=False)
 @switch("--start-over", help="restore the original lesson; your work is saved in a copy")
 def lesson(context: Context, number: str | None, start_over: bool) -> Text:
-    """Count the predictions and tasks of a lesson, or start it over. The default is the open lesson.
+    """Count a lesson's predictions and tasks, or reset the lesson. The default is the open lesson.
 
     If two lessons share a number, give more of the file name: `15-silence`.
     """

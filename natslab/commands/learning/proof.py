@@ -76,7 +76,7 @@ def proves(context: Context, sentence: str) -> Proof:
     """
     if not re.search(r"^[ \t]*assert\b", context.body or "", re.MULTILINE):
         raise CommandError(
-            "The cell has no assert, so it does not prove the statement.",
+            "The cell contains no assert, so it cannot verify the statement.",
             "Add one to the cell body: assert CONDITION",
         )
     return Proof(sentence)

@@ -140,7 +140,8 @@ def check(context: Context, name: str) -> TaskCard:
     """
     if context.body is None:
         raise CommandError(
-            "A check needs a cell body.", f"Write its asserts below the line %%natslab check {name}"
+            "`check` needs a cell body that contains asserts.",
+            f"Write the asserts below the line %%natslab check {name}",
         )
     task, cards = tasks.parse_task(name, context.body), context.session.state(TaskCards)
     if (previous := cards.get(name)) is not None:
@@ -241,13 +242,13 @@ def hint(context: Context, name: str) -> Text:
 @NATSLAB.verb("solution", example="%natslab solution everything", records="")
 @click.argument("name")
 def solution(context: Context, name: str) -> Text:
-    """Show the solution of a task, after you have solved it or made two attempts."""
+    """Show the solution to a task, once you have solved it or made two attempts."""
     card = _get_card(name)
     task, done = card.task, card.verdict.state == "done"
     if not done and task.tries < tasks.TRIES_BEFORE_SOLUTION:
         remaining = pluralize(tasks.TRIES_BEFORE_SOLUTION - task.tries, "more attempt", "more attempts")
         raise CommandError(
-            f"The solution of {name} becomes available after {remaining}.",
+            f"The solution to task {name} will be available after {remaining}.",
             f"For a hint, run: %natslab hint {name}",
         )
     task.saw_solution = task.saw_solution or not done

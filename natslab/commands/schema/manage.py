@@ -43,7 +43,7 @@ def search(context: Context, pattern: str) -> Names:
     except re.error as e:
         raise CommandError(
             f"{one_line(pattern, 60)!r} is not a valid regular expression: {e}.",
-            "Part of a name also works, such as stream.",
+            "You can also search for part of a name: %nats schema search stream",
         ) from None
     return Names(names, "No message type matches.")
 
@@ -98,7 +98,7 @@ def validate(context: Context, schema: str, file: str) -> Facts:
 @flag("--schema", help="message type that the reply must have")
 @switch("--show", help="also show the reply")
 async def request(context: Context, subject: str, body: str, schema: str | None, show: bool) -> Facts:
-    """Send a request and validate the reply against the type that it declares."""
+    """Send a request and validate the reply against the schema named in its `type` field."""
     async with context.client() as client:
         reply = await client.request(subject, body.encode(), timeout=context.timeout)
     try:
@@ -106,12 +106,13 @@ async def request(context: Context, subject: str, body: str, schema: str | None,
         type = str(instance["type"])
     except (ValueError, KeyError, TypeError):
         raise CommandError(
-            "The reply does not declare its type.", "To see the reply, use %nats request"
+            "The reply is not a JSON object with a `type` field, so it cannot be validated.",
+            "To see the reply, use %nats request",
         ) from None
     if schema is not None and type != schema:
         raise CommandError(
-            f"The reply has a different type: {one_line(type, 100)}.",
-            "Omit --schema to validate it against that type.",
+            f"The reply is of type {one_line(type, 100)}, not the type given with --schema.",
+            "Omit --schema to validate the reply against its own type.",
         )
     result = _validate_json(instance, _find_schema(type), "The reply")
     if show:

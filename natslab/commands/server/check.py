@@ -13,6 +13,7 @@ from typing import Any
 import nats.errors
 
 from natslab._util.files import load_json
+from natslab._util.text import format_ns
 from natslab.clients.direct_get import parse_time
 from natslab.clients.subject import check_subject
 from natslab.commands.common import login_files
@@ -38,6 +39,8 @@ CHECK = SERVER.group(
 
 def format_seconds(limit: float) -> str:
     """Format a threshold in seconds the way a user would type it, such as "500ms" or "2s"."""
+    if 0 < limit < 0.001 or limit >= 1e6:  # too small or too large to read in ms or s
+        return format_ns(round(limit * 1e9))
     return f"{limit * 1000:g}ms" if limit < 1 else f"{limit:g}s"
 
 
@@ -102,7 +105,7 @@ def compile_regex(text: str, flag: str) -> re.Pattern[str]:
     help="like --req-warn, but report critical",
 )
 async def check_connection(context: Context, **flags: Any) -> Check:
-    """Check how long it takes to connect, to complete a PING and to receive a test message."""
+    """Check how long it takes to connect, complete a PING/PONG round trip and receive a test message."""
     check = Check("Connection", "connection", flags)
     started = time.monotonic()
     try:
@@ -148,8 +151,8 @@ async def check_connection(context: Context, **flags: Any) -> Check:
     wire=lambda context: request_lines(format_argument(context, "subject")),
 )
 @flag("--subject", required=True, help="subject to send the request to")
-@flag("--payload", default="", help="payload of the request")
-@multi_flag("--headers", help="header of the request, as Key:value")
+@flag("--payload", default="", help="request payload")
+@multi_flag("--headers", help="request header, as Key:value")
 @flag("--match-payload", help="regular expression that the reply's payload must match")
 @multi_flag("--match-headers", help="header that the reply must have, as Key:expression")
 @flag("--response-critical", type=DURATION, help="report critical if the reply takes this long")
@@ -210,10 +213,16 @@ async def check_request(
 @flag("--cpu-critical", type=NUMBER, help="like --cpu-warn, but report critical")
 @flag("--mem-warn", type=NUMBER, help="warn at this memory usage, in bytes")
 @flag("--mem-critical", type=NUMBER, help="like --mem-warn, but report critical")
-@flag("--conn-warn", type=NUMBER, help="warn at this many connections; a minimum if --conn-critical is lower")
+@flag(
+    "--conn-warn",
+    type=NUMBER,
+    help="warn at this many connections; treated as a minimum if --conn-critical is lower",
+)
 @flag("--conn-critical", type=NUMBER, help="like --conn-warn, but report critical")
 @flag(
-    "--subs-warn", type=NUMBER, help="warn at this many subscriptions; a minimum if --subs-critical is lower"
+    "--subs-warn",
+    type=NUMBER,
+    help="warn at this many subscriptions; treated as a minimum if --subs-critical is lower",
 )
 @flag("--subs-critical", type=NUMBER, help="like --subs-warn, but report critical")
 @flag("--uptime-warn", type=DURATION, help="warn if the uptime is less than this")

@@ -50,7 +50,7 @@ _NO_MESSAGE = 10037
 @flag(
     "--subjects-warn",
     type=_THRESHOLD,
-    help="warn at this many subjects; a minimum if --subjects-critical is lower",
+    help="warn at this many subjects; treated as a minimum if --subjects-critical is lower",
 )
 @flag("--subjects-critical", type=_THRESHOLD, help="like --subjects-warn, but report critical")
 async def check_stream(context: Context, stream: str, **flags: Any) -> Check:
@@ -132,24 +132,28 @@ def _check_replicas(check: Check, cluster: Mapping[str, Any], flags: Mapping[str
             "ok" if n == expect else "critical", f"{n} replicas" + (f" of {expect}" if n != expect else "")
         )
     lag, seen = flags["peer_lag_critical"], flags["peer_seen_critical"]
-    _report_failures(check, [p for p in peers if p.get("offline")], "replicas offline", "")
+    if offline := sum(1 for p in peers if p.get("offline")):
+        check.say("critical", f"{offline} replicas offline")  # the nats CLI's wording, even for one
     if lag:
         _report_failures(
             check,
             [p for p in peers if int(p.get("lag") or 0) >= lag],
-            "replicas lagging",
+            "replica",
+            "lagging",
             "replicas are current",
         )
     if seen:
         late = [p for p in peers if int(p.get("active") or 0) >= seen * 1e9]
-        _report_failures(check, late, f"replicas not seen for {format_seconds(seen)}", "replicas are active")
+        _report_failures(
+            check, late, "replica", f"not seen for {format_seconds(seen)}", "replicas are active"
+        )
 
 
-def _report_failures(check: Check, failing: Sequence[Any], bad: str, good: str) -> None:
-    """Add the critical "<count> <bad>" to `check` if `failing` is not empty, else the OK `good`, if any."""
+def _report_failures(check: Check, failing: Sequence[Any], noun: str, bad: str, good: str) -> None:
+    """Add the critical "<count> <noun> <bad>" to `check` if `failing` is not empty, else the OK `good`."""
     if failing:
-        check.say("critical", f"{len(failing)} {bad}")
-    elif good:
+        check.say("critical", f"{pluralize(len(failing), noun)} {bad}")
+    else:
         check.say("ok", good)
 
 
@@ -170,19 +174,16 @@ def _check_sources(check: Check, info: Mapping[str, Any], flags: Mapping[str, An
     for kind, origins in (("mirror", mirror), ("sources", sources)):
         if not origins:
             continue
+        noun = kind.removesuffix("s")
         if lag:
             behind = [o for o in origins if int(o.get("lag") or 0) >= lag]
-            check.perf.append(
-                _make_perf(f"{kind}_lagged", len(behind), f"Number of lagging {kind.removesuffix('s')}s")
-            )
-            _report_failures(check, behind, f"{kind} lagging by {lag} or more", f"{kind} current")
+            check.perf.append(_make_perf(f"{kind}_lagged", len(behind), f"Number of lagging {noun}s"))
+            _report_failures(check, behind, noun, f"lagging by {lag} or more", f"{kind} current")
         if seen:
             # An `active` of -1 means never seen.
             late = [o for o in origins if not 0 <= int(o.get("active") or 0) < seen * 1e9]
-            check.perf.append(
-                _make_perf(f"{kind}_inactive", len(late), f"Number of inactive {kind.removesuffix('s')}s")
-            )
-            _report_failures(check, late, f"{kind} not seen for {format_seconds(seen)}", f"{kind} active")
+            check.perf.append(_make_perf(f"{kind}_inactive", len(late), f"Number of inactive {noun}s"))
+            _report_failures(check, late, noun, f"not seen for {format_seconds(seen)}", f"{kind} active")
 
 
 @CHECK.verb(
@@ -515,7 +516,7 @@ def _check_replica_health(
     "--values-critical",
     type=_THRESHOLD,
     default=-1,
-    help="report critical at this many values; a minimum if --values-warn is higher",
+    help="report critical at this many values; treated as a minimum if --values-warn is higher",
 )
 @flag("--values-warn", type=_THRESHOLD, default=-1, help="warning threshold for the number of values")
 @flag("--key", help="key that must have a value")

@@ -119,7 +119,7 @@ async def step_down(
     )
     if not before.leader:
         raise Timeout(
-            "The meta group has no leader to step down.",
+            "The meta group currently has no leader, so there is no server to step down.",
             "Check the servers with %natslab status.",
             "META.LEADER.STEPDOWN",
         )
@@ -247,13 +247,13 @@ async def balance(
     context: Context, duration: float, server_name: str | None, cluster: str | None, idle: float | None,
     account: str | None, subject: str | None, kind: tuple[str, ...], force: bool,
 ) -> Text:  # fmt: skip
-    """Balance connections by disconnecting clients from the busiest servers over `duration`.
+    """Balance connections by disconnecting clients from the busiest servers, spread over DURATION.
 
     The clients reconnect to other servers. The connections that natslab uses to record events are not moved.
     """
     if subject and not account:
         raise CommandError(
-            "--subject also needs --account.", "Add --account. The lab's default account is A."
+            "--subject can only be used with --account.", "Add --account. The lab's default account is A."
         )
     require_force(
         force, "This would disconnect clients, even if they are active.", "%nats server cluster balance -f"

@@ -72,7 +72,7 @@ async def reload(context: Context, id: str, force: bool) -> Text:
 @click.argument("server")
 @switch("--jetstream", "-j", help="show JetStream resource usage")
 async def graph(context: Context, server: str, jetstream: bool) -> Facts:
-    """Show a server's current resource usage as bars. The values vary between runs."""
+    """Show a server's current resource usage as a bar chart. The values vary between runs."""
     servers = Servers(context)
     reply = await request_server(context, servers, server, "VARZ")
     varz = reply.facts

@@ -157,7 +157,7 @@ def _sort_key(value: Any) -> tuple[int, float, str]:
 @switch("--graph", help="ignored: no graph is drawn")
 @switch("--id", help="show the server IDs")
 async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> Rows:
-    """Ping all servers. The returned result holds the round-trip times."""
+    """Ping all servers. The returned object contains the round-trip times."""
     records = await _server_records(context, expect or 0)
     columns = ["Name", "Answer", *(["Id"] if id else [])]
     rows = [
@@ -257,20 +257,21 @@ def try_mapping(context: Context, source: str | None, dest: str | None, subject:
     """Test a subject mapping locally, without contacting or changing any server."""
     if not source or not dest:
         raise CommandError(
-            "mappings needs a source and a destination.",
+            "`server mappings` needs a source subject and a destination subject.",
             'For example: %nats server mapping "ord.*" "shop.{{wildcard(1)}}" ord.1',
         )
     mapping = Mapping(source, dest)
     if subject is None:
         return Text(
-            f"{source} → {dest} is a good mapping; add a subject to see where it goes.",
+            f"{source} → {dest} is a valid mapping; add a subject to see how it is mapped.",
             source=source,
             dest=dest,
         )
     mapped = mapping.apply(subject)
     if mapped is None:
         raise CommandError(
-            f"{subject} does not match {source}.", "The mapping would leave this subject unchanged."
+            f"The subject {subject} does not match the mapping's source, {source}.",
+            "The mapping would leave this subject unchanged.",
         )
     result = Text(mapped, source=source, dest=dest, subject=subject, to=mapped)
     if "" in mapped.split("."):

@@ -49,11 +49,13 @@ class Mapping:
         _check_pattern(".".join("x" if _is_call(token) else token for token in tokens))
         if tokens[-1] == ">" and not self._has_tail:
             raise CommandError(
-                f"{dest} ends in >, but {source} does not.", "Either both subjects or neither must end in >."
+                f"{dest} ends in >, but {source} does not.",
+                "End both subjects with the > wildcard, or neither of them.",
             )
         if self._has_tail and tokens[-1] != ">":
             raise CommandError(
-                f"{source} ends in >, but {dest} does not.", "Either both subjects or neither must end in >."
+                f"{source} ends in >, but {dest} does not.",
+                "End both subjects with the > wildcard, or neither of them.",
             )
         self._makers = [self._compile_token(token) for token in tokens if token != ">"]
 
@@ -109,7 +111,7 @@ class Mapping:
             separator = arguments[1]
             if " " in separator:
                 raise CommandError(
-                    f"split cannot use {separator!r} as a separator.",
+                    f"The split function cannot use {separator!r} as a separator.",
                     "Use a separator without spaces or dots.",
                 )
             return lambda tokens: _split(tokens[index], separator)
@@ -143,8 +145,9 @@ class Mapping:
         """
         if number > len(self._wildcards) or not (self._wildcards or self._has_tail):
             raise CommandError(
-                f"{self.dest} refers to wildcard {number}, but the source has {len(self._wildcards)}.",
-                "Wildcards are numbered from 1, and only * wildcards are counted.",
+                f"{self.dest} refers to wildcard {number}, which does not exist in the source subject.",
+                "Wildcards are numbered from 1, and only * wildcards count. The source has "
+                f"{len(self._wildcards) or 'none'}.",
             )
         return self._wildcards[number - 1] if number > 0 else 0
 
@@ -163,7 +166,7 @@ def _parse_int(function: str, text: str, start: int = -(2**63), end: int = 2**63
     """Parse an integer argument of `function`. Raises CommandError unless it is in range(start, end)."""
     digits = text.strip(" ")
     if not _INTEGER.fullmatch(digits) or not start <= int(digits) < end:
-        raise CommandError(f"{function}: {text[:40]!r} is not a valid number for this function.", _HINT)
+        raise CommandError(f"{text[:40]!r} is not a valid number for the {function} function.", _HINT)
     return int(digits)
 
 

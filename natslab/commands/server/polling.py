@@ -335,7 +335,10 @@ class Servers:
         successful = [a for a in replies if not a.error]
         if replies and not successful:
             names = join_names(sorted({a.name for a in replies}))
-            raise ClientError(f"{names} rejected the request: {replies[0].error}.", "Check the flags.")
+            raise ClientError(
+                f"{names} rejected the request: {replies[0].error}.",
+                "Check the values of the flags that you passed; --help describes them.",
+            )
         return successful
 
     def missing_notes(self, replies: Iterable[ServerReply]) -> list[str]:

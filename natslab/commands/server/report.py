@@ -43,7 +43,11 @@ REPORT = SERVER.group(
 )
 
 _TOP = flag(
-    "--top", type=NUMBER, default=1000, show_default=True, help="show only this many of the top entries"
+    "--top",
+    type=NUMBER,
+    default=1000,
+    show_default=True,
+    help="show at most this many entries, from the top of the list",
 )
 _ALL = switch("--all", "-a", help="include the connections that natslab uses to record events")
 _MAX_CONNECTIONS = 16_384  # connections per reply
@@ -115,7 +119,7 @@ def health_body(
     Raises CommandError for a consumer without a stream.
     """
     if consumer and not stream:
-        raise CommandError("--consumer also needs --stream.", "Add --stream NAME")
+        raise CommandError("--consumer can only be used with --stream.", "Add --stream NAME")
     body = {
         "js-enabled-only": js_enabled,
         "js-server-only": server_only,
@@ -245,7 +249,7 @@ async def report_connections(
     if filter and closed_reason:
         raise CommandError(
             "--filter and --closed-reason cannot be used together.",
-            "Test the reason in the filter instead: conn.reason matches 'kicked'",
+            "Include the close reason in the filter instead, for example: conn.reason matches 'kicked'",
         )
     predicate = (
         compile_condition(filter, ("conn", "server", "Conn", "Server", "conns", "Conns")) if filter else None

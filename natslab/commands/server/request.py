@@ -400,7 +400,7 @@ async def request_profile(context: Context, profile: str, dir: Path, level: int 
     The available profiles are allocs, heap, goroutine, mutex, threadcreate, block and cpu.
     """
     if profile not in _PROFILES:
-        raise CommandError(f"There is no profile {one_line(profile, 40)!r}.", available_hint(_PROFILES))
+        raise CommandError(f"There is no profile named {one_line(profile, 40)!r}.", available_hint(_PROFILES))
     replies = await _request_endpoint(context, "PROFILEZ", {"name": profile, "debug": level}, flags, None)
     stamp = time.strftime("%Y%m%d-%H%M%S")
     files = {}

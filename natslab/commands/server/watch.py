@@ -301,6 +301,6 @@ async def watch_requests(context: Context, account: str | None, **flags: Any) ->
     except re.error as e:
         raise CommandError(
             f"--account is not a valid regular expression: {e}.",
-            "A plain account name also works: --account A",
+            "To match one account, use its name: --account A",
         ) from None
     return await _ApiRequestWatch(context, flags, pattern).listen()

@@ -50,7 +50,7 @@ async def call(context: Context, service: str, endpoint: str, payload: str | Non
     subjects = {str(e.get("name")): str(e.get("subject")) for e in info.get("endpoints") or []}
     if endpoint not in subjects:
         raise CommandError(
-            f"The service {one_line(service, 60)} has no endpoint {one_line(endpoint, 60)}.",
+            f"The service {one_line(service, 60)} has no endpoint named {one_line(endpoint, 60)}.",
             available_hint(subjects),
         )
     return await request(

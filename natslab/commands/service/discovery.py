@@ -104,7 +104,7 @@ def _not_found_error(name: str, id: str) -> CommandError:
     """Return the error saying that the instance `id`, the service `name`, or any service was not found."""
     if id:
         return CommandError(
-            f"The service {one_line(name, 60)} has no instance {one_line(id, 60)}.",
+            f"The service {one_line(name, 60)} has no instance with the ID {one_line(id, 60)}.",
             f"To list its instances, run: {command('%nats service ls', name)}",
         )
     problem = f"No service named {one_line(name, 60)} was found." if name else "No services were found."

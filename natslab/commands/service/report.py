@@ -147,7 +147,7 @@ class _ServiceInfo(Facts):
 @_ID
 @JSON
 async def stats(context: Context, service: str, id: str | None) -> Report:
-    """Show request and error counts per endpoint. A terminal also shows each instance and its timings."""
+    """Show request and error counts per endpoint. In a terminal, also show each instance and its timings."""
     instances = await discovery.discover(context, "STATS", service, id or "")
     sums: dict[tuple[str, str], list[int]] = {}
     full, total = [], [0, 0, 0]
@@ -193,7 +193,7 @@ async def stats(context: Context, service: str, id: str | None) -> Report:
 )
 @click.argument("service", required=False)
 async def ping(context: Context, service: str | None) -> Report:
-    """Ping the services. A terminal also shows the round-trip time of each instance."""
+    """Ping the services. In a terminal, also show each instance's round-trip time."""
     instances = await discovery.discover(context, "PING", service or "")
     counts: dict[str, int] = {}
     for instance in instances:

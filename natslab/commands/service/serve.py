@@ -58,7 +58,7 @@ async def serve(context: Context, name: str, endpoint: str, header: tuple[str, .
         if not _NAME.fullmatch(part):
             raise CommandError(
                 f"{one_line(part, 60)!r} is not a valid service or endpoint name.",
-                "Use letters, digits, - and _.",
+                "Use only letters, digits, hyphens and underscores.",
             )
     headers = dict(map(parse_header, header))
     printed: list[str] = []

@@ -105,7 +105,10 @@ async def backup(
     context: Context, stream: str, target: Path, progress: bool, check: bool, consumers: bool,
     chunk_size: int | None, window_size: int | None,
 ) -> Backup:  # fmt: skip
-    """Back up a stream, with its messages and consumers, to a folder. An older backup of it is replaced."""
+    """Back up a stream, with its messages and consumers, to a folder.
+
+    An earlier backup of the same stream in that folder is replaced.
+    """
     body = {
         "no_consumers": not consumers,
         "jsck": check,
@@ -303,13 +306,21 @@ def read_backup_meta(path: Path) -> dict[str, Any]:
     except FileNotFoundError:
         raise CommandError(f"{path} is not a backup: it does not contain {META}.", hint) from None
     except LimitError as e:
-        raise CommandError(f"{path} is a damaged backup: {META} cannot be read: {e}.", hint) from None
+        raise CommandError(
+            f"The backup {path} is damaged, because its {META} cannot be read: {e}.", hint
+        ) from None
     except (ValueError, OSError):
-        raise CommandError(f"{path} is a damaged backup: {META} cannot be read.", hint) from None
+        raise CommandError(
+            f"The backup {path} is damaged: its {META} is unreadable or is not valid JSON.", hint
+        ) from None
     if not isinstance(meta, dict) or not all(isinstance(meta.get(k), dict) for k in ("config", "state")):
-        raise CommandError(f"{path} is a damaged backup: {META} must contain config and state.", hint)
+        raise CommandError(
+            f"The backup {path} is damaged: its {META} must contain the fields config and state.", hint
+        )
     if not isinstance(meta["state"].get("messages", 0), int):
-        raise CommandError(f"{path} is a damaged backup: the message count in {META} is not a number.", hint)
+        raise CommandError(
+            f"The backup {path} is damaged: the message count in {META} is not a number.", hint
+        )
     return meta
 
 

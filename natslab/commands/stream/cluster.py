@@ -89,11 +89,11 @@ async def step_down(context: Context, stream: str | None, preferred: str | None,
 @switch("--invert", help="select the streams that do not match")
 @flag("--expression", help="match a condition, such as 'state.messages > 10'")
 async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
-    """Balance the leaders of streams across the servers that hold their replicas."""
+    """Balance stream leaders across the servers that hold the streams' replicas."""
     async with context.jetstream() as api:
         streams, _ = await find_streams(api, flags, invert)
         if not streams:
-            raise CommandError("No stream matches.", "To list the streams, run: %js stream report")
+            raise CommandError("No streams match the filters.", "To list the streams, run: %js stream report")
         names = [s["config"]["name"] for s in streams]
 
         async def move(name: str, target: str) -> None:
@@ -122,7 +122,7 @@ async def balance(context: Context, invert: bool, **flags: Any) -> Balanced:
 async def peer_remove(context: Context, stream: str | None, peer: str | None, force: bool) -> Text:
     """Move a stream's replica off a server. A new replica is created on another server and catches up.
 
-    A stream with only one replica loses its messages, so that case needs -f.
+    If the stream has only one replica, its messages are lost, so -f is required.
     """
     async with context.jetstream() as api:
         before = await fetch_stream_info(api, stream, context.all)
@@ -168,8 +168,8 @@ def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) 
     n = len(lead.peers)
     fewer = command("%js stream edit", name, flags=f"--replicas {max(1, n - 2)}")
     return JetStreamError(
-        f"No server can take over the replica of stream {name} from {peer}: the stream already has "
-        f"replicas on {join_names(lead.peers)}, and no other server is available (error {error.code}).",
+        f"No server is available to replace {peer} as a replica of stream {name}. The stream already has "
+        f"replicas on {join_names(lead.peers)} (error {error.code}).",
         f"Add a server with %natslab add, or reduce the number of replicas: {fewer}",
         error.code,
         error.status,
@@ -186,7 +186,7 @@ def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int,
         raise CommandError("Specify the server to remove the replica from.", available_hint(lead.peers))
     if peer not in lead.peers:
         raise CommandError(
-            f"{one_line(peer, 40)} has no replica of stream {name}.", available_hint(lead.peers)
+            f"{one_line(peer, 40)} does not hold a replica of stream {name}.", available_hint(lead.peers)
         )
     if len(lead.peers) == 1 and messages and not force:
         contents = f"its {messages:,} message{'s' if messages != 1 else ''}"

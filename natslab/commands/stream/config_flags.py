@@ -117,8 +117,8 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
             help="how long to keep the marker left when a subject's messages expire",
         ),
     ),
-    ("ae", flag("--transform-source", help="subjects to transform")),
-    ("ae", flag("--transform-destination", help="subject to transform them to")),
+    ("ae", flag("--transform-source", help="subject pattern that the subject transform applies to")),
+    ("ae", flag("--transform-destination", help="destination subject of the subject transform")),
     ("e", switch("--no-transform", help="remove the subject transform")),
     ("ae", multi_flag("--metadata", help="metadata entry, as key:value")),
     ("ae", flag("--republish-source", help="republish messages that match this subject")),
@@ -144,7 +144,7 @@ _FLAGS: list[tuple[str, Callable[[Any], Any]]] = [
         flag(
             "--persist-mode",
             type=click.Choice(["default", "async"]),
-            help="whether messages are written to disk before they are acknowledged, or asynchronously",
+            help="whether to write messages to disk before acknowledging them, or asynchronously",
         ),
     ),
 ]
@@ -355,12 +355,13 @@ def build_config(stream: str | None, body: str | None, flags: Mapping[str, Any])
         check_no_conflict(base, config, STREAM)
     if stream is not None and config.get("name", stream) != stream:
         raise CommandError(
-            f"The command names the stream {stream}, but the configuration names {config['name']}.",
+            f"The stream name is {stream} in the command but {config['name']} in the configuration.",
             "Remove one of the two names.",
         )
     if stream is None and not config.get("name"):
         raise CommandError(
-            "add needs the name of a stream.", "For example: %js stream add ORDERS --subjects 'orders.>'"
+            "`stream add` needs a name for the stream.",
+            "For example: %js stream add ORDERS --subjects 'orders.>'",
         )
     if flags.get("config") is None:
         config.setdefault("allow_direct", True)
@@ -381,13 +382,14 @@ def check_config(config: Mapping[str, Any]) -> None:
     if config.get("discard_new_per_subject"):
         if config.get("discard") != "new":
             raise CommandError(
-                "Discarding new messages per subject requires the discard policy to be new, but it is old.",
+                "Discarding new messages per subject requires the discard policy 'new', but the policy is "
+                "'old'.",
                 "Add --discard new",
             )
         if int(config.get("max_msgs_per_subject") or -1) < 1:
             raise CommandError(
-                "Discarding new messages per subject needs a limit per subject.",
-                "Add --max-msgs-per-subject 1",
+                "Discarding new messages per subject requires a per-subject message limit.",
+                "Add a limit, for example: --max-msgs-per-subject 1",
             )
     age, window = int(config.get("max_age") or 0), int(config.get("duplicate_window") or 0)
     if 0 < age < window:

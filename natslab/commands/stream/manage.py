@@ -62,7 +62,7 @@ STREAM = NATS.group(
     shared=all_streams_flag,
 )
 
-ALL = switch("--all", "-a", help="include the streams that back buckets")
+ALL = switch("--all", "-a", help="include the streams that store buckets")
 DRY_RUN = switch("--dry-run", help="show the request without sending it")
 
 _INFO_EXPLANATION = "The stream's leader returns the stream's configuration and state in one reply."
@@ -167,7 +167,7 @@ async def add(
     check_config(config)
     if context.body is None and flags["config"] is None and not _has_input(config):
         raise CommandError(
-            f"stream add {name} does not specify which messages to store.",
+            f"The stream {name} has no subjects, mirror or sources to get its messages from.",
             f"Specify subjects, as in --subjects {quoted(name.lower() + '.>')}, or copy from another "
             "stream with --mirror or --source.",
         )
@@ -279,7 +279,7 @@ def _with_server_defaults(before: Mapping[str, Any], wanted: Mapping[str, Any]) 
     "l",
     example="%js stream ls",
     records="",
-    why="Requests the info of every stream, which the server returns in pages.",
+    why="Requests information about every stream, which the server returns in pages.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @flag("--subject", help="list only streams that capture this subject")
@@ -465,7 +465,7 @@ async def edit(
     context: Context, stream: str | None, config: Path | None, force: bool, interactive: bool, dry_run: bool,
     **flags: Any,
 ) -> Result:  # fmt: skip
-    """Change the specified fields of a stream."""
+    """Change a stream's configuration."""
     if interactive:
         refuse(
             "Interactive editing is not supported.", "Specify the changes with flags, or in the cell body."
@@ -513,7 +513,10 @@ async def edit(
 @FORCE
 @DRY_RUN
 async def rm(context: Context, stream: str | None, force: bool, dry_run: bool) -> Result:
-    """Remove a stream with its messages and consumers. With -f, this works even if its servers are lost."""
+    """Remove a stream with its messages and consumers.
+
+    With -f, this works even if the servers that hold the stream have been lost.
+    """
     async with context.jetstream() as api:
         try:
             before = await fetch_stream_info(api, stream, context.all)
@@ -622,7 +625,8 @@ async def rmm(context: Context, stream: str | None, id: int | None, force: bool,
         id, stream = int(stream), None
     if id is None:
         raise CommandError(
-            "rmm needs the sequence number of a message.", "For example: %js stream rmm ORDERS 7 -f"
+            "`stream rmm` needs the sequence number of the message to remove.",
+            "For example: %js stream rmm ORDERS 7 -f",
         )
     async with context.jetstream() as api:
         name = await pick_stream(api, stream, context.all)
@@ -671,7 +675,7 @@ def _explain_copy(context: Context) -> list[str]:
 @JSON
 @DRY_RUN
 async def copy(context: Context, source: str, destination: str, dry_run: bool, **flags: Any) -> Result:
-    """Create a stream with the configuration of another one. Messages are not copied."""
+    """Create a stream by copying another stream's configuration. Messages are not copied."""
     check_name(destination, "stream")
     async with context.jetstream() as api:
         config = (await fetch_stream_info(api, source)).facts["config"]

@@ -169,7 +169,7 @@ def _explain_view(context: Context) -> list[str]:
 @switch("--raw", help="show only the payloads")
 @flag("--translate", metavar="COMMAND", help="pipe each payload through this program before showing it")
 @flag("--subject", help="show only messages on this subject")
-@flag("--match", help="show only messages whose payload or a header matches this regular expression")
+@flag("--match", help="show only messages whose payload or headers match this regular expression")
 async def view(
     context: Context, stream: str | None, size: int, id: int | None, since: float | None, raw: bool,
     translate: str | None, subject: str | None, match: str | None,
@@ -182,7 +182,9 @@ async def view(
     if stream is not None and stream.isdecimal() and size == 10:
         size, stream = max(1, int(stream)), None
     if size > _MAX_MESSAGES:
-        raise CommandError(f"{size:,} messages are too many to show.", f"The maximum is {_MAX_MESSAGES:,}.")
+        raise CommandError(
+            f"Cannot show {size:,} messages at once.", f"Request at most {_MAX_MESSAGES:,} messages."
+        )
     body: dict[str, Any] = {"next_by_subj": subject or ">"}
     if since is not None:
         # `start_time` finds the first message; later ones are read by sequence.
@@ -227,7 +229,8 @@ async def _iter_matching(
         regex = re.compile(pattern, re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--match is not a valid regular expression: {e}.", "Fix the expression, or use a plain word."
+            f"--match is not a valid regular expression: {e}.",
+            "Fix the expression, or search for a plain word.",
         ) from None
     info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
@@ -275,13 +278,13 @@ def _explain_get(context: Context) -> list[str]:
 async def get(
     context: Context, stream: str | None, id: int | None, last_for: str | None, translate: str | None
 ) -> One:
-    """Show one message from a stream, by sequence number or as the last one on a subject."""
+    """Show one message from a stream: the one with a given sequence number, or the last one on a subject."""
     if stream is not None and stream.isdecimal() and id is None and last_for is None:
         id, stream = int(stream), None
     if (id is None) == (last_for is None):
         raise CommandError(
-            "get needs either a sequence number or a subject, but not both.",
-            "For example: %js stream get ORDERS 5, or --last-for orders.new",
+            "`stream get` needs either a sequence number or a subject, but not both.",
+            "For example: %js stream get ORDERS 5, or %js stream get ORDERS --last-for orders.new",
         )
     if last_for is not None:
         check_subject(last_for, wildcards=True)

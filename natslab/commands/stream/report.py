@@ -159,7 +159,8 @@ _SORT_KEYS: dict[str, Callable[[dict[str, Any]], Any]] = {
     "report",
     example="%js stream report",
     records="",
-    why="Requests the info of every stream, which the server returns in pages, and builds the table locally.",
+    why="Requests information about every stream, which the server returns in pages, and builds the table "
+    "locally.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @flag("--subject", help="show only streams that capture this subject")
@@ -231,7 +232,7 @@ filter_flags = combine_flags(
     "query",
     example="%js stream find --subject orders.new",
     records="",
-    why="Requests the info of every stream, which the server returns in pages, and filters it locally.",
+    why="Requests information about every stream, which the server returns in pages, and filters it locally.",
     wire=lambda _: api_request_lines("STREAM.LIST", {"offset": 0}),
 )
 @filter_flags
@@ -247,7 +248,7 @@ async def find(
     context: Context, names: bool, invert: bool, expression: str | None, api_level: int | None,
     holds: str | None, **flags: Any
 ) -> Listing:  # fmt: skip
-    """Find the streams that match all of the flags."""
+    """Find the streams that match all of the given flags."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         matches, filtered = await find_streams(
@@ -441,7 +442,10 @@ class Bars(Info):
 )
 @click.argument("stream", required=False)
 async def graph(context: Context, stream: str | None) -> Result:
-    """Show a stream's usage and messages per subject as bars. For a live view, use %natslab view stream."""
+    """Show a bar chart of a stream's usage and messages per subject.
+
+    For a live view, use %natslab view stream.
+    """
     async with context.jetstream() as api:
         info = await fetch_stream_info(api, stream, context.all)
         subjects = (
