@@ -44,8 +44,8 @@ _TERMINAL_WORDING = [
         (r"%natslab status", "natslab nats server list"),
         (r"(^|[.?!] )%natslab log", r"\1The server's log"),
         (r"%natslab log", "the server's log"),
-        (r"in the cell body of", "in a pipe to"),
-        (r"the cell body", "a pipe"),
+        (r"in the cell body of", "on the standard input of"),
+        (r"the cell body", "standard input"),
         (r"leave out --server to use the lab of this notebook", "specify another one with --server"),
         (r"on the lab of this notebook", "in a terminal"),
     )
