@@ -51,13 +51,9 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
 @switch("--account-endpoints", default=True, help="include each account's monitoring endpoints")
 @switch("--streams", default=True, help="include the state of each stream")
 @switch("--consumers", default=True, help="include the state of each consumer")
-@switch(
-    "--details",
-    default=True,
-    help="""Save monitoring data from all servers to an archive, for `audit analyze` and --archive.""",
-)
+@switch("--details", default=True, help="include subscription and account details")
 async def gather(context: Context, output: Path | None, cluster: str, **flags: Any) -> Facts:
-    """Save the monitoring data of all servers to an archive, for `audit analyze` and --archive."""
+    """Save monitoring data from all servers to an archive, for `audit analyze` and --archive."""
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
     servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()
