@@ -83,3 +83,11 @@ def test_history_is_bounded_and_keeps_the_peak_and_the_alert():
     storage, flat = replay.state.rows.values()
     assert (len(storage.points), len(storage.episodes), len(flat.points)) == (MAX_POINTS, MAX_EPISODES, 2)
     assert storage.points[0][1] == 99 and len(storage.alerts) == 1
+
+
+def test_both_ends_of_the_axis_and_both_lines_are_labelled():
+    replay = evaluate(evaluate(Replay(alerts)), after=30)
+    marks = replay.check()
+    assert marks["board/span"].x < marks["board/end"].x and "30" in marks["board/span"].runs[0][0]
+    explained = {entry.classes for entry in replay.scene.legend}
+    assert {marks["rule/storage/limit"].classes, marks["rule/storage/value"].classes} <= explained

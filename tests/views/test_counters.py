@@ -176,3 +176,11 @@ def test_a_large_group_shows_its_unhealthy_members():
     marks = report(counters("raft", "meta"), meta=[meta]).check()
     names = [mark.runs[0][0] for key, mark in marks.items() if "/server" in key]
     assert names[:2] == ["n1", "n10"] and names[-1] == "+4"
+
+
+def test_legend_explains_the_stripe_beside_a_row_with_a_problem():
+    healthy, broken = (report(counters("stream"), stream(leader=leader)) for leader in ("n1", ""))
+    healthy.check()
+    (stripe,) = (mark for key, mark in broken.check().items() if key.endswith("/alarm"))
+    assert stripe.classes in [entry.classes for entry in broken.scene.legend]
+    assert stripe.classes not in [entry.classes for entry in healthy.scene.legend]

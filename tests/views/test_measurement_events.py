@@ -7,6 +7,7 @@ from natslab.tape.measurements import Benchmark, Reading
 from natslab.views import latency, servers, wire
 from natslab.views.latency.state import MAX_RUNS
 from natslab.views.wire.state import MAX_CAPTURES
+from tests.views.pictures import numbers
 from tests.views.replay import Replay
 
 
@@ -101,3 +102,25 @@ def test_wire_keeps_only_whole_recent_captures_of_the_chosen_clients():
         and replay.state.capture("ann").key == f"capture/{MAX_CAPTURES}"
     )
     assert Replay(wire, foreign=True).check() == {}
+
+
+def test_servers_charts_have_time_ticks():
+    marks = load(Replay(servers), "n1", *range(21)).check()
+    for field in ("cpu", "connections"):
+        chart, ticks = marks[f"srv/n1/{field}/ground"], [marks[f"axis/{field}/tick{i}"] for i in range(3)]
+        assert [tick.x for tick in ticks] == pytest.approx(
+            [chart.x + chart.w * i / 2 for i in range(3)], abs=0.1
+        )
+        assert [numbers(tick.runs[0][0]) for tick in ticks] == [{"20"}, {"10"}, set()]
+
+
+def test_latency_legend_explains_the_line_to_the_maximum():
+    replay = Replay(latency).snap("bench", timed_run(2_000_000))
+    assert replay.check()["run/1/tail"].classes in [entry.classes for entry in replay.scene.legend]
+
+
+def test_latency_explains_an_empty_row_beside_a_timed_run():
+    replay = Replay(latency).snap("bench", Benchmark(["pub", "a"], 9000, 45_678, "one way"))
+    assert "run/1/untimed" not in replay.check()
+    marks = replay.snap("bench", timed_run(2_000_000)).check()
+    assert "run/1/untimed" in marks and "run/2/untimed" not in marks

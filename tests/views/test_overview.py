@@ -111,3 +111,13 @@ def test_each_headline_is_different():
         replay.check()
     assert len({overview.describe(replay.state) for replay in replays}) == len(verdicts)
     assert len(coverage(["limits"], [])) == 1
+
+
+def test_inspector_shows_a_display_name_and_the_filter_accepts_both_names():
+    findings = [finding("clicks", rule="nobody hears"), finding("billing")]
+    replay = shown(findings=findings)
+    details = replay.check()["finding/1"].state
+    assert details["rule"] != replay.state.findings[0].rule == "nobody hears"
+    assert details["level"] != replay.state.findings[0].level
+    for name in ("nobody hears", details["rule"]):
+        assert shown(name, findings=findings).column(0) == ["clicks"]

@@ -236,3 +236,11 @@ def test_aggregated_appends_show_their_count() -> None:
     (many,) = raft.draw(rig.state).flights
     assert many.sign == "…" and mentions(many.title, 312)
     look(rig)
+
+
+def test_story_times_and_the_numbers_in_entries_are_labelled() -> None:
+    scene = look(Rig().healthy())
+    heading = mark(scene, "story/time")
+    times = [m for m in walk(scene.marks) if isinstance(m, Text) and m.key.startswith("line/")]
+    assert isinstance(heading, Text) and heading.x == times[0].x and heading.y < times[0].y
+    assert any(mentions(entry.word, "term") for entry in scene.legend)

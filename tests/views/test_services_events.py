@@ -89,3 +89,11 @@ def test_filter_matches_services_instances_and_subjects():
     for word, names in {"tea": ["a"], "b": ["b"], "cake.*": ["b"], "soup": []}.items():
         replay = Replay(services, word).snap("services", {"instances": instances})
         assert replay.column(1)[:-1] == names
+
+
+def test_versions_and_shares_are_labelled_and_the_median_covers_the_replies():
+    replay = serve(Replay(services), "ann")
+    marks = answer(request(replay, "ann"), "ann", 0.002).check()
+    assert "service/instance/1/versions" in marks and "shares" not in marks
+    assert list(marks).index("instance/1/0/median") > list(marks).index("instance/1/0/dots")
+    assert "shares" in serve(replay, "ben", version="2.0.0").check()

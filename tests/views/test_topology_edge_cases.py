@@ -2,6 +2,7 @@
 
 import pytest
 
+from natslab.drawing.shapes import path_points
 from natslab.tape.event import Leader, Quorum, Server, Snap, Store
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import topology
@@ -9,7 +10,7 @@ from natslab.views.topology.state import MAX_ACCOUNTS, MAX_CLIENTS, MAX_WIRES
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
 from tests.views.replay import Replay
-from tests.views.topologies import Story, cluster, leafs, supercluster, texts
+from tests.views.topologies import Story, cluster, leafs, supercluster, texts, traced
 
 
 def described(story):
@@ -198,3 +199,15 @@ def test_server_inspector_has_version_and_client_count():
     marks = keyed(topology.draw(supercluster(leaf=True, n=2).state))
     assert mentions(snapshotted(marks["srv/edge1"].state), "2.15.1", 8)
     snapshotted(marks["srv/EAST-n1"].state)
+
+
+def test_label_of_a_cut_outer_route_is_below_the_route():
+    marks = keyed(check(topology, cluster().link("n1", "n3", "cut").state))
+    (_, top), (_, bottom) = path_points(marks["wall/n1|n3/line"].d)
+    assert marks["wall/n1|n3/age"].y - 11 > (top + bottom) / 2
+
+
+def test_legend_explains_the_dots_of_a_traced_message():
+    scene = check(topology, traced().state)
+    assert scene.flights and any("flight" in entry.classes for entry in scene.legend)
+    assert not any("flight" in entry.classes for entry in topology.draw(cluster().state).legend)

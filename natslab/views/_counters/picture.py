@@ -33,6 +33,8 @@ def draw(scene: Scene, sheet: Sheet, gaps: list[str]) -> None:
     scene.height = y + 14
     styles = {style for row in shown for value, style in (*row.bar, *row.members) if value}
     scene.legend = [Legend(style, "square", text) for style, text in sheet.legend.items() if style in styles]
+    if any(row.alarm for row in shown):
+        scene.legend.append(Legend(DEAD, "square", "stripe beside a name: needs attention"))
 
 
 def _draw_paragraph(scene: Scene, key: str, text: str, classes: str, y: float) -> float:

@@ -11,10 +11,9 @@ from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.counters import Group
 from natslab.views._contract import Table
 from natslab.views._counters.state import State
+from natslab.views._findings import format_rule
 
 MAX_DRAWN, MAX_LISTED = 10, 100  # rows in the scene, and in the table
-#: Display names of the doctor's rules, where they differ from the stored names.
-_RULE_LABELS = {"gives up": "reaches max_deliver"}
 
 #: Style classes for bar segments and RAFT members.
 KEPT, USED, FREE, LACKING = "edge stored base-panel2", "fill ink2", "fill hair", "ghost"
@@ -50,7 +49,7 @@ class Row:
         """Flag this row in place if `group` has a finding, a stale report or no leader; return it."""
         if not self.alarm and (finding := state.troubles.get(group.name)):
             self.alarm, self.finding = True, finding.sentence
-            self.detail = _RULE_LABELS.get(finding.rule, finding.rule)
+            self.detail = format_rule(finding.rule)
         if group.stale:
             self.right, self.timed = "", f"as of {state.since(group.stale)} ago"
             self.kind = join_parts("stale report", self.kind)

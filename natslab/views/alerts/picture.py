@@ -17,6 +17,7 @@ SOURCES = "from the servers' monitoring data"
 HEAD, ROW, GAP = 136, 30, 10
 PEAK = 160  # px from the right edge to the end of the peak column
 LIMIT = 15  # px from a row's baseline up to its threshold line
+_VALUE, _THRESHOLD = "edge ink2", "edge ink3 dots"
 
 
 class _Axis:
@@ -65,7 +66,8 @@ def draw(state: State) -> Scene:
         ),
         Legend("dead fill", "cross", "fired", len(alerts)),
         Legend("done fill", "tick", "cleared", sum(episode.ended is not None for episode in alerts)),
-        Legend("edge ink3 dots", "line", "threshold"),
+        Legend(_VALUE, "line", "value"),
+        Legend(_THRESHOLD, "line", "threshold"),
     ]
     for name, status in list(state.servers.items())[-3:]:
         verb = "restart" if status == "down" else "kill"
@@ -74,7 +76,7 @@ def draw(state: State) -> Scene:
 
 
 def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
-    """Return the column headings, the "now" line and the label of the axis's time span."""
+    """Return the column headings, the "now" line and the labels of the time axis."""
     pen = Pen("board")
     pen.label("rule", 24, HEAD, "rule", "t11 ink3")
     pen.label("after", axis.edge - (60 if axis.wide else 0), HEAD, "fired after", "t11 ink3 end")
@@ -83,10 +85,13 @@ def _draw_frame(state: State, axis: _Axis, bottom: float) -> list[Mark]:
         pen.label("above", axis.left - 12, HEAD, "threshold", "t11 ink3 end")
         pen.label("for", axis.edge, HEAD, "lasted", "t11 ink3 end")
     pen.path("now", f"M{axis.right} {HEAD + 10}V{bottom}", "edge ink", 2)
-    pace = f"; rules run at {state.speed:g}× speed" if state.speed != 1 else ""
     seconds = axis.last - axis.first
-    span = f"the last {format_elapsed(seconds)}" if seconds >= 0.05 else "just started"
-    pen.label("span", axis.right, bottom + 18, span + pace, "t11 ink3 end")
+    span = f"{format_elapsed(seconds)} ago" if seconds >= 0.05 else "just started"
+    pen.label("span", axis.left, bottom + 18, span, "t11 ink3")
+    pen.label("end", axis.right, bottom + 18, "now", "t11 ink3 middle")
+    if state.speed != 1:
+        pace = f"rules at {state.speed:g}× speed"
+        pen.label("pace", 24, bottom + 18, pace, "t11 ink3", max_width=axis.left - 32)
     return pen.marks
 
 
@@ -116,10 +121,10 @@ def _draw_rule(row: Row, axis: _Axis, y: float) -> Mark:
     pen.label("name", 24, -4, rule.name, "t12 w6" if row.alerts else "t12 ink2", max_width=140)
     if axis.wide:
         pen.label("above", axis.left - 12, -4, threshold, "t11 ink3 num end", max_width=50)
-    pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", "edge line dots")
+    pen.path("limit", f"M{axis.left} {-LIMIT}H{axis.right}", _THRESHOLD)
     points = row.points[max(0, sum(t <= axis.first for t, _ in row.points) - 1) :]
     curve = "L".join(f"{axis.x(t)} {-LIMIT * min(1.2, v / (rule.threshold or 0.5)):.1f}" for t, v in points)
-    pen.path("value", f"M{curve}H{axis.right}", "edge ink3")
+    pen.path("value", f"M{curve}H{axis.right}", _VALUE)
     for i, episode in enumerate(row.episodes):
         began, fired, ended = map(axis.x, (episode.began, episode.fired, episode.ended))
         pen.rect(f"{i}/pending", began, -3, max(2, min(fired, ended) - began), 6, "retry fill")

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_int, join_names
+from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
 from natslab.drawing.text import fit, text_width
@@ -51,7 +51,7 @@ def draw(state: State) -> Scene:
     pen = Pen()
     pen.label("head/time", cols.time, head, "time", "t11 ink3 end")
     pen.add(*draw_headings(state, lanes, head))
-    total = f"{format_int(state.total)} {f'matching {filters}' if filters else 'in total'}"
+    total = f"{pluralize(state.total, 'event')} {f'matching {filters}' if filters else 'in total'}"
     pen.label("total/", cols.end, head, total, "t11 ink3 end num")
     first, top = top, top - 16
     pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))

@@ -18,7 +18,7 @@ TITLE = "Latency"
 SOURCES = "timed by the benchmark's clients"
 
 TOP, BASE, BARS = 142, 62, 30
-_P50, _P99 = "ink fill", "retry fill"
+_P50, _P99, _TAIL = "ink fill", "retry fill", "edge ink3 none"
 
 
 class _Axis(NamedTuple):
@@ -52,8 +52,8 @@ def draw(state: State) -> Scene:
     for number, run in state.runs.items():
         pen = Pen(f"run/{number}")
         pen.path("rule", f"M24 0.5H{right}", "edge hair")
-        label = fit(" ".join(run.words), right - 160, "t12 mono")
-        pen.label("of", 24, 21, [(f"{number}  ", "t13 w6"), (label, "t12 mono")])
+        label = fit(" ".join(run.words), right - 195, "t12 mono")
+        pen.label("of", 24, 21, [(f"Run {number}  ", "t13 w6"), (label, "t12 mono")])
         pen.label("rate", right, 21, summary.format_rate(run), "t13 w6 num end")
         pen.rect("track", left, 32, right - left, 10, "fill panel2", 2)
         if run.rate:
@@ -61,14 +61,17 @@ def draw(state: State) -> Scene:
         if run.percentiles:
             _draw_histogram(pen, run, axis)
             pen.label("loop", right, BASE, run.loop, "t11 ink2 end")
+        elif bins:
+            pen.label("untimed", 24, 41, "latency was not measured", "t11 ink3")
         scene.marks.append(pen.group(f"Run {number}: {pluralize(run.count, 'message')}.", y=top))
         top += 102 if run.percentiles else 56
     scene.height = top + 4
     if bins:
         scene.legend = [
-            Legend("flight fill", "square", "latency distribution"),
+            Legend("flight fill", "square", "messages by latency (log scale)"),
             Legend(_P50, "circle", "p50 (median)"),
             Legend(_P99, "circle", "p99 (1% took longer)"),
+            Legend(_TAIL, "line", "p50 to max"),
         ]
     return scene
 
@@ -85,7 +88,7 @@ def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     )
     pen.path("histogram", bars, "flight fill")
     x = {name: axis.x(math.log10(max(1, ns))) for name, ns in run.percentiles.items()}
-    pen.path("tail", f"M{x['p50']:.1f} {BASE + 8}H{x['max']:.1f}V{BASE + 4}V{BASE + 12}", "edge ink3 none")
+    pen.path("tail", f"M{x['p50']:.1f} {BASE + 8}H{x['max']:.1f}V{BASE + 4}V{BASE + 12}", _TAIL)
     pen.circle("p99", x["p99"], BASE + 8, 4.5, _P99)
     pen.circle("p50", x["p50"], BASE + 8, 3.5, _P50)
     for i, name in enumerate(summary.PERCENTILES):

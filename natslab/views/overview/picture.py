@@ -11,6 +11,7 @@ from natslab.drawing.shapes import translate_path
 from natslab.drawing.text import Run, fit, runs_width, sanitize_text, text_width, wrap_runs
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import blank_scene
+from natslab.views._findings import format_rule
 from natslab.views.overview import evidence, servers
 from natslab.views.overview.state import MAX_ROWS, State
 from natslab.views.overview.summary import describe
@@ -70,7 +71,8 @@ def _draw_finding(scene: Scene, n: int, finding: Finding, top: float) -> float:
         y += 76
     pen.path("rule", f"M56 {y:g}H{right}", "edge hair")
     title = sanitize_text(f"{finding.name}, {finding.kind}. {finding.sentence} {finding.evidence.text()}.")
-    scene.marks.append(pen.group(title, state={"rule": finding.rule, "level": finding.level}))
+    level = "problem" if finding.level == "trouble" else finding.level
+    scene.marks.append(pen.group(title, state={"rule": format_rule(finding.rule), "level": level}))
     scene.marks.append(chip)
     return y
 

@@ -7,6 +7,7 @@ import msgspec
 from natslab.tape.event import Event, Snap
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import ViewState, fold_common
+from natslab.views._findings import format_rule
 
 MAX_ROWS = 5  # findings that are drawn
 MAX_LISTED = 200  # findings in the table
@@ -21,7 +22,11 @@ class State(ViewState, kw_only=True):
     def findings(self) -> list[Finding]:
         """The findings whose name, server, account or rule passes the view's filter, most urgent first."""
         unfiltered = self.overview.findings if self.overview else []
-        return [f for f in unfiltered if not self.of or {f.name, f.server, f.account, f.rule} & set(self.of)]
+        return [
+            f
+            for f in unfiltered
+            if not self.of or {f.name, f.server, f.account, f.rule, format_rule(f.rule)} & set(self.of)
+        ]
 
 
 def start(of: tuple[str, ...]) -> State:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab.drawing.pen import Pen
+from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import text_width
 from natslab.views.raft import analysis
@@ -86,11 +86,14 @@ def format_time(line: Line) -> str:
 
 
 def draw_story(group: Group, plan: Plan) -> list[Mark]:
-    """Return one mark for each of the newest story lines, with the last one highlighted."""
+    """Return column headings and a mark for each of the newest story lines; the last is highlighted."""
     marks: list[Mark] = []
     shown = group.story[-plan.lines :]
     times = [format_time(line) for line in shown]
     x = plan.names + max([66.0, *(text_width(t, "mono t11") + 12 for t in times)])
+    if shown:
+        marks.append(label("story/time", plan.names, plan.story - 20, "time (s)", "t11 ink3"))
+        marks.append(label("story/event", x, plan.story - 20, "event", "t11 ink3"))
     for i, line in enumerate(shown):
         y = plan.story + LINE * i
         newest = i == len(shown) - 1

@@ -14,7 +14,7 @@ from natslab.drawing.pen import Pen, circle, label, path
 from natslab.drawing.scene import Circle, Flight, Mark, Path
 from natslab.drawing.scene import Group as Marks
 from natslab.drawing.shapes import path_points
-from natslab.drawing.text import first_fitting, text_width
+from natslab.drawing.text import first_fitting, join_note, text_width
 from natslab.views._filmstrip import FRAME_WIDTH, Film, Frame, Moment
 from natslab.views.raft import analysis
 from natslab.views.raft.picture import SOURCE_LABELS, SOURCES
@@ -102,7 +102,7 @@ def moments(state: State) -> Film:
     return Film(
         headline,
         timed,
-        _format_members(group),
+        join_note([_format_members(group), "A circle shows a server's term; the squares are log entries."]),
         SOURCE_LABELS.get(group.by, SOURCES),
         steps,
         analysis.group_key(group),

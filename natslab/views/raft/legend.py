@@ -57,6 +57,9 @@ f"{', '.join(sorted(matrix.kinds))}."),
     cells = [entry for entry in cells if entry.count]
     if any(column.a != column.b for column in matrix.plan.columns):
         cells = [replace(entry, count=None) for entry in cells]  # some entries are not drawn
+    if matrix.plan.columns:
+        title = "Each box is a log entry, labelled with the term in which a leader created it."
+        cells.append(Legend("fill ink3", "number", "number in a box: the entry's term", title=title))
     return [
         *cells,
         *(entry for sign, entry in signs if any(sign in key for key in keys)),
@@ -78,7 +81,7 @@ def _message_entries(flights: list[Flight], group: Group, *, live: bool) -> list
     kinds = [
         Legend("flight fill", "circle", "request", None if always else requests,
                "A RAFT request. A small dot is a heartbeat, and ? is a vote request."),
-        Legend("flight fill", "number", "with entries", None if always else numbers,
+        Legend("flight fill", "number", "new entries", None if always else numbers,
                "New entries sent by the leader, labelled with their count."),
         Legend("flight edge none", "plus", "reply", None if always else replies,
                "A RAFT reply: + accepts the request, and − rejects it."),

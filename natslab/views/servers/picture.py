@@ -58,13 +58,14 @@ def draw(state: State) -> Scene:
             f"{column.field}/scale", column.left, TOP - 9, scale, "t11 ink3", max_width=column.width + 4
         )
     end = TOP + ROW * len(shown)
-    span = f"Each chart covers {format_elapsed(columns[0].span)}, with the latest value below it."
-    pen.label("span", 24, end + 14, span, "t11 ink3")
+    for column in columns:
+        _draw_time_axis(pen, state, column, end)
+    pen.label("span", 24, end + 40, "The number below each chart is its latest value.", "t11 ink3")
     scene.marks += pen.marks
     for i, name in enumerate(shown):
         row = _draw_row(state, name, columns)
         scene.marks.append(row.group(f"{short_name(name)} is {state.servers[name]}.", y=TOP + i * ROW))
-    scene.height = end + 28
+    scene.height = end + 54
     if any(map(state.slow, shown)):
         scene.legend.append(Legend("dead fill", "circle", "slow consumer"))
     if any(map(state.restarts, shown)):
@@ -84,6 +85,20 @@ def _build_columns(state: State, shown: list[str]) -> list[_Column]:
         max_value = max([_MIN_SCALE.get(field, 10), *values])
         columns.append(_Column(field, 24 + i * pitch, pitch - GAP, max_value, begin, span))
     return columns
+
+
+def _draw_time_axis(pen: Pen, state: State, column: _Column, y: float) -> None:
+    """Draw a column's time axis at `y`, with ticks at both ends and, in a wide picture, in the middle."""
+    newest = "now" if any(map(state.answers, state.shown)) else "last"
+    d = f"M{column.left:.1f} {y}H{column.left + column.width:.1f}"
+    for i, anchor in enumerate(("", " middle", " end")):
+        if i == 1 and state.width != WIDTH:
+            continue
+        x, age = column.left + column.width * i / 2, column.span * (1 - i / 2)
+        text = f"−{format_elapsed(age, hours=True)}" if age else newest
+        pen.label(f"{column.field}/tick{i}", x, y + 17, text, f"t11 ink3{anchor}")
+        d += f"M{x:.1f} {y}V{y + 4}"
+    pen.path(f"{column.field}/time", d, "edge ink3")
 
 
 def _draw_row(state: State, name: str, columns: list[_Column]) -> Pen:
@@ -108,6 +123,8 @@ def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:
     """Draw one server's chart of one field, broken at restarts and gaps, with its latest value below."""
     field = column.field
     pen.rect(f"{field}/ground", column.left, 28, column.width, CHART, "fill panel", 3)
+    if state.width == WIDTH:
+        pen.path(f"{field}/grid", f"M{column.left + column.width / 2:.1f} 28V{28 + CHART}", "edge hair")
     restarts = [t for t in state.restarts(name) if t >= column.begin]
     if restarts:
         bars = "".join(f"M{column.x(t):.0f} 28v{CHART}" for t in restarts)

@@ -77,6 +77,10 @@ def draw(state: State) -> Scene:
         label("all", scene.width - 24, scene.height + 6, foot, "t12 ink3 end", max_width=scene.width - 48)
     )
     scene.height += 20
+    if any(mark.key.endswith("/share") for mark in scene.marks):
+        text = "percentages show each version's share of the requests"
+        scene.marks.append(label("shares", scene.width - 24, scene.height + 4, text, "t12 ink3 end"))
+        scene.height += 18
     scene.legend = _build_legend(drawn)
     return scene
 
@@ -105,9 +109,12 @@ def _draw_service(scene: Scene, hull: ServicePanel, decades: tuple[int, int]) ->
     pen = Pen(f"service/{hull.rows[0].key}")
     queues = sorted({e.queue for e in endpoints_of(hull.rows)} - {""})
     pen.label("name", 40, top + 27, hull.service, "t14 w6", max_width=left - 48)
+    groups = ""
     if queues:
         groups = f"queue group {queues[0]}" if len(queues) == 1 else f"{len(queues)} queue groups"
         pen.label("queue", 40, top + 47, groups, "t12 ink2", max_width=left - 44)
+    if blocks and any(row.version for row in hull.rows) and 40 + text_width(groups, "t12") < left - 63:
+        pen.label("versions", left - 51, top + 47, "version", "t11 ink3")
     rows, y = [], top
     for first in range(0, max(1, len(blocks)), per_band):
         band = blocks[first : first + per_band]
@@ -236,12 +243,12 @@ def _draw_latencies(pen: Pen, endpoint: Endpoint, block: Block, colour: str) -> 
             crosses += cross(x, y, 3)
         else:
             dots += f"M{px(x)} {y}H{px(x + 0.1)}"
+    if dots:
+        pen.path("dots", dots, f"{colour} edge round", 4.5)
     if endpoint.answers:
         pen.path("median", f"M{px(block.x(endpoint.latency))} -15V15", "edge ink", 2)
     elif endpoint.latency:
         pen.add(*legend_glyph("diamond", f"{pen.key}/mean", block.x(endpoint.latency), 0, f"{colour} fill"))
-    if dots:
-        pen.path("dots", dots, f"{colour} edge round", 4.5)
     if crosses:
         pen.path("halo", crosses, "ground edge round", 4)
         pen.path("crosses", crosses, "dead edge round", 1.75)

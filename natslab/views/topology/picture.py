@@ -23,7 +23,7 @@ from natslab.views.topology.wires import draw_links
 TITLE = "Topology"
 #: Captions for the rates on the links, longest first; the first that fits is used.
 RATE_CAPTIONS = (
-    "numbers on links: messages per second, including server traffic; each step thicker is 10× more",
+    "numbers on links: messages per second, including server traffic; busier links are thicker",
     "numbers on links: messages per second, including server traffic",
     "messages per second, with server traffic",
     "messages/s, with server traffic",
@@ -64,6 +64,8 @@ def draw(state: State) -> Scene:
     scene.height = round(bottom, 2)
     scene.flights = _draw_flights(topo)
     scene.legend = _build_legend(topo)
+    if scene.flights:
+        scene.legend.append(Legend("flight fill", "circle", "recent message"))
     scene.controls = _build_controls(topo)
     return scene
 

@@ -64,8 +64,13 @@ def heal_action(wires: list[Wire], ends: tuple[str, ...] = ()) -> Action:
     )
 
 
-def draw_short_wall(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark, list[Mark]]:
-    """Return a short wall across one link, and the marks of its age label ([] if it does not fit)."""
+def draw_short_wall(
+    wire: Wire, curve: Curve | Elbow, now: float, *, outermost: bool
+) -> tuple[Mark, list[Mark]]:
+    """Return a short wall across one link, and the marks of its age label ([] if it does not fit).
+
+    `outermost` means that no other link passes below this one.
+    """
     x, y = curve.at(0.5)
     (x0, y0), (x1, _) = curve.ends
     key, curved = f"wall/{wire.a}|{wire.b}", y - y0 > 8
@@ -75,6 +80,8 @@ def draw_short_wall(wire: Wire, curve: Curve | Elbow, now: float) -> tuple[Mark,
     mark = pen.group(title, state={"state": wire.state}, actions=[heal_action([wire])], classes="menu")
     text = f"{wire.state} {format_age(now, [wire])}"
     width = text_width(text, "t11")
+    if curved and outermost:
+        return mark, [label(f"{key}/age", x + 9, y + 15, text, "t11 ink2")]
     if curved:
         # Other links may pass under a curved one, so put the label above it, beside the wall.
         ground = rect(f"{key}/ground", x + 17, y - 16, width + 6, 13, "panel fill", 3)
@@ -145,7 +152,8 @@ class Walls:
         box_a, box_b = self.plan.box(wire.a), self.plan.box(wire.b)
         if box_a is None or box_b is None or box_a is box_b:
             self.stops[wire.key] = [curve.at(0.5)[0]]
-            mark, labels = draw_short_wall(wire, curve, self.topo.state.now)
+            outermost = box_a is not None and box_a is box_b and self._span(wire) == len(box_a.nodes) - 1
+            mark, labels = draw_short_wall(wire, curve, self.topo.state.now, outermost=outermost)
             self.marks.append(mark)
             self.labels += labels
             return

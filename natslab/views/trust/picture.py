@@ -90,7 +90,7 @@ def _draw_background(state: State, cols: Columns, placed: list[tuple[Account, fl
     pen, heads = Pen("column"), {cols.account: "account", cols.port + 14: "user"}
     if kept := [y for account, y in placed if account.signed and account.kept]:
         pen.rect("floor", cols.account - 10, 120, cols.box + 20, kept[-1] - 88, "edge hair base-floor", 10)
-        heads[cols.account] = f"stored on {state.trust.server}"
+        heads[cols.account] = f"accounts on {state.trust.server}"
     if cols.login:
         heads[cols.login + 16] = "last login"
         heads |= {24: "operator"} if state.trust.operator else {cols.account + cols.box + 40: "proof"}
