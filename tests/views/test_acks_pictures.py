@@ -2,12 +2,13 @@
 
 import pytest
 
+from natslab.drawing.scene import NARROW, WIDTH
 from natslab.tape.event import Server, Snap
 from natslab.views import acks
 from natslab.views.acks import settle
 from tests.kit.wording import mentions
 from tests.views.acks_story import NS, Story
-from tests.views.pictures import check, keyed
+from tests.views.pictures import check, keyed, text_boxes
 from tests.views.summaries import summary
 
 CELL = "msg/ORDERS/1@billing"
@@ -313,3 +314,20 @@ def test_deleted_stream_leaves_an_empty_picture():
     story = Story()
     story.emit(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
     assert not story.draw().marks
+
+
+@pytest.mark.parametrize("width", [WIDTH, NARROW])
+def test_backoff_steps_and_worker_name_are_not_clipped(width):
+    story = Story(backoff=[NS // 5, 2 * NS // 5, 4 * NS // 5])
+    story.deliver(1, client="book-first-worker")
+    story.draw()
+    story.state.width = width
+    text = " ".join(box.text for box in text_boxes(acks.draw(story.state)))
+    assert "book-first-worker" in text and "0.2, 0.4, 0.8" in text
+
+
+def test_legend_explains_the_bracket_only_while_it_is_drawn():
+    story = Story()
+    assert not any("max_ack_pending" in entry.word for entry in story.draw().legend)
+    story.deliver(1, 2, 3)
+    assert any("max_ack_pending" in entry.word for entry in story.draw().legend)

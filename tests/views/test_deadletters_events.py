@@ -5,7 +5,7 @@ import pytest
 from natslab.tape.event import Ack, Deliver, Drop, Server, Snap, Store
 from natslab.views import deadletters
 from tests.kit.wording import mentions
-from tests.views.pictures import check
+from tests.views.pictures import check, keyed
 from tests.views.summaries import summary
 
 
@@ -84,3 +84,12 @@ def test_filtered_or_ignored_term_is_not_a_dead_letter():
     check(deadletters, story.state)
     story.emit(Server(name="n1", state="frozen"))
     assert mentions(summary(deadletters, story.state), "n1", "frozen")
+
+
+@pytest.mark.parametrize(("why", "lines"), [("deleted", 1), ("purged", 1), ("", 1), ("max_age", 2)])
+def test_removal_has_a_second_line_only_if_it_adds_a_reason(why, lines):
+    story = Story()
+    story.store("JOBS", 1)
+    story.answer(1, "term")
+    story.emit(Drop(stream="JOBS", seq=1, why=why))
+    assert sum("/original/is" in key for key in keyed(check(deadletters, story.state))) == lines

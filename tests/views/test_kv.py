@@ -19,7 +19,7 @@ from nats.js.errors import KeyWrongLastSequenceError
 from natslab._util.times import (
     parse_ttl,
 )
-from natslab.drawing.scene import Group, Scene, Text, walk
+from natslab.drawing.scene import NARROW, Group, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.drawing.text import preview_payload
 from natslab.lab import Lab
@@ -679,3 +679,21 @@ def test_real_bucket_with_1000_keys_is_deleted(lab: Lab) -> None:
     lab.do(end())
     state = until(lab, "MANY", lambda s: s.buckets["MANY"].gone < math.inf)
     assert mentions(kv.describe(state)[0], "MANY", "deleted")
+
+
+def test_revision_axis_has_a_caption_left_of_its_first_number() -> None:
+    story = Story()
+    story.write("color")
+    marks = {mark.key: mark for mark in check(kv, story.state).marks}
+    caption, number = marks["head/CFG/revision"], marks["column/CFG/1"]
+    assert isinstance(caption, Text) and isinstance(number, Text)
+    assert caption.y == number.y and caption.x < number.x
+
+
+def test_watcher_status_is_not_clipped_in_a_narrow_picture() -> None:
+    story = Story()
+    story.write("color")
+    story.watch("web", pending=1)
+    story.told("web", 1)
+    story.state.width = NARROW
+    assert not any("…" in text for text in texts(kv.draw(story.state)))

@@ -2,13 +2,14 @@
 
 import pytest
 
+from natslab.drawing.scene import NARROW
 from natslab.tape import event as events
 from natslab.tape.event import Drop, Server, Snap
 from natslab.views import mirrors
 from natslab.views.mirrors import behind, reached
 from natslab.views.mirrors.state import MAX_RECENT, MAX_STREAMS
 from tests.kit.wording import mentions
-from tests.views.pictures import check
+from tests.views.pictures import check, text_boxes
 from tests.views.summaries import summary
 from tests.views.test_mirrors import EDGE1, Story, cut_off_source, mirrored, two_sources
 
@@ -127,3 +128,11 @@ def test_holes_in_a_long_origin_and_in_a_source():
     story.snap("ALL", last=0, sources=[{"name": "EU"}, {"name": "US"}])
     story.snap("NEW", last=9, sources=[{"name": "EU"}, {"name": "US"}])
     check(mirrors, story.state)
+
+
+def test_long_stream_name_gets_a_smaller_font_before_it_is_clipped():
+    story = Story()
+    story.snap("ORDERS")
+    story.snap("SOURCED", mirror={"name": "ORDERS"})
+    story.state.width = NARROW
+    assert "SOURCED" in [box.text for box in text_boxes(mirrors.draw(story.state))]

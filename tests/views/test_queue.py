@@ -52,7 +52,7 @@ def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
     band, first = marks["band/workers/w1"], marks["msg/c/1/3@w1/workers"]
     assert (band.x - first.x) / 22 == pytest.approx(mean - 2 * sigma, abs=0.01)
     assert band.w / 22 == pytest.approx(4 * sigma, abs=0.01)
-    assert {"expected 14 ± 6", "6 ± 4", "lost"} <= set(texts(scene))
+    assert {"expected 14 ± 6", "expected 6 ± 4", "lost"} <= set(texts(scene))
     assert "w6" in marks["tick/audit/23"].runs[0][1], "the copy of the lost message is marked"
     assert [(item.word, item.count) for item in scene.legend[:2]] == [("delivered", 95), ("lost", 1)]
 
@@ -490,7 +490,7 @@ def test_only_new_messages_are_animated() -> None:
     scene = queue.draw(story.state)
     assert 0 < len({f.group for f in scene.flights}) <= 8
     newest = [f for f in scene.flights if f.label]
-    assert {f.label for f in newest} == {"48"} and {f.key for f in newest} == {
+    assert {f.label for f in newest} == {"#48"} and {f.key for f in newest} == {
         "fly/c/1/48@audit/",
         "fly/c/1/48@w4/workers",
     }
@@ -604,3 +604,11 @@ def test_random_events_give_a_valid_picture(events: list[Event], step: float) ->
         judged = 0 if group.mixed else group.total
         assert sum(lane.mean for lane in group.lanes.values()) == pytest.approx(judged, abs=1e-3)
         assert all(lane.var >= 0 and lane.lost <= lane.count for lane in group.lanes.values())
+
+
+def test_message_numbers_differ_from_counts_and_are_in_the_legend() -> None:
+    story = members("w1", "w2")
+    story.pub(12)
+    scene = check(queue, story.state)
+    assert [flight.label for flight in scene.flights if flight.label] == ["#12"]
+    assert any("#" in entry.word for entry in scene.legend)

@@ -5,10 +5,13 @@ import random
 
 import pytest
 
+from natslab.drawing.layout import crosses
+from natslab.drawing.shapes import path_points
 from natslab.tape.event import End, Hop, Pub
 from natslab.views import requests
+from natslab.views.requests.plan import split_requests
 from natslab.views.requests.summary import timed_headline
-from tests.views.pictures import assert_legible, check_narrow
+from tests.views.pictures import assert_legible, check_narrow, text_boxes
 from tests.views.test_requests import three_outcomes
 
 
@@ -51,3 +54,19 @@ def test_headline_names_a_shared_unit_once(low, high, text):
         requests.fold(state, Pub(**request, subject="price", reply=f"_INBOX.{number}", timeout=5))
         requests.fold(state, End(**request, of="request", outcome="answered", count=1, took=took))
     assert text in timed_headline(state)
+
+
+def test_reply_labels_do_not_cross_arrows():
+    story = three_outcomes()
+    for name in ("price-1", "price-2", "price-3"):
+        story.sub(name, "help.*")
+    story.ask("help.all", wants=3)
+    for seed in range(20):
+        state = replay_with_delays(story.log, random.Random(seed))
+        scene = requests.draw(state)
+        request = split_requests(state)[0][-1]
+        replies = tuple(f"msg/{reply.id}@" for reply in request.replies)
+        arrows = [path_points(m.d) for m in scene.marks if m.key.startswith(replies) and hasattr(m, "d")]
+        labels = [box for box in text_boxes(scene) if box.key.startswith(replies)]
+        assert labels and len(arrows) == 3
+        assert not [box for box in labels for a, b in arrows if crosses(a, b, box[2:])]

@@ -674,3 +674,22 @@ def test_discard_label_avoids_the_max_age_marker(left: int) -> None:
     assert isinstance(blade, Path) and isinstance(words, Text)
     x = float(blade.d[1:].split()[0])
     assert words.x < x or words.x - text_width("discard new", "t12 w6") > x + 6
+
+
+def test_long_rejection_reason_is_not_clipped() -> None:
+    story = Story()
+    story.add_stream()
+    story.store(1)
+    story.store(0, client="shop", error="wrong last sequence: 1", code=10071)
+    marks = keyed(story.draw())
+    assert "wrong last sequence" in marks["answer/ORDERS/orders.new/why"].runs[0][0]
+    assert "10071" in marks["answer/ORDERS/orders.new"].title
+
+
+def test_legend_explains_the_consumer_caret_only_while_it_is_drawn() -> None:
+    story = Story()
+    story.add_stream()
+    story.store(1, 2)
+    assert "triangle" not in [entry.glyph for entry in story.draw().legend]
+    story.consumer("billing", delivered=1)
+    assert "triangle" in [entry.glyph for entry in story.draw().legend]

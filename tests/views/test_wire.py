@@ -10,6 +10,8 @@ import pytest
 from natslab import Lab
 from natslab.sources.tap.dissector import Dissector
 from natslab.views import wire
+from natslab.views.wire.picture import _wrap_sample
+from natslab.views.wire.state import Row
 from tests.kit.streams import go
 from tests.views.pictures import check
 
@@ -68,3 +70,16 @@ def test_a_secret_that_arrives_in_pieces_is_masked() -> None:
     frames = [frame for byte in sent for frame in dissector.feed(bytes([byte]))]
     assert [frame.op for frame in frames] == ["CONNECT", "PUB", "encrypted"]
     assert frames[0].text == 'CONNECT {"pass":"****","user":"ann"}'
+
+
+@pytest.mark.parametrize("columns", range(30, 90, 7))
+def test_samples_wrap_between_fields(columns: int) -> None:
+    text = 'CONNECT {"pass": "****", "pedantic": false, "protocol":1,"user":"app", "verbose": false}'
+    lines = _wrap_sample(Row("CONNECT", True, False, text), columns, 5)
+    assert "".join(lines) == text and max(map(len, lines)) <= columns
+    assert all(line.rstrip().endswith(",") for line in lines[:-1])
+
+
+def test_a_sample_without_separators_fills_its_lines() -> None:
+    lines = _wrap_sample(Row("PUB", True, False, "PUB " + "x" * 200), 40, 2)
+    assert [len(line) for line in lines] == [40, 40] and lines[-1].endswith("…")

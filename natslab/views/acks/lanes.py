@@ -227,7 +227,9 @@ class Lanes:
             if shared and text_width(text, "t11") > 88:
                 text = f"shared by {len(clients)}"
             if consumer not in self.plan.bands:
-                pen.label("who", 24, y + 14, text, "t11 ink3", max_width=88)
+                # Above the cells, the settled area is empty up to the ack floor line.
+                free = self.plan.edge(consumer.floor) - 32 if self.plan.how == "cells" else 0
+                pen.label("who", 24, y + 14, text, "t11 ink3", max_width=max(88, free))
         if consumer.filters:
             title += f" It filters on {', '.join(short_name(f, 40) for f in consumer.filters[:3])}."
         if consumer.reconstructed:

@@ -92,7 +92,7 @@ def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, exp
         marks.append(path(f"{key}/line", f"M{MARGIN:g} {y + 5:g}H{END:g}", "edge hair"))
         y += LINE + 5
         for name, value in settings(consumer):
-            marks.append(draw_row(f"{key}/{name}", y, name, value))
+            marks.append(draw_row(f"{key}/{name or 'steps'}", y, name, value))
             y += LINE
     return marks
 
@@ -103,11 +103,13 @@ def height(consumer: Consumer, mismatches: int) -> float:
 
 
 def settings(consumer: Consumer) -> list[tuple[str, str]]:
-    """Return the consumer's ack-related settings as (name, formatted value) pairs."""
+    """Return the consumer's ack-related settings as (name, value) rows; a long value gets its own row."""
     if consumer.ack == "none":
         return [("ack_policy", "none")]
     if consumer.backoff:
-        rows = [("backoff", _format_backoff(consumer.backoff))]
+        steps = _format_backoff(consumer.backoff)
+        fits = text_width("backoff", "t12") + 4 + text_width(steps, "t12 w6") <= COUNTER_WIDTH
+        rows = [("backoff", steps)] if fits else [("backoff", ""), ("", steps)]
     else:
         wait = consumer.ack_wait
         rows = [("ack_wait", f"{wait:g} s" if wait < 120 else f"{wait / 60:g} min")]
@@ -119,10 +121,9 @@ def settings(consumer: Consumer) -> list[tuple[str, str]]:
 
 def _format_backoff(backoff: list[float]) -> str:
     """Return as many backoff steps as fit in the margin, e.g. "1, 2, … s"."""
-    available = END - MARGIN - text_width("backoff", "t12") - 4
     for count in range(len(backoff), 0, -1):
         text = ", ".join(f"{b:g}" for b in backoff[:count]) + (", …" if count < len(backoff) else "") + " s"
-        if text_width(text, "t12 w6") <= available:
+        if text_width(text, "t12 w6") <= COUNTER_WIDTH:
             break
     return text
 
@@ -132,8 +133,9 @@ def draw_row(key: str, y: float, name: str, value: str) -> Mark:
     if text_width(name, "t12") + text_width(value, "t12 w6") > END - MARGIN - 2:
         name = _SHORT.get(name, name)
     pen = Pen(key)
-    pen.label("word", MARGIN, y, name, "t12 ink3")
-    pen.label("n", END, y, value, "t12 w6 end num")
+    pen.label("word", MARGIN, y, name or value, "t12 ink3" if name else "t12 w6 num")
+    if name and value:
+        pen.label("n", END, y, value, "t12 w6 end num")
     return pen.group()
 
 

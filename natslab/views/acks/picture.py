@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, label
-from natslab.drawing.scene import WIDTH, Legend, Mark, Scene
+from natslab.drawing.scene import WIDTH, Legend, Mark, Scene, walk
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import blank_scene
 from natslab.views.acks import margin
@@ -66,6 +66,8 @@ def draw(state: State) -> Scene:
         bottom += 22
         marks.append(_draw_other_stream(state, plan.width, name, bottom))
     scene.marks, scene.height, scene.legend = marks, bottom + 22, legend(state, plan)
+    if any(mark.key.startswith("pending/") and mark.key.endswith("/feet") for mark in walk(content)):
+        scene.legend.append(Legend("edge ink", "line", "bracket: acks pending (of max_ack_pending)"))
     return scene
 
 

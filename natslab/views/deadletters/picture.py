@@ -71,7 +71,7 @@ def _draw_heading(stream: str, consumer: str, width: int, y: float) -> Group:
     if width == WIDTH:
         heads |= {LEFT: "message", 204: "attempts"}
     for x, head in heads.items():
-        pen.label(head, x, 38, head, "t11 ink3")
+        pen.label(head, x, 38, "original (sequence)" if head == "original" else head, "t11 ink3")
     return pen.group(f"Dead letters of consumer {short_name(consumer, 60)}.", y=y)
 
 
@@ -122,6 +122,8 @@ def _draw_trail(pen: Pen, trail: Trail, places: tuple[int, int, int], y: float) 
     for x, (name, message, lines) in zip(places, stations, strict=True):
         if message is None:
             continue
+        if lines[0] == "removed" and lines[1] in ("removed", "deleted", "purged"):
+            lines = (lines[1], "")  # the reason already implies the removal
         if end:
             pen.path(f"{name}/way", f"M{end:.0f} {y}H{x - 6}", "edge ink3", 1.25, arrow=True)
         frame = _frame_style(trail, message)

@@ -205,8 +205,9 @@ class _Section:
             taken = x - half
             style = "w6" if newest else "ink3"
             self.pen.label(f"column/{name}/{rev}", x, y, text, f"t11 num middle {style}")
-        if plan.revs and taken - 60 > self.plan.at.grid + (46 if plan.earlier else 0):
-            self.pen.label(f"head/{name}/revision", self.plan.at.grid, y, "revision", "t11 ink3")
+        if plan.revs:
+            x = min(plan.at.grid, taken) - 8
+            self.pen.label(f"head/{name}/revision", x, y, "revision", "t11 ink3 end")
 
     def draw_lane(self, key: Key, y: float) -> float:
         """Draw one key's lane centred on `y`, and return the centre y of the next lane.
@@ -425,7 +426,7 @@ class _Section:
         self.pen.label(f"head/{bucket.name}/watch", NAMES, y + 18, "watchers", "t11 ink3")
         caption = "each eye marks the last revision the watcher received"
         self.pen.label(f"head/{bucket.name}/eyes", self.plan.at.grid, y + 18, caption, "t11 ink3")
-        y += 40
+        y += 45
         for watcher in visible:
             self.draw_watcher(watcher, y)
             y += 34
@@ -460,9 +461,13 @@ class _Section:
         pen.add(*icons.draw_eye(pen.key, x, y, not gone))
         rev = format_int(watcher.rev) if watcher.rev else "nothing yet"
         rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
+        free = x + 22
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):
             pen.label("rev", x + 15, y + 4, rev, "t11 w6 num")
+            free += text_width(rev, "t11 w6") + 4
         text = "stopped" if gone else format_initial(watcher)
+        # A long text starts further left, as far as the row is empty.
+        text_x = min(text_x, max(free, plan.at.end - text_width(text, "t12") - 1))
         pen.label("words", text_x, y + 4.5, text, "t12 ink2", max_width=self.plan.at.end - text_x)
         late = ", behind" if is_behind(bucket, watcher) and not gone else ""
         scope = short_name(watcher.pattern, 60) or "all keys"

@@ -92,13 +92,14 @@ def draw(state: State) -> Scene:
     return scene
 
 
+def _name_size(name: str, max_width: float) -> str:
+    """Return the largest font size class in which a stream's name fits `max_width` pixels, or else "t12"."""
+    return next((size for size in ("t14", "t13") if text_width(name, f"{size} w6") <= max_width), "t12")
+
+
 def _scale_caption(shown: list[Block], max_width: float) -> str:
     """Return the longest caption explaining the rows' sequence numbers that fits; "" if none does."""
-    captions = [
-        "sequence numbers in the origin, used for all of its copies",
-        "sequence numbers in the origin",
-        "sequences",
-    ]
+    captions = ["sequence numbers in the origin", "sequences"]
     if any(block.slots and any(a != b for li in block.links for a, b in li.pairs) for block in shown):
         base = "each column is one message"
         captions = [f"{base}, labelled with its sequence number in that row's stream", base]
@@ -202,8 +203,9 @@ class _Block:
         """
         dims, origin, y, key = self.dims, self.origin, self.top, f"origin/{self.block.origin}"
         exists = origin.known or bool(origin.last)
-        pen, ink = Pen(key), "t14 w6" if exists and origin.gone == math.inf else "t14 ink3"
-        pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, "t14 w6"), ink)
+        pen, size = Pen(key), _name_size(origin.name, dims.name)
+        ink = f"{size} w6" if exists and origin.gone == math.inf else f"{size} ink3"
+        pen.label("name", NAMES, y - 1, fit(origin.name, dims.name, f"{size} w6"), ink)
         pen.label(
             "what", NAMES, y + 14, self.format_subtitle(), "mono t11 ink2" if origin.subjects else "t11 ink3"
         )
@@ -310,7 +312,9 @@ class _Block:
         lag, kept = behind(state, link), spared(state, link)
         text = format_status(state, link)
         pen = Pen(key)
-        pen.label("name", NAMES, y - 1, link.copy, "t14 w6", max_width=dims.name)
+        pen.label(
+            "name", NAMES, y - 1, link.copy, f"{_name_size(link.copy, dims.name)} w6", max_width=dims.name
+        )
         pen.label("kind", NAMES, y + 14, format_kind(link, copy), "t11 ink3", max_width=dims.name)
         pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
         ink = "t13 w6 num" if lag or link_problem(state, link) else "t13 ink2"

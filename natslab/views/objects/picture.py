@@ -29,7 +29,7 @@ MAX_CELLS = 35  # cells in a bar; with more chunks than this, equal neighbours a
 CHUNKS, META, VERDICT = 210, 376, 680  # x of each column; META is relative to the chunks
 MISSING, ORPHAN, UNSEEN = "dead edge base-ground dash", "retry edge base-ground", "ink3 edge none dots"
 LEGEND_LABELS = {
-    KEPT: "chunk",
+    KEPT: "chunk (fill shows size)",
     GONE: "removed",
     MISSING: "missing",
     ORPHAN: "orphaned",
@@ -74,7 +74,7 @@ def _draw_heading(section: Section, width: int, y: float) -> Group:
     bucket, right = section.bucket, width - LEFT
     pen = Pen(f"store/{bucket.name}")
     draw_caption(pen, "name", LEFT, 16, (bucket.name, format_contents(section)), right - 230, "t14 w6")
-    pen.label("bytes", right, 13, format_usage(section), "t12 ink2 num end")
+    pen.label("bytes", right, 13, f"{format_usage(section)} used", "t12 ink2 num end")
     if bucket.max_bytes:
         length = WIDTH - LEFT - VERDICT
         used = length * min(1, bucket.bytes / bucket.max_bytes)

@@ -169,12 +169,12 @@ class Lanes:
         pen = Pen()
         for i in dict.fromkeys(picked):
             number, bold = str(bricks[i].n), bricks[i].id in lost
-            x, half = self.plan.x0 + (i + 0.39) * pitch, text_width(number, "t11") / 2 + 4
+            x, half = self.plan.x0 + (i + 0.39) * pitch, text_width(f"#{number}", "t11") / 2 + 4
             if not bricks[i].n or any(a < x + half and x - half < b for a, b in used):
                 continue
             used.append((x - half, x + half))
             key = f"tick/{lane.label}/{number}"
-            pen.label(key, x, y + 27, number, f"t11 num middle {'w6' if bold else 'ink3'}")
+            pen.label(key, x, y + 27, f"#{number}", f"t11 num middle {'w6' if bold else 'ink3'}")
             if bold:
                 stem = f"M{x:.2f} {y + 11.5:g}V{y + 15.5:g}"
                 pen.path(f"{key}/stem", stem, "edge ink", 1.5)
@@ -260,13 +260,15 @@ class Lanes:
 
     def draw_share_label(self, key: str, lane: Lane, y: float, right: float) -> list[Mark]:
         """Return a list with a lane's fair share label near its band's `right` edge; [] if it won't fit."""
-        text = format_share(lane)
-        width = text_width(text, "t11")
         taken = self.plan.x(lane.count) + 4
         if lane.lost:
             taken += text_width(self.format_loss(lane), "t12") + 14
-        x = right - 10 if right - 10 - width > taken else max(right, taken) + 8 + width
-        return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")] if x <= self.plan.right else []
+        for text in (f"expected {format_share(lane)}", format_share(lane)):
+            width = text_width(text, "t11")
+            x = right - 10 if right - 10 - width > taken else max(right, taken) + 8 + width
+            if x <= self.plan.right:
+                return [label(f"{key}/share", x, y + 4, text, "t11 num ink2 end")]
+        return []
 
     def format_loss(self, lane: Lane) -> str:
         """Return the label for a lane that lost messages: "lost", "lost #23" or "5 lost".

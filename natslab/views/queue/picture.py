@@ -104,7 +104,8 @@ class _Canvas:
             captions = [f"messages received by each subscriber{end}", f"messages received{end}"]
         else:
             captions = ["each box is one message"]
-            if any(b.n for group, lane in iter_lanes(self.state) if group for b in lane.bricks):
+            bricks = (b for group, lane in iter_lanes(self.state) if group for b in lane.bricks)
+            if self.lanes.plan.how == "numbered" and any(b.n for b in bricks):
                 captions.insert(0, f"{captions[0]}, numbered in publish order")
         available = self.at.end - self.lanes.plan.x0 - 66
         return next((text for text in captions if text_width(text, "t11") <= available), "")
@@ -213,7 +214,7 @@ class _Canvas:
                     t0=message.t,
                     t1=brick.t,
                     r=8 if large else 5,
-                    label=str(brick.n) if large and brick.n else "",
+                    label=f"#{brick.n}" if large and brick.n else "",
                     title=self.lanes.describe_brick(brick, lane, self.state.groups.get(name)),
                     group=f"msg/{message.id}",
                 )
@@ -226,7 +227,7 @@ class _Canvas:
         return flights
 
     def legend(self) -> list[Legend]:
-        """Return a legend entry, with its count, per message state present, and one for the share band."""
+        """Return a legend entry with a count per message state present, then the share band and numbers."""
         lanes = [lane for _, lane in iter_lanes(self.state) if lane.count]
         lost = sum(lane.lost for lane in lanes)
         in_flight = sum(brick.state == "way" for lane in lanes for brick in lane.bricks)
@@ -238,4 +239,6 @@ class _Canvas:
             entries.append(Legend("dead fill", "square", "lost", lost))
         if any(lane.var > 0 for lane in lanes):
             entries.append(Legend("panel2 fill", "square", "expected range (95%)"))
+        if not self.lanes.plan.tight and any(brick.n for lane in lanes for brick in lane.bricks):
+            entries.append(Legend("flight fill", "circle", "recent message (#1 is the first published)"))
         return entries

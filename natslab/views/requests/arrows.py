@@ -118,6 +118,10 @@ class Arrows:
                 texts.add(*self.place_side_label(f"{key}/words", x, y, text))
         return marks
 
+    def crosses_arrow(self, box: Box) -> bool:
+        """Return whether an arrow of the request being drawn passes through `box`."""
+        return any(crosses(a, b, box) for a, b in self.segments)
+
     def place_side_label(self, key: str, x: float, y: float, text: str) -> list[Mark]:
         """Return a list with a label beside the lifeline at `x`, and append its box to `taken`.
 
@@ -127,7 +131,7 @@ class Arrows:
         for dy in (0, 14, -14, 21):
             for left, anchor in ((x + 12, ""), (x - 12 - size, " end")):
                 box = (left, y + dy - 9, left + size, y + dy + 3)
-                struck = any(crosses(a, b, box) for a, b in self.segments)
+                struck = self.crosses_arrow(box)
                 if not struck and not overlaps_any(box, self.taken) and box[2] <= self.lines.at.end - 20:
                     self.taken.append(box)
                     at = left + size if anchor else left
@@ -169,9 +173,16 @@ class Arrows:
             texts.label(f"{key}/so", right, y + 13, f"so {sender} itself replies", "t12 ink2 halo")
         elif a.startswith("back "):
             text = {"late": "late, discarded", "discarded": "discarded"}.get(fate, "reply")
-            baseline = self.baseline_above((x, y), (to, q.y), middle + text_width(text, "t11") / 2)
-            # Where replies overtake each other, the sign at the arrow's head still shows the outcome.
-            texts.add(*self.arrow_label(key, middle, (baseline,), text, "t11"))
+            half = text_width(text, "t11") / 2
+            above = self.baseline_above((x, y), (to, q.y), middle + half)
+            below = self.baseline_above((x, y), (to, q.y), middle - half) + 17
+            # Between close replies there is no label; the sign at the arrow's head still shows the outcome.
+            clear = tuple(
+                baseline
+                for baseline in (above, below)
+                if not self.crosses_arrow((middle - half, baseline - 9, middle + half, baseline + 3))
+            )
+            texts.add(*self.arrow_label(key, middle, clear, text, "t11"))
         return [draw_line(key, (x, y), tip, f"edge {colour} round", width=2.5, arrow=True, title=title)]
 
     def arrow_label(
@@ -214,7 +225,7 @@ class Arrows:
             elif strong and r.outcome != "waiting":
                 pen.add(*draw_outcome(f"{pen.key}/{name}", r.outcome, x, node.y))
             if node.label:
-                text = "0" if name == "ask" else took if name == "end" else format_latency(node.t - r.t)
+                text = "0 ms" if name == "ask" else took if name == "end" else format_latency(node.t - r.t)
                 ink = "w6" if strong else "ink3"
                 texts.label(f"{pen.key}/{name}/time", x - 18, node.y + 4, text, f"t11 {ink} end halo")
         return pen.marks

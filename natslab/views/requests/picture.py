@@ -243,6 +243,6 @@ class _Canvas:
             Legend("dead fill", "square", "error reply", count["error"]),
             Legend("ink edge none", "square", "timed out", count["timeout"] + count["abandoned"]),
             Legend("flight edge none", "ring", "waiting", count["waiting"]),
-            Legend("flight edge", "line", "reply discarded", ignored),
+            Legend("dead fill", "cross", "reply discarded", ignored),
         ]
         return [item for item in entries if item.count]

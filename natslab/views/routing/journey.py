@@ -10,10 +10,10 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import sanitize_text, short_name, text_width
 from natslab.tape.event import Hop
 from natslab.views.routing.state import LINKS, Message, is_delivery
-from natslab.views.routing.steps import Step, draw_step, make_step
+from natslab.views.routing.steps import Step, draw_step, make_step, wanted_pitch
 
 LINE, FIRST = 58.0, 30.0  # from one server's line to the next; x of the first step
-MAX_PITCH, MIN_PITCH = 148.0, 92.0  # step to step
+PITCH, MIN_PITCH = 148.0, 92.0  # step to step; long labels get more if there is space
 MAX_LINES = 6  # servers drawn
 VIA_LABELS = {"route": "via route", "gateway": "via gateway", "leafnode": "via leafnode"}
 
@@ -56,7 +56,8 @@ def draw_journey(message: Message, y: float, right: float) -> tuple[list[Mark], 
             _build_steps(message, visit, True)
         _arrange(visits)
         columns = max(v.column + len(v.steps) for v in visits)
-    pitch = min(MAX_PITCH, max(MIN_PITCH, (right - FIRST + 20) / columns))
+    wanted = max(PITCH, wanted_pitch([step for visit in visits for step in visit.steps]))
+    pitch = min(wanted, max(MIN_PITCH, (right - FIRST + 20) // columns))
     max_columns = max(1, int((right - FIRST + 20) / pitch))
     shown = [v for v in visits if v.row < MAX_LINES and v.column < max_columns]
     for visit in shown:
@@ -106,7 +107,7 @@ def _shorten(visit: Visit, pitch: float) -> None:
     step = visit.steps[0]
     if (
         step.style == "flight"
-        and text_width(step.word, "t12 w6") + text_width(f" {step.detail}", "t12") > pitch - 12
+        and text_width(step.word, "t12 w6") + 8 + text_width(step.detail, "t12") > pitch - 12
     ):
         step.detail = ""
 

@@ -348,7 +348,7 @@ def _draw_publishers(
             layers.add_path(f"way/in/{name}", [*points, *tail], False)
         if name:
             subject = message.published_as if message is not None and active else publisher.subject
-            title, second = sanitize_text(name), fit(subject, plan.at.pub - 33, "t11 mono")
+            title, second = sanitize_text(name), _wrap_subject(subject, plan.at.pub - 33)
             tooltip = (
                 f"{title} published {pluralize(publisher.count, 'message')}, most recently to "
                 f"{sanitize_text(subject)}."
@@ -356,20 +356,30 @@ def _draw_publishers(
             if state.foreign:
                 tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
             elif name not in state.publishers and name in state.sent:
-                second = "counted only"
+                second = ["counted only"]
                 sent = pluralize(state.sent[name], "message")
                 tooltip = f"{title} is an external client. Its server counted {sent} from it."
         else:
             others = [p for n, p in state.publishers.items() if n not in drawn and n in state.speakers]
-            title, second = f"×{len(others)} more", ""
+            title, second = f"×{len(others)} more", [""]
             sent = pluralize(sum(p.count for p in others), "traced message" if state.foreign else "message")
             tooltip = f"{pluralize(len(others), 'more publisher')}: {sent}."
         pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, active))
         title = fit(title, plan.at.pub - 33, "t14 w6", 3)
         pen.label("name", 0, -4, title, "t14 w6" if active or not has_message else "t14 ink3")
-        pen.label("subject", 0, 13, second, "t11 mono ink2" if active else "t11 mono ink3")
+        for i, line in enumerate(second):
+            pen.label(f"subject{i or ''}", 0, 13 + 13 * i, line, f"t11 mono {'ink2' if active else 'ink3'}")
         details, light = {"client": name, "published": publisher.count}, [f"way/in/{name}"]
         layers.foreground.append(pen.group(tooltip, x=24, y=y, state=details, light=light))
+
+
+def _wrap_subject(subject: str, max_width: float) -> list[str]:
+    """Return a subject as one line of `max_width` pixels, or as two that are split after a dot."""
+    lines = [subject]
+    if text_width(subject, "t11 mono") > max_width:
+        split = subject.rfind(".", 0, int(max_width / text_width(".", "t11 mono"))) + 1
+        lines = [subject[:split], subject[split:]] if split else lines
+    return [fit(line, max_width, "t11 mono") for line in lines]
 
 
 def _dead_end_x(plan: Plan, shown: Shown, message: Message) -> float | None:
@@ -436,6 +446,8 @@ def _draw_streams(
         layers.add_path(f"way/store/{name}", points, got)
         count = max(stream.messages, 1)
         slots = min(max_slots, count)
+        if name != names[-1]:  # stop short of the path to the lower streams
+            slots = min(slots, max(1, int((newest - plan.entry + 8) // SLOT)))
         pen = Pen()
         for k in range(slots):
             x = newest - SLOT * k

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from dataclasses import dataclass
 
 from natslab._util.text import format_int
@@ -80,6 +81,15 @@ def _format_offset(seconds: float, first: bool) -> str:
     if first:
         return "0 µs"
     return f"+{format_int(us)} µs" if us < 10_000 else f"+{format_int(us // 1000)} ms"
+
+
+def wanted_pitch(steps: list[Step]) -> float:
+    """Return the pixels from step to step at which `draw_step` shortens none of their labels."""
+    widths = [0.0]
+    for step in steps:
+        word = text_width(step.word, "t12 w6")
+        widths.append(max(word / 0.75, word + 8 + text_width(step.detail, "t12")) if step.detail else word)
+    return math.ceil(max(widths)) + 13
 
 
 def draw_step(step: Step, x: float, y: float, pitch: float, start_time: float, end: float) -> Group:

@@ -10,7 +10,7 @@ from natslab.drawing.text import fit, runs_width, sanitize_text, text_width
 from natslab.views.routing.journey import draw_journey
 from natslab.views.routing.rows import join_runs
 from natslab.views.routing.state import State
-from natslab.views.routing.steps import Step, draw_step, make_steps
+from natslab.views.routing.steps import Step, draw_step, make_steps, wanted_pitch
 from natslab.views.routing.verdicts import Shown
 
 
@@ -70,6 +70,7 @@ def draw_strip(state: State, shown: Shown, bottom: float, right: float) -> tuple
     pitch = 148.0 if per_line == 6 else 96.0
     if right < 600:
         per_line, pitch, max_lines = 4, 108.0, 3
+    pitch = max(pitch, min(wanted_pitch(steps), (right - 24) // len(steps)))
     hidden = len(steps) - max_lines * per_line
     if hidden > 0:
         steps = steps[: max_lines * per_line - 1]

@@ -52,6 +52,8 @@ def draw_mappings(state: State, rules: list[Rule], top: float) -> tuple[list[Mar
     if at is FULL:
         heads.label("title", 24, top + 22, "Mappings", "t12 w5")
         heads.label("count", at.right, top + 22, "messages", "t11 ink3 end")
+        if any(rule.weighted and rule.total for rule in rules):
+            heads.label("expected", at.right - 64, top + 22, "expected", "t11 ink3 end")
     heads.label("rules", at.box + 13.5, top + 22, "as configured on the server", "t11 ink3")
     heads.label("seen", at.bar, top + 22, "observed in traces", "t11 ink3")
     y = top + 34
@@ -142,7 +144,7 @@ def _draw_bar(pen: Pen, key: str, rule: Rule, branch: Branch, at: Columns, y: fl
         pen.path(f"{key}/mean", translate_path("M0 -15.5V15.5", at.bar + scale * mean, y), "edge ink3")
         if at is FULL:
             text = f"{mean:.0f} ± {spread:.0f}"
-            pen.label(f"{key}/expected", at.right - 56, y + 4, text, "t11 ink3 num end")
+            pen.label(f"{key}/expected", at.right - 64, y + 4, text, "t11 ink3 num end")
     if branch.seen:
         pen.rect(
             f"{key}/bar",

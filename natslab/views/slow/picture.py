@@ -160,8 +160,9 @@ def _build_legend(lanes: list[Lane]) -> list[Legend]:
     """Return the legend entries that apply to these lanes, with counts of drops and disconnects."""
     kinds = {lane.where for lane in lanes}
     lost, cut = sum(lane.lost for lane in lanes), sum(bool(lane.cut) for lane in lanes)
+    pending = "pending data" if kinds - {"stream", "library"} else "pending messages"  # a server counts bytes
     entries = [
-        (kinds - {"stream"}, Legend("flight fill", "circle", "pending messages")),
+        (kinds - {"stream"}, Legend("flight fill", "circle", pending)),
         ("stream" in kinds, Legend("stored fill", "circle", "stored, waiting")),
         (lost, Legend("dead fill", "square", "dropped", lost)),
         (cut, Legend("dead fill", "cross", "disconnected", cut)),

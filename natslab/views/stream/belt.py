@@ -158,7 +158,7 @@ class Row:
             pen.path("acked", f"M{start:.2f} {y:g}H{floor:.2f}", "edge ink", 3)
         pen.add(glyphs.draw_caret(f"{pen.key}/caret", at, y, up=bool(status_x)))
         if status_x:
-            status = format_position(reader, short=True)
+            status = _format_status(reader)
             pen.label("at", status_x, y + 4 + self.label_offset, status, "t11 num ink2", max_width=GAUGE)
         return _reader_group(pen, reader)
 
@@ -281,6 +281,13 @@ def _reader_group(pen: Pen, reader: Reader) -> Mark:
     return pen.group(title, state=details)
 
 
+def _format_status(reader: Reader) -> str:
+    """Return a consumer's short status, which calls its position a sequence number if there is space."""
+    short = format_position(reader, short=True)
+    longer = short.replace("at ", "at seq ", 1)
+    return longer if text_width(longer, "t11") <= GAUGE else short
+
+
 def draw_consumers(
     row: Row, y: float, name_x: float, name_width: float, status_x: float
 ) -> tuple[list[Mark], float]:
@@ -303,7 +310,7 @@ def draw_consumers(
             marks.append(row.draw_tabs(reader, y, name_x, name_width))
         elif stream.limits.retention == "interest":
             marks.append(row.draw_tabs(reader, y, name_x, name_width))
-            key, text = f"reader/{stream.name}/{reader.name}/at", format_position(reader, short=True)
+            key, text = f"reader/{stream.name}/{reader.name}/at", _format_status(reader)
             marks.append(
                 label(key, status_x, y + 4 + row.label_offset, text, "t11 num ink2", max_width=GAUGE)
             )

@@ -115,6 +115,8 @@ class Large:
         pen = Pen(f"stream/{stream.name}")
         each = f"{format_int(limits.per_subject)} per subject" if limits.per_subject else ""
         pen.label("per", LABEL, 142, each or RETENTION_LABELS.get(limits.retention, ""), "t11 ink3")
+        if not each and limits.retention in RETENTION_LABELS:
+            pen.label("retention", LABEL, 129, "retention:", "t11 ink3")
         if runs := self.discard_runs():
             pen.label("discard", self.discard_end(), 142, runs)
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
@@ -400,7 +402,10 @@ class Large:
             name_, x = fit(name, self.at.end - x - 19, "t13 w6"), x + 19
             pen.label("name", x, line + (4.5 if narrow else -2), name_, "t13 w6")
             x += text_width(name_, "t13 w6") + 8 if narrow else 0
-            pen.label("why", x, line + (4.5 if narrow else 14), detail, "t12 ink3", max_width=self.at.end - x)
+            why, max_width = detail, self.at.end - x
+            if answer.what == "refused" and text_width(detail, "t12") > max_width:
+                why = refusal_reason(answer)  # the tooltip has the error code
+            pen.label("why", x, line + (4.5 if narrow else 14), why, "t12 ink3", max_width=max_width)
             client = f" to {short_name(answer.client)}" if answer.client else ""
             title = f"The server's reply{client} for {short_name(answer.subject, 60)}: {name}, {detail}."
             light = [self.row.key(answer.seq)] if answer.seq else []
@@ -415,7 +420,7 @@ class Large:
             return f"replaced {format_int(displaced[-1])}"
         if answer.seq not in self.stream.slots:
             fate = describe_removal(self.stream, answer.seq)
-            text = f"removed: {fate}"
+            text = fate if fate in ("deleted", "purged") else f"removed: {fate}"
             return "removed" if fate == "reason unknown" or text_width(text, "t12") > GAUGE - 26 else text
         return f"from {short_name(answer.client)}" if answer.client else ""
 

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import command, pluralize
-from natslab.drawing.scene import Action, Legend, Scene
+from natslab.drawing.scene import Action, Legend, Scene, walk
 from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
@@ -33,6 +33,8 @@ def draw(state: State) -> Scene:
         scene.marks, scene.height = cards.draw(), cards.height
         columns = cards.columns
     scene.legend = _legend(state, columns)
+    if any(mark.key.startswith("reader/") and mark.key.endswith("/caret") for mark in walk(scene.marks)):
+        scene.legend.append(Legend("ink fill", "triangle", "consumer position (thick line: acked)"))
     return scene
 
 

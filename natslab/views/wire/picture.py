@@ -22,6 +22,7 @@ TOP, LINE = 120, 16
 _BYTES = "t11 mono"
 _ARROWS = {True: "M0 0H16M12 -4L16 0L12 4", False: "M0 0H16M4 -4L0 0L4 4"}
 _MASKED = re.compile(rf'("\w+":\s*"{re.escape(MASK)}")')
+_SEPARATOR = re.compile(r",(?: |(?=\S))|(?<![:,]) |\\r\\n")  # a line may end after one of these
 _PLAIN, _SECRET, _TLS = "retry fill", "dead fill", "done fill"
 
 
@@ -87,16 +88,23 @@ def _draw_row(pen: Pen, name: str, row: Row, paint: str, y: int, width: int) -> 
 def _wrap_sample(row: Row, columns: int, max_lines: int) -> list[str]:
     """Return a row's sample as at most `max_lines` lines of `columns` characters; one line for TLS.
 
-    A long CONNECT is cut so that its masked secret stays visible.
+    Lines end between fields or words. A long CONNECT is cut so that its masked secret stays visible.
     """
     text = re.sub(r"[^ -~]", ".", row.text.replace("\r\n", r"\r\n"))  # as a hex dump shows them
     if row.op == "CONNECT" and (secret := _MASKED.search(text)) and secret.end() > columns:
         text = f"CONNECT {{… {text[secret.start() :]}"
     if row.tls:
         return textwrap.wrap(text, columns, max_lines=1, placeholder=" …")
-    if len(text) > columns * max_lines:
-        text = text[: columns * max_lines - 1] + "…"
-    return [text[i : i + columns] for i in range(0, len(text), columns)]
+    lines: list[str] = []
+    while len(text) > columns and len(lines) < max_lines - 1:
+        ends = [match.end() for match in _SEPARATOR.finditer(text, 0, columns + 1) if match.end() <= columns]
+        # A field that is longer than a line has to be split anyway, so it starts on this one.
+        end = ends[-1] if ends else columns
+        if len(text) - end > columns and not _SEPARATOR.search(text, end, end + columns):
+            end = columns
+        lines.append(text[:end])
+        text = text[end:]
+    return [*lines, text if len(text) <= columns else text[: columns - 1] + "…"] if text else lines
 
 
 def _style_runs(line: str, row: Row) -> list[Run]:
