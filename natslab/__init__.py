@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from natslab.auth.grant import AuthRequest, Grant
     from natslab.clients.jsapi import JetStreamError
     from natslab.commands.lab.attach import attach
+    from natslab.faults.explorer import explore
     from natslab.lab import Lab, open
     from natslab.servers.process.binary import version as server_version
     from natslab.session import Session
@@ -40,7 +41,7 @@ moved_modules.install()
 __all__ = [
     "AuthRequest", "Cancelled", "ClientError", "CommandError", "Grant",
     "HandlerError", "JetStreamError", "Lab", "LabError", "NatslabError", "NoResponders", "ServerError",
-    "Session", "Timeout", "__version__", "attach", "current", "events",
+    "Session", "Timeout", "__version__", "attach", "current", "events", "explore",
     "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
 ]  # fmt: skip
 
@@ -55,6 +56,7 @@ _LAZY = {
     "attach": ("natslab.commands.lab.attach", "attach"),
     "current": ("natslab.lab", "current"),
     "events": ("natslab.tape.event", ""),
+    "explore": ("natslab.faults.explorer", "explore"),
     "matches": ("natslab.tape.subject", "matches"),
     "open": ("natslab.lab", "open"),
     "server_version": ("natslab.servers.process.binary", "version"),

@@ -7,7 +7,7 @@ import contextlib
 import functools
 import os
 import time
-from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator, Mapping, Sequence
 from pathlib import Path
 from types import TracebackType
 from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
@@ -18,6 +18,7 @@ from natslab._util.text import available_hint
 from natslab.clients.client import Client
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import CommandError, LabError
+from natslab.lab_program import READY_TIMEOUT, Program, add_program
 from natslab.lab_server import LabServer as LabServer
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
@@ -36,6 +37,8 @@ from natslab.servers.config.topology import (
     single,
     supercluster,
 )
+from natslab.servers.programs.launch import CommandLike
+from natslab.servers.programs.manager import Programs
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.wires import LinkEnd
 from natslab.session import Session, current_session
@@ -129,6 +132,7 @@ class Lab:
         self._advisories = AdvisorySource(fleet, hub, tape, self._acks, self._monitor)
         self._client_source.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
         self._taps = Taps(fleet, hub, tape)
+        self.program_manager = Programs(fleet, hub)
         self._survey: Survey | None = None
         self.served: Metrics | None = None
         hub.explain_violation = lambda *violation: self.permissions.explain(*violation)
@@ -311,6 +315,11 @@ class Lab:
                 if session.remote is not None:
                     session.select(None)
             else:
+                if session.namespace is None:
+                    raise LabError(
+                        "Another lab is already running in this program.",
+                        "Stop it first with natslab.current().down(), or use Lab.start() for a second lab.",
+                    )
                 raise LabError(
                     "Another lab is already running in this kernel.", "Stop it first: %natslab down"
                 )
@@ -342,6 +351,16 @@ class Lab:
             raise
         return lab
 
+    @classmethod
+    @contextlib.asynccontextmanager
+    async def temporary(cls, servers: int, name: str) -> AsyncIterator[Lab]:
+        """Run a lab of `servers` servers for an `async with` block on natslab's loop, in no session."""
+        lab = await cls._start(single() if servers == 1 else cluster(servers), name, True, lambda _: None)
+        try:
+            yield lab
+        finally:
+            await asyncio.shield(asyncio.ensure_future(lab._close()))
+
     async def _start_sources(self) -> None:
         """Start the login source and, if the lab is watched, start the others and add them to `_sources`.
 
@@ -366,11 +385,12 @@ class Lab:
                 self._sources.append(source)
 
     async def _close(self) -> None:
-        """Stop the metrics, jobs, sources, clients and servers, and close the tape."""
+        """Stop the metrics, jobs, programs, sources, clients and servers, and close the tape."""
         if self.served:
             await self.served.stop()
         for job in list(self.jobs.values()):
             job.stop()
+        await self.program_manager.close()
         # The server-state source starts first and stops last, so that the tape records the shutdown.
         for source in reversed(self._sources[1:]):
             await source.stop()
@@ -423,9 +443,11 @@ class Lab:
 
     @property
     def url(self) -> str:
-        """The URL of the first server, with the default user's credentials, for any NATS client.
+        """The URL of the first server, with the default user's credentials.
 
-        With nkeys or JWTs it has only the address, because a URL cannot carry them: use `login`.
+        With nkeys or JWTs it has only the address, because a URL cannot carry them: use `login`. Some
+        clients, such as nats.js, ignore credentials in a URL, and views do not see the messages of a client
+        that connects directly. `program` solves both problems.
 
         >>> client = await nats.connect(lab.url)
         """
@@ -673,6 +695,59 @@ class Lab:
         user = "app" if "password" in options else options.pop("user", "app")
         return await self.hub.connect(name, self.fleet.login(user), **options)
 
+    def program(
+        self,
+        name: str,
+        command: CommandLike | None = None,
+        *,
+        source: str | None = None,
+        copies: int = 1,
+        env: Mapping[str, str] | None = None,
+        cwd: str | Path | None = None,
+        user: str = "app",
+        port: int = 0,
+        wait: bool = True,
+        timeout: float = READY_TIMEOUT,
+    ) -> Program:
+        """Start your own program in this lab, and return it once it is ready. Views show it as `name`.
+
+        The program can be written in any language, and connects to the address in its environment variable
+        NATS_URL. It is ready when every copy has subscribed or pulled; a program that only publishes is
+        ready a second after connecting, or when it has exited with the code 0. It ends with the lab.
+
+        Parameters
+        ----------
+        command: the program and its arguments, as a list or one string; no shell is involved. Without a
+            command or `source` nothing is started: use the result's `url` for a program that you start.
+        source: Python code to run instead of a command.
+        copies: how many processes to start, 1 to 16. Several are shown as NAME#1, NAME#2 and so on.
+        env: additional environment variables.
+        cwd: its working directory; by default the current one.
+        user: the lab user that it logs in as, unless it brings its own credentials.
+        port: the port of its address on 127.0.0.1; by default a free one.
+        wait: whether to wait until it is ready.
+        timeout: the seconds within which it must connect.
+
+        Raises CommandError for a bad argument, and LabError if the program exits or does not connect, or if
+        the lab uses TLS. Nothing is left running in that case.
+
+        Examples
+        --------
+        >>> billing = lab.program("billing", ["node", "worker.mjs"], copies=2)
+        >>> billing.kill()
+        """
+        self._require_running()
+        self.hub.push()
+        return add_program(
+            self.program_manager, name, command, source=source, copies=copies, env=env, cwd=cwd, user=user,
+            port=port, timeout=timeout if wait else None,
+        )  # fmt: skip
+
+    @property
+    def programs(self) -> dict[str, Program]:
+        """The programs that `program` has added, by name."""
+        return {name: Program(self.program_manager, name) for name in tuple(self.program_manager.copies)}
+
     async def client(self, name: str) -> Client:
         """Return the lab's cached client called `name`, connecting it if needed; on natslab's loop."""
         async with self._connecting:  # concurrent calls must not create two clients
@@ -694,7 +769,13 @@ class Lab:
         client = self.hub.clients.get(label)
         if client is None:
             servers = list(self.fleet.servers)
-            names = available_hint([*servers, *sorted(self.hub.clients)], len(servers) + 6)
+            names = available_hint([*servers, *self.programs, *sorted(self.hub.clients)], len(servers) + 6)
+            if self.hub.is_external(label):
+                raise CommandError(
+                    f"{label} connects directly to a server, so natslab cannot stop it.",
+                    "Run it with `%natslab program add`, or close its connection with "
+                    "`%nats server request kick`.",
+                )
             raise CommandError(f"There is no server or client called {label!r} in this lab.", names)
         run(self._sever(client))
 
@@ -821,13 +902,13 @@ class Lab:
         if loop().inside() or not self.running:
             return
         self.hub.push()  # clients on the caller's loop cannot write while it blocks here
-        run(self._settle(timeout))
+        run(self.catch_up(timeout))
 
     def _frozen_servers(self) -> list[str]:
         """Return the names of the servers that are frozen."""
         return [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
 
-    async def _settle(self, timeout: float) -> None:
+    async def catch_up(self, timeout: float) -> None:
         """Flush the clients, and wait at most about `timeout` seconds until the sources have caught up.
 
         Their buffered events go onto the tape. Once the traces are complete, the clients' rates are reset.
@@ -835,6 +916,7 @@ class Lab:
         """
         deadline = time.monotonic() + timeout
         await self.hub.sync(timeout, without=self._frozen_servers())
+        await self.program_manager.proxy.sync(max(0.01, deadline - time.monotonic()))
         self._client_source.flush()
         if await self._traces.wait_until_settled(max(0.01, deadline - time.monotonic())):
             self.hub.reset_rates()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 
 from natslab._util.text import redact_urls
@@ -30,6 +31,16 @@ def register_secret(secret: str) -> str:
         if len(_secrets) > _MAX_SECRETS:
             del _secrets[next(iter(_secrets))]
     return secret
+
+
+def generate_password() -> str:
+    """Return a new password of 32 random hex digits, registered for redaction.
+
+    It begins with a letter: in a URL, nats.js takes a password's leading digits for the port.
+    """
+    while (password := os.urandom(16).hex())[0].isdigit():
+        pass
+    return register_secret(password)
 
 
 def redact_registered(text: str) -> str:

@@ -21,6 +21,9 @@ if TYPE_CHECKING:
 
 _CELL_TIMEOUT = 120  # seconds a cell may take
 
+# Leaves all arguments to natslab's own parser, including a `--` after the first.
+_PASS_THROUGH = {"ignore_unknown_options": True, "allow_interspersed_args": False}
+
 # JupyterLab defaults, which the user's own settings override.
 _SETTINGS = {"@jupyterlab/apputils-extension:notification": {"fetchNews": "false", "checkForUpdates": False}}
 
@@ -326,6 +329,24 @@ def metrics(words: tuple[str, ...]) -> None:
     nats_command.main(["natslab", "metrics", *words])
 
 
+@main.command(context_settings=_PASS_THROUGH, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def explore(words: tuple[str, ...]) -> None:
+    """Find your program's bugs by injecting a fault at each point of its conversation with NATS."""
+    from natslab.cli import exploring
+
+    sys.exit(exploring.main("explore", words))
+
+
+@main.command(context_settings=_PASS_THROUGH, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def diff(words: tuple[str, ...]) -> None:
+    """Compare two recordings in a sequence diagram, and mark the first difference."""
+    from natslab.cli import exploring
+
+    sys.exit(exploring.main("diff", words))
+
+
 @main.command("completion")
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def print_completion_script(shell: str) -> None:
@@ -368,7 +389,7 @@ class NatsCommand(click.Command):
 
 @main.command(
     cls=NatsCommand,
-    context_settings={"ignore_unknown_options": True, "allow_interspersed_args": False},
+    context_settings=_PASS_THROUGH,
     add_help_option=False,
 )
 @click.argument("words", nargs=-1, type=click.UNPROCESSED,

@@ -29,13 +29,11 @@ from natslab._util.subjects import matches
 from natslab.clients import js_publish, records
 from natslab.clients.batch import encode_chunks
 from natslab.clients.connection import LabConnection
+from natslab.clients.header_block import TRACE, TRACE_PREFIX, strip_trace
 from natslab.clients.headers import (
     EMPTY_BLOCK_SIZE,
-    TRACE,
-    TRACE_PREFIX,
     TooLarge,
     header_size,
-    strip_trace,
     too_large_error,
 )
 from natslab.clients.in_flight import PendingRequest, current_request, is_untraced, untraced
@@ -746,7 +744,7 @@ class Client(LabConnection):
         published, stream = ask.report, self.hub.stream_label(ack.domain, ack.stream)
         if published is not None:
             self.hub.add_report(
-                js_publish.make_stored_report(published, stream, ack.seq, duplicate=ack.duplicate)
+                records.make_stored_report(published, stream, ack.seq, duplicate=ack.duplicate)
             )
         elif ack.duplicate:
             self._store_meter.add_unstored(stream, 0, "")
@@ -760,7 +758,7 @@ class Client(LabConnection):
         """
         published = ask.report
         if published is not None:
-            self.hub.add_report(js_publish.make_stored_report(published, stream, 0, code=code, error=error))
+            self.hub.add_report(records.make_stored_report(published, stream, 0, code=code, error=error))
         else:
             self._store_meter.add_unstored(stream, code, error)
 

@@ -18,7 +18,7 @@ from nats.aio.client import Client as NatsClient
 from natslab._util.listeners import Listeners
 from natslab.clients import records
 from natslab.clients.authenticating import AuthenticatingClient
-from natslab.clients.headers import parse_header_lines
+from natslab.clients.header_block import parse_header_lines
 from natslab.clients.tls import limit_shutdown, raise_alert
 from natslab.clients.tls_errors import handshake_error
 from natslab.clients.usage import Usage

@@ -16,7 +16,7 @@ from nats.aio.msg import Msg
 
 from natslab._util.text import command
 from natslab.clients.connection import BaseClient
-from natslab.clients.headers import parse_header_lines
+from natslab.clients.header_block import parse_header_lines
 from natslab.clients.in_flight import untraced
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import ClientError, Timeout

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from typing import Any, Protocol, TypeVar, runtime_checkable
 
@@ -12,7 +11,6 @@ import nats.errors
 from nats.aio.client import Client as NatsClient
 from nats.aio.msg import Msg
 
-from natslab.clients import records
 from natslab.clients.in_flight import PendingRequest, current_request
 from natslab.clients.jsapi import JetStreamError, make_api_error
 from natslab.clients.publish_errors import explain
@@ -65,33 +63,6 @@ MAX_IN_FLIGHT = 100  # with more messages, this many are sent together
 ExchangeCallback = Callable[[str, bytes, bytes], None]  # subject, payload, reply
 
 DECODER = msgspec.json.Decoder(_PublishReply)
-_STREAM_HEADERS = ("nats-", "kv-operation")  # prefixes of the headers that a stream acts on
-
-
-def make_stored_report(
-    published: records.Published,
-    stream: str,
-    seq: int,
-    *,
-    duplicate: bool = False,
-    code: int = 0,
-    error: str = "",
-) -> records.Stored:
-    """Return the Stored report, timed now, of a stream's reply to the message `published`."""
-    return records.Stored(
-        at=time.time(),
-        client=published.client,
-        id=published.id,
-        stream=stream,
-        subject=published.subject,
-        seq=seq,
-        size=published.size,
-        payload=published.payload,
-        headers=tuple((k, v) for k, v in published.headers if k.lower().startswith(_STREAM_HEADERS)),
-        duplicate=duplicate,
-        code=code,
-        error=error,
-    )
 
 
 async def store(

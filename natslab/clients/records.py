@@ -5,15 +5,20 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
+import time
+from typing import Any, Literal, TypeAlias
 
 import msgspec
 
 # "drop": delivered, but discarded by the client because its handler is too slow.
 Direction: TypeAlias = Literal["pub", "recv", "drop"]
 
+#: `Published.timeout` of a program's request: the protocol does not reveal how long the requester waits.
+UNKNOWN_TIMEOUT = -1.0
+_STREAM_HEADERS = ("nats-", "kv-operation")  # prefixes of the headers that a stream acts on
 
-class BaseReport(msgspec.Struct, frozen=True, kw_only=True, gc=False):
+
+class BaseReport(msgspec.Struct, frozen=True, kw_only=True, gc=False, tag=True):
     """The fields of every report."""
 
     at: float  # time.time()
@@ -115,4 +120,49 @@ class Outcome(BaseReport, frozen=True, kw_only=True, gc=False):
     error: str = ""  # the responder's message, if its reply reports a failure
 
 
-Report: TypeAlias = Connection | Subscription | Published | Delivered | Stored | Bulk | Outcome
+class Captured(BaseReport, frozen=True, kw_only=True, gc=False):
+    """The beginning of one protocol frame on a program's connection, with its secrets not masked yet."""
+
+    connection: int
+    sent: bool  # by the program
+    data: bytes
+    size: int  # bytes of the whole frame
+    last: bool = False  # later frames in this direction are not captured
+
+
+class Note(BaseReport, frozen=True, kw_only=True, gc=False):
+    """Any other fact about a program, which goes onto the tape as a Snap of this `kind`."""
+
+    kind: str
+    data: dict[str, Any] = {}
+
+
+Report: TypeAlias = (
+    Connection | Subscription | Published | Delivered | Stored | Bulk | Outcome | Captured | Note
+)
+
+
+def make_stored_report(
+    published: Published,
+    stream: str,
+    seq: int,
+    *,
+    duplicate: bool = False,
+    code: int = 0,
+    error: str = "",
+) -> Stored:
+    """Return the Stored report, timed now, of a stream's reply to the message `published`."""
+    return Stored(
+        at=time.time(),
+        client=published.client,
+        id=published.id,
+        stream=stream,
+        subject=published.subject,
+        seq=seq,
+        size=published.size,
+        payload=published.payload,
+        headers=tuple((k, v) for k, v in published.headers if k.lower().startswith(_STREAM_HEADERS)),
+        duplicate=duplicate,
+        code=code,
+        error=error,
+    )

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import heapq
 import itertools
 import threading
 import time
@@ -11,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from typing import Any
 
+from natslab._util.listeners import Listeners
 from natslab.clients import records
 from natslab.clients.client import Client
 from natslab.clients.connection import LabConnection
@@ -52,6 +54,11 @@ class ClientRegistry:
         self.services = Services()
         #: Returns whether messages to a subject may be traced; those that a stream would store may not.
         self.is_traceable: Callable[[str], bool] = _is_user_subject
+        #: The subject patterns that streams store. A source sets them, then notifies `stored_changed`.
+        self.stored_subjects: tuple[str, ...] = ()
+        self.stored_changed: Listeners[[]] = Listeners()
+        #: Reads what the client proxy has sent so far, which calls `add_relayed`. Set by the proxy.
+        self.read_relayed: Callable[[], None] = lambda: None
         #: Called with the subjects of a stream that a client has just created or updated. Set by a source.
         self.on_stream_subjects: Callable[[list[str]], None] = lambda subjects: None
         #: Returns a stream's name in reports, given its JetStream domain and name. Set by a source.
@@ -79,6 +86,7 @@ class ClientRegistry:
         # The bound matters only in an unwatched lab; otherwise a source drains them 20 times a second.
         self._reports: deque[records.Report] = deque(maxlen=MAX_REPORTS)
         self.add_report = self._reports.append
+        self._relayed: deque[records.Report] = deque(maxlen=MAX_REPORTS)  # from the client proxy
         self._lock = threading.Lock()
         self._numbers = itertools.count(1)
         self._labels: set[str] = set()
@@ -135,6 +143,19 @@ class ClientRegistry:
                 label = f"{name}#{n}"
             self._labels.add(label)
             return label
+
+    def reserve_labels(self, labels: Collection[str]) -> bool:
+        """Reserve exactly these labels for a program; return False, reserving none, if one is in use."""
+        with self._lock:
+            if not self._labels.isdisjoint(labels):
+                return False
+            self._labels.update(labels)
+            return True
+
+    def free_labels(self, labels: Collection[str]) -> None:
+        """Free the labels of `reserve_labels`."""
+        with self._lock:
+            self._labels.difference_update(labels)
 
     def register(self, client: Client) -> None:
         """Add a newly connected client and its meters, and give it its number and its name's shared Usage.
@@ -238,6 +259,27 @@ class ClientRegistry:
 
     # --- reports ----------------------------------------------------------------------------
 
+    def add_relayed(self, report: records.Report) -> None:
+        """Queue a report about a program's connection, and claim or release that connection's ID."""
+        if isinstance(report, records.Connection):
+            if report.state == "open":
+                self._claim((report.server, report.cid), report.client)
+            else:
+                self._release((report.server, report.cid), report.client)
+        self._relayed.append(report)
+
+    def _merge_relayed(self, reports: list[records.Report], until: float) -> list[records.Report]:
+        """Return `reports` merged by time with the programs' reports up to the time `until`.
+
+        Later ones stay queued, because what caused them may not be among `reports`.
+        """
+        self.read_relayed()
+        relayed: list[records.Report] = []
+        # A report from the future means that the clock was set back.
+        while self._relayed and not until < self._relayed[0].at <= time.time():
+            relayed.append(self._relayed.popleft())
+        return list(heapq.merge(reports, relayed, key=lambda report: report.at)) if relayed else reports
+
     def flush_counts(self) -> None:
         """Queue reports for all messages counted so far, so that they precede the next report."""
         with self._lock:
@@ -277,14 +319,16 @@ class ClientRegistry:
                 if isinstance(report, records.Connection) and report.state == "closed":
                     for meter in self._meters.pop(report.no, ()):
                         reports += meter.collect(now, force=True)
-                elif isinstance(report, records.Published) and report.traced:
-                    self.pending_traces[report.id] = report.at
                 reports.append(report)
             reports += self._collect_counts(now, force=force)
-            for message_id, at in tuple(self.pending_traces.items()):
-                if now - at < 60:
-                    break
-                del self.pending_traces[message_id]
+        reports = self._merge_relayed(reports, now)
+        for report in reports:
+            if isinstance(report, records.Published) and report.traced:
+                self.pending_traces[report.id] = report.at
+        for message_id, at in tuple(self.pending_traces.items()):
+            if now - at < 60:
+                break
+            self.pending_traces.pop(message_id, None)
         return reports
 
     # --- connection labels ------------------------------------------------------------------
@@ -294,22 +338,30 @@ class ClientRegistry:
 
         Also sets `client.claimed` to (server, cid).
         """
+        self._claim((server, cid), client.label)
+        client.claimed = (server, cid)
+
+    def _claim(self, key: tuple[str, int], label: str) -> None:
+        """Record that the connection (server, cid) has this label, replacing any external label for it."""
         with self._lock:
-            self._managed[(server, cid)] = client.label
-            external = self._external.pop((server, cid), None)
+            self._managed[key] = label
+            external = self._external.pop(key, None)
             if external is not None:
                 self._labels.discard(external[1])
-        client.claimed = (server, cid)
 
     def release(self, client: LabConnection) -> None:
         """Mark a client's connection ID as closed. It expires after 2 s, as restarts reuse IDs.
 
         Also forgets the IDs that have expired.
         """
+        self._release(client.claimed, client.label)
+
+    def _release(self, claimed: tuple[str, int], label: str) -> None:
+        """Mark the connection (server, cid) with this label as closed, and forget expired ones."""
         with self._lock:
             now = time.time()
-            if self._managed.pop(client.claimed, None) is not None:
-                self._recently_closed[client.claimed] = (client.label, now)
+            if self._managed.pop(claimed, None) is not None:
+                self._recently_closed[claimed] = (label, now)
             for key, (_, at) in tuple(self._recently_closed.items()):
                 if now - at > CLOSED_GRACE:
                     del self._recently_closed[key]
@@ -347,6 +399,10 @@ class ClientRegistry:
         with self._lock:
             self._external[key] = (name, label)
         return label
+
+    def is_external(self, label: str) -> bool:
+        """Return whether `label` is that of a client that connects to a server directly."""
+        return any(known == label for _, known in tuple(self._external.values()))
 
     def external_cids(self, server: str) -> list[int]:
         """Return the IDs of the labelled external connections on a server."""

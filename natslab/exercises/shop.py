@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import secrets
 from pathlib import Path
 
 import nats
@@ -12,6 +11,7 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
+from natslab._util.redaction import generate_password
 from natslab._util.text import available_hint
 from natslab.auth.read_only import READ_ONLY
 from natslab.clients.subject import check_subject
@@ -60,7 +60,7 @@ class Shop:
         latest.shop = self
         self.reserved = 0
         self._checkout_subject = "shop.resreve.tea"
-        self._passwords = {user: secrets.token_hex(16) for user in ("app", "viewer", "admin", "watcher")}
+        self._passwords = {user: generate_password() for user in ("app", "viewer", "admin", "watcher")}
         self._server = StandaloneServer()
         self._cleanup = contextlib.AsyncExitStack()
         self._workload = Workload(_PAUSE)

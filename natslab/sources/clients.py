@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import itertools
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from typing import TypedDict
 
 from natslab.clients import records
@@ -16,6 +16,7 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER
 from natslab.servers.config.tenancy import may_trace
 from natslab.sources.ack_subject import Attempt, parse
+from natslab.sources.tap.dissector import parse_frame
 from natslab.tape import event
 from natslab.tape.tape import Tape
 
@@ -256,6 +257,12 @@ class ClientSource:
                     took=report.took,
                     error=report.error,
                 )
+            case records.Captured():
+                frame = parse_frame(report.data)._replace(size=report.size)
+                fields = {"connection": report.connection, "sent": report.sent, "last": report.last}
+                return _make_snap(common, "frame", fields | frame._asdict())
+            case records.Note():
+                return _make_snap(common, report.kind, report.data)
             case records.Stored():
                 return event.Store(
                     **common,
@@ -271,6 +278,12 @@ class ClientSource:
                     code=report.code,
                     error=report.error,
                 )
+
+
+def _make_snap(common: _Common, kind: str, data: Mapping[str, object]) -> event.Snap:
+    """Return a Snap of this `kind` whose data is `data` and the client's label."""
+    fields = {"client": common["client"], **data}
+    return event.Snap(t=common["t"], source=common["source"], place=common["place"], what=kind, data=fields)
 
 
 def _parse_attempt(report: records.Report) -> Attempt | None:

@@ -517,6 +517,8 @@ class Monitor:
         patterns = tuple(sorted(stored | mapped))
         if patterns != self._stored_patterns:
             self._stored_patterns, self._traceable_cache = patterns, {}
+            self._registry.stored_subjects = patterns
+            self._registry.stored_changed.notify()
 
     def _add_stream_subjects(self, subjects: list[str]) -> None:
         """Exclude a newly created stream's subjects from tracing. Callable on any thread."""

@@ -13,7 +13,7 @@ import time
 import msgspec
 from nats.aio.msg import Msg
 
-from natslab.clients.headers import TRACE_PREFIX
+from natslab.clients.header_block import TRACE_PREFIX
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.sources.cluster_subscription import ClusterSubscription

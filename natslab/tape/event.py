@@ -25,6 +25,9 @@ SENT, INBOXES = 0, -1
 #: `Conn.why` of a connection that already existed when natslab first polled it.
 FOUND = "was there"
 
+#: `Ack.client` of the nak with which `explore` skips a consumer's ack wait.
+SKIPPED_WAIT = "skipped wait"
+
 How: TypeAlias = Literal["observed", "inferred"]
 
 
@@ -146,7 +149,8 @@ class Pub(Base, tag="pub", kw_only=True, omit_defaults=True):
     payload: its first 256 bytes at most.
     headers: the headers as (name, value) pairs.
     traced: whether the server reports its route, as `Hop` events.
-    timeout: the seconds that the requester waits for a reply; 0 if this is not a request.
+    timeout: the seconds that the requester waits for a reply; 0 if this is not a request, and -1 for a
+        program's request, whose timeout the protocol does not reveal.
     dry: whether it is only traced, and neither delivered nor stored.
     """
 
@@ -464,6 +468,11 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         subscription, and its last reading has gone=True.
     services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
         one of the lab's clients also each endpoint's `sid`, and gone=True in its last reading.
+    program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`).
+    ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
+        `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
+    fault: what `explore` did to `client`: `action`, `seconds`, and the `kind`, `subject` and `count` of the
+        frame. comparison: the `steps` of the run called `name`, and this run's `verdict`.
     advisory: a message that a server published on $JS.EVENT.>, with `type`. API audits are kept only for
         requests that changed something: subject, request, client, and `purged`, the messages a purge removed.
     """

@@ -1,11 +1,20 @@
-"""The pytest plugin that makes `pytest --nbval notebooks/` mask what NATS randomises.
+"""natslab's pytest plugin: the fixture `nats_lab`, and sanitize rules for `pytest --nbval notebooks/`.
 
-Its sanitize rules apply only to notebooks that mention natslab in their code, beside the user's own rules.
+The rules mask what NATS randomises. They apply only to notebooks that mention natslab in their code, beside
+the user's own rules. Every pytest run loads this module, so it must import nothing slow.
 """
 
 from __future__ import annotations
 
-from typing import Any
+from collections.abc import Generator, Iterator
+from typing import TYPE_CHECKING, Any
+
+import pytest
+
+if TYPE_CHECKING:
+    from natslab.lab import Lab
+
+_RUNNING: pytest.StashKey[tuple[Lab, pytest.TempPathFactory]] = pytest.StashKey()
 
 
 def pytest_collectstart(collector: Any) -> None:
@@ -25,3 +34,45 @@ def _sanitize_files(notebook: Any) -> list[str]:
     rules = shipped() / "sanitize.cfg"
     uses_natslab = any("natslab" in cell.source for cell in notebook.cells if cell.cell_type == "code")
     return [str(rules)] if uses_natslab and rules.is_file() else []
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    """Add the option that chooses where a failed test's files are kept."""
+    parser.getgroup("natslab").addoption(
+        "--natslab-artifacts",
+        metavar="DIR",
+        help="folder for the recording, logs and HTML page of each failed test that uses nats_lab "
+        "(default: pytest's temporary folder)",
+    )
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    """Register the marker."""
+    config.addinivalue_line(
+        "markers", "natslab(servers=1, **options): the options of natslab.Lab.start for the fixture nats_lab"
+    )
+
+
+@pytest.fixture
+def nats_lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+    """A new natslab.Lab with real NATS servers, which is stopped after the test.
+
+    Shape it with a marker, such as `@pytest.mark.natslab(servers=3)`. If the test fails, the lab's recording,
+    its logs and an HTML page are kept.
+    """
+    from natslab.testing import fixture
+
+    with fixture.start_lab(request.node) as lab:
+        request.node.stash[_RUNNING] = lab, tmp_path_factory
+        yield lab
+        del request.node.stash[_RUNNING]
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+    """Keep the files of a failed test's lab while it still runs, and name their folder in the report."""
+    report = (yield).get_result()
+    if report.failed and _RUNNING in item.stash:
+        from natslab.testing import fixture
+
+        fixture.report_failure(item, report, *item.stash[_RUNNING])

@@ -8,7 +8,8 @@ import pytest
 from natslab.clients import meter, registry, usage
 from natslab.clients.batch import CHUNK_SIZE, encode_chunks
 from natslab.clients.direct_get import parse_time
-from natslab.clients.headers import header_size, strip_trace
+from natslab.clients.header_block import strip_trace
+from natslab.clients.headers import header_size
 from natslab.clients.jserrors import explain
 from natslab.clients.meter import Meter, StoreMeter
 from natslab.clients.publish_errors import explain as explain_publish

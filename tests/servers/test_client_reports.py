@@ -12,7 +12,7 @@ from nats.aio.msg import Msg
 
 from natslab.clients import records
 from natslab.clients.client import untraced
-from natslab.clients.headers import parse_header_lines
+from natslab.clients.header_block import parse_header_lines
 from natslab.clients.meter import StoreMeter
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NoResponders

@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from natslab._util import notices
+from natslab.auth.creds_file import SEED, parse_creds
 from natslab.clients.external import Credentials
 from natslab.commands.common import locations
 from natslab.errors import ClientError, CommandError, NatslabError
@@ -15,20 +15,10 @@ from natslab.errors import ClientError, CommandError, NatslabError
 #: Set beside `user` when it comes from a context, where a user without a password is not a token.
 LITERAL_USER = "literal_user"
 
-_DECORATED_JWT = re.compile(r"BEGIN [A-Z ]{0,20}JWT-{0,20}\s*([\w.=-]+?)\s*-{3,20}\s*END")
-_BARE_JWT = re.compile(r"(?<![\w-])eyJ[\w-]+\.[\w-]+\.[\w-]+")
-_SEED = re.compile(r"\bS[A-Z][A-Z2-7]{56}\b")
-
 
 def read_jwt(path: Path) -> str:
     """Return the user's JWT in a credentials file, or "" if it has none. Raises ClientError."""
     return parse_creds(locations.read_file(path))[0]
-
-
-def parse_creds(text: str) -> tuple[str, str]:
-    """Return the JWT and the seed in the text of a credentials file; "" for one that is missing."""
-    decorated, bare, seed = _DECORATED_JWT.search(text), _BARE_JWT.search(text), _SEED.search(text)
-    return decorated[1] if decorated else bare[0] if bare else "", seed[0] if seed else ""
 
 
 def from_flags(flags: Mapping[str, Any], in_url: bool) -> Credentials:
@@ -123,7 +113,7 @@ def _extract_user_seed(text: str, source: str) -> str:
     """Return the user nkey seed in `text`. Raises ClientError, which names `source`, if it has none."""
     from natslab.auth import keys  # slow to import
 
-    match = _SEED.search(text)
+    match = SEED.search(text)
     if match is None:
         raise ClientError(
             f"{source} does not contain an NKey seed.", "A seed is 58 characters long and starts with SU."

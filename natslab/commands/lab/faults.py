@@ -1,4 +1,4 @@
-"""`%natslab kill term freeze thaw restart ldm reload`: inject faults into a server, and recover it."""
+"""`%natslab kill term freeze thaw restart ldm reload`: inject and undo faults of servers and programs."""
 
 from __future__ import annotations
 
@@ -11,6 +11,7 @@ from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import ServerRef, is_role, pick_server
+from natslab.commands.lab import programs
 from natslab.commands.lab.held_messages import term_message
 from natslab.errors import CommandError, LabError
 from natslab.loop import loop
@@ -25,12 +26,14 @@ _FORCE = switch("--force", "-f", help="proceed even if this is the last running 
 @_SERVER
 @_FORCE
 def kill(context: Context, server: str | None, force: bool) -> Text:
-    """Simulate a crash: kill a server (SIGKILL), or drop a client's connection.
+    """Simulate a crash: kill a server or a program (SIGKILL), or drop a client's connection.
 
     Identify a server by its name or by its role: leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM) or
     meta.
     """
     lab = context.lab
+    if program := programs.find(context, server):
+        return programs.kill(program)
     if server is not None and server not in lab.servers and not is_role(server):
         lab.kill_client(server)
         for handle in list(lab.jobs.values()):
@@ -61,7 +64,7 @@ def term(
     reason: str | None,
     force: bool,
 ) -> Text:
-    """Shut down a server gracefully (SIGTERM), or terminate a message.
+    """Shut down a server or a program gracefully (SIGTERM), or terminate a message.
 
     To terminate a message that was fetched with --hold, specify STREAM CONSUMER SEQ.
     """
@@ -79,6 +82,8 @@ def term(
             "--reason applies only when terminating a message.",
             "Usage: %natslab term STREAM CONSUMER SEQ --reason TEXT",
         )
+    if program := programs.find(context, server):
+        return programs.stop(program)
     target = pick_server(server)
     _check_not_last(target, force)
     target.server.stop()
@@ -89,10 +94,12 @@ def term(
 
 @NATSLAB.verb("freeze", "pause", example="%natslab freeze n1 --for 5s", records="fault")
 @_SERVER
-@flag("--for", "for_", type=DURATION, help="thaw the server automatically after this long")
+@flag("--for", "for_", type=DURATION, help="thaw it automatically after this long")
 @_FORCE
 def freeze(context: Context, server: str | None, for_: float | None, force: bool) -> Text:
-    """Suspend a server's process (SIGSTOP). Its connections stay open, but it stops responding."""
+    """Suspend a server or a program (SIGSTOP). Its connections stay open, but it stops responding."""
+    if program := programs.find(context, server):
+        return programs.freeze(program, for_)
     target = pick_server(server)
     _check_not_last(target, force)
     target.server.freeze()
@@ -114,7 +121,10 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
 @NATSLAB.verb("thaw", "resume", example="%natslab thaw n1", records="fault")
 @_SERVER
 def thaw(context: Context, server: str | None) -> Text:
-    """Resume a frozen server (SIGCONT)."""
+    """Resume a frozen server or program (SIGCONT)."""
+    if program := programs.find(context, server):
+        program.thaw()
+        return programs.report(program, "has resumed.")
     target = pick_server(server, ("frozen",))
     target.server.thaw()
     return _fault_result(target, "has resumed.", append_name=False)
@@ -123,7 +133,10 @@ def thaw(context: Context, server: str | None) -> Text:
 @NATSLAB.verb("restart", "start", example="%natslab restart n1", records="fault")
 @_SERVER
 def restart(context: Context, server: str | None) -> Text:
-    """Restart a server with the same port and storage. A running server is stopped first."""
+    """Restart a server or a program with the same port and storage. If it is running, it is stopped first."""
+    if program := programs.find(context, server):
+        program.restart()
+        return programs.report(program, programs.describe_ready(program, "is ready again."))
     target = pick_server(server, ("down",))
     target.server.restart()
     catch_up = " It catches up with the others in up to 3 s." if _cluster_members(target) else ""

@@ -14,6 +14,7 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, one_line
 from natslab.commands.common.server_names import pick_server
 from natslab.commands.jobs.job import running_jobs
+from natslab.commands.lab import programs
 from natslab.errors import CommandError
 from natslab.playback.view import Picture, View
 from natslab.session import DEFAULT_SESSION, current_session
@@ -40,8 +41,14 @@ def log(
     grep: str | None,
     tail: int | None,
     time: bool,
-) -> Rows:
-    """Show a server's log."""
+) -> Rows | Text:
+    """Show a server's log, or a program's output."""
+    if program := programs.find(context, server):
+        if since is not None or level or time:
+            raise CommandError(
+                "--since, --level and --time apply only to servers.", "Filter a program's output with --grep."
+            )
+        return programs.show_output(program, grep, tail)
     target = pick_server(server).server
     lines = target.log(since=since, level=level, grep=grep)
     lines = lines[-tail:] if tail else lines

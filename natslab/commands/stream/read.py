@@ -13,7 +13,7 @@ import click
 
 from natslab._util.text import quoted
 from natslab.clients.direct_get import StreamReader
-from natslab.clients.headers import strip_trace
+from natslab.clients.header_block import strip_trace
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context

@@ -274,7 +274,10 @@ def _names(
         return [*_link_ends(lab, given), *_roles(lab)]
     if param in _SERVER_PARAMS or (command, param, group) in _SERVER_PARAMS_IN:
         servers = [(name, f"server, {s.state}") for name, s in lab.fleet.servers.items()]
-        return [*servers, *_roles(lab)] if group == "natslab" else servers
+        programs = [(name, "program") for name in lab.programs if command in _PROGRAM_COMMANDS]
+        return [*servers, *programs, *_roles(lab)] if group == "natslab" else servers
+    if (group, command) == ("program", "rm"):
+        return [(name, "program") for name in lab.programs]
     if param == "cluster":
         return [(name, "cluster") for name in lab.fleet.topology.clusters]
     if param in ("account", "filter_account"):
@@ -304,6 +307,7 @@ def _names(
 
 
 #: Parameters that name a server: in any command, and as (command, parameter, group) in only one.
+_PROGRAM_COMMANDS = {"kill", "term", "freeze", "thaw", "restart", "log"}
 _SERVER_PARAMS = {"server", "on", "preferred", "peer", "host", "server_name", "leader"}
 _SERVER_PARAMS_IN = {("peer-remove", "name", "cluster"), ("reload", "id", "config"), ("", "name", "request")}
 _CONTEXT_PARAMS_IN = {

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import secrets
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.listeners import Listeners
-from natslab._util.redaction import register_secret
+from natslab._util.redaction import generate_password
 from natslab._util.subjects import overlaps
 from natslab._util.text import available_hint, join_names, quoted
 from natslab.clients.subject import check_subject
@@ -142,9 +141,7 @@ class Accounts:
                     "account.",
                     f"Choose another name, or remove the user first: %natslab user rm {name}",
                 )
-            user = self.credentials.issue(
-                User(name, register_secret(secrets.token_hex(16)), *rules, allow_responses)
-            )
+            user = self.credentials.issue(User(name, generate_password(), *rules, allow_responses))
             users = {member.name: member for member in (*owner.users, user)}
             accounts[owner.name] = replace(owner, users=tuple(users.values()))
 

@@ -65,7 +65,7 @@ class Callout:
         self._fleet = fleet
         self._accounts = accounts
         self._seed = keys.generate_seed("account")
-        self.login = {"user": config.USER, "password": redaction.register_secret(secrets.token_hex(16))}
+        self.login = {"user": config.USER, "password": redaction.generate_password()}
         self._decide: Decide = self._decide_by_token
         self._tokens: dict[str, dict[str, Any]] = {}
         self._connections: set[Client] = set()

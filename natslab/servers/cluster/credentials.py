@@ -8,7 +8,7 @@ from typing import Any
 
 from natslab.servers.config.server import User
 
-# bcrypt's minimum. A higher cost protects guessable passwords; these are 128 random bits.
+# bcrypt's minimum. A higher cost protects guessable passwords; these are over 120 random bits.
 _BCRYPT_COST = 4
 
 

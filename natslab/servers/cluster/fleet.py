@@ -168,7 +168,7 @@ class Fleet(ServerGroup):
         if self._stopped:
             raise LabError("This lab is down.", "Start one: %natslab up")
         self._token_server = self._token_server or TokenServer(
-            self._program, self._supervisor, self.folder / ".gate"
+            self._program, self.supervisor, self.folder / ".gate"
         )
         if self._token_server.server.state == "down":
             await self._token_server.server.start()
@@ -254,7 +254,7 @@ class Fleet(ServerGroup):
         await self.wiring.remove()  # before the servers notice each other stopping
         await asyncio.gather(*(self._stop_server(server) for server in self.processes))
         await asyncio.gather(*closing, return_exceptions=True)
-        await _release_folders(self._supervisor, self.folder, self.store)
+        await _release_folders(self.supervisor, self.folder, self.store)
 
     async def _stop_server(self, server: Server) -> None:
         """Stop a server, ignoring LabError. Kill it if its store is temporary: stopping can take seconds."""

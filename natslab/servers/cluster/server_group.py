@@ -47,7 +47,7 @@ class ServerGroup(abc.ABC):
         self.connections = SystemConnections(self._login)
         self.wiring = Wiring(ProxyProcess(self._find_peer_port, supervisor, folder))
         self._program = program
-        self._supervisor = supervisor
+        self.supervisor = supervisor
         self._listeners: Listeners[[StateChange]] = Listeners()
         self._used_names = set(topology.names)  # every server name ever used
 
@@ -136,7 +136,7 @@ class ServerGroup(abc.ABC):
         request = functools.partial(self._request, name)
         oldest = min(self.servers.values(), key=lambda peer: major_minor(peer.version), default=None)
         program = oldest.program if oldest else self._program
-        server = Server(self.configs()[name], program, self._supervisor, self.store, request, self._notify)
+        server = Server(self.configs()[name], program, self.supervisor, self.store, request, self._notify)
         self.servers[name] = server
         return server
 

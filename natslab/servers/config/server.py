@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import dataclasses
 import re
-import secrets
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -46,7 +45,7 @@ class Passwords:
     @classmethod
     def generate(cls) -> Passwords:
         """Return new random passwords, registered for redaction."""
-        return cls(*(redaction.register_secret(secrets.token_hex(16)) for _ in range(4)))
+        return cls(*(redaction.generate_password() for _ in range(4)))
 
 
 @dataclass(frozen=True)

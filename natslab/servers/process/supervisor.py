@@ -123,12 +123,13 @@ class Supervisor:
         store: Path | None,
         on_event: ProcessListener,
         env: dict[str, str] | None = None,
+        cwd: Path | None = None,
     ) -> int:
         """Start a program that is killed when this process exits, and return its process ID.
 
         Its output goes to the file `output`, and it inherits the lock on `store`. `on_event(event, code)` is
-        called on the loop when it exits, is stopped or continues, or is lost with the supervisor. Raises
-        ServerError.
+        called on the loop when it exits, is stopped or continues, or is lost with the supervisor. With `cwd`
+        it runs in that folder and in its own process group, for `signal_group`. Raises ServerError.
         """
         reply = await self._request(
             "start",
@@ -137,12 +138,17 @@ class Supervisor:
             output=str(output),
             store=None if store is None else str(store),
             env=env,
+            cwd=None if cwd is None else str(cwd),
         )
         return int(reply["pid"])
 
     async def signal(self, pid: int, number: signal.Signals) -> bool:
         """Send a signal to a supervised process; return False if it has already exited."""
         return bool((await self._request("signal", pid=pid, number=int(number)))["sent"])
+
+    async def signal_group(self, pid: int, number: int) -> bool:
+        """Signal all processes that descend from one started with `cwd`; return False if none is left."""
+        return bool((await self._request("signal_group", pid=pid, number=int(number)))["sent"])
 
     def close(self, wait: float = 1.0) -> None:
         """Make the supervisor kill its processes, remove its folders and exit; wait up to `wait` seconds.

@@ -21,6 +21,7 @@ import sys
 import time
 
 PR_SET_PDEATHSIG = 1  # Linux, prctl(2)
+GROUP_VARIABLE = "NATSLAB_PROCESS_GROUP"  # inherited by all descendants of a program, which identifies them
 MIN_SWEEP_AGE = 60.0  # seconds; a newer folder may not be locked yet
 
 prctl = getattr(ctypes.CDLL(None), "prctl", None) if sys.platform == "linux" else None
@@ -31,7 +32,9 @@ class Supervisor:
 
     def __init__(self, parent: int) -> None:
         self.parent = parent
+        self.umask = os.umask(0o077)  # the user's, which their programs get back
         self.pids: set[int] = set()
+        self.groups: dict[int, bytes] = {}  # a program's process group -> the entry in its environment
         self.folders: dict[str, int] = {}  # path -> the descriptor that locks it
         # folder -> path -> content of the files removed with it
         self.files: dict[str, dict[str, bytes]] = {}
@@ -125,13 +128,20 @@ class Supervisor:
         return {}
 
     def start(
-        self, argv: "list[str]", output: str, store: "str | None", env: "dict[str, str] | None" = None
+        self,
+        argv: "list[str]",
+        output: str,
+        store: "str | None",
+        env: "dict[str, str] | None" = None,
+        cwd: "str | None" = None,
     ) -> "dict[str, object]":
         """Fork and exec `argv` with its stdout and stderr in the file `output`; return {"pid": ...}.
 
         It inherits the lock on `store`. Raises OSError if the exec fails. The pid is added to `pids`.
+        With `cwd` it is a user's program: it runs there, as the leader of a new process group.
         """
         own_pid = os.getpid()
+        marker = os.urandom(8).hex()
         out = os.open(output, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
         error_reader, error_writer = os.pipe()  # closed by a successful exec
         pid = os.fork()
@@ -146,6 +156,12 @@ class Supervisor:
                 os.dup2(out, 2)
                 if store in self.locks:
                     os.set_inheritable(self.locks[store], True)
+                if cwd is not None:
+                    os.setpgid(0, 0)
+                    os.chdir(cwd)
+                    os.umask(self.umask)
+                    signal.signal(signal.SIGPIPE, signal.SIG_DFL)  # Python ignores it
+                    env = {**(env or os.environ), GROUP_VARIABLE: marker}
                 os.execve(argv[0], argv, env or os.environ)
             except OSError as e:
                 os.write(error_writer, b"%d" % (e.errno or 0))
@@ -159,6 +175,8 @@ class Supervisor:
             os.waitpid(pid, 0)
             raise OSError(int(error), os.strerror(int(error)), argv[0])
         self.pids.add(pid)
+        if cwd is not None:
+            self.groups[pid] = f"{GROUP_VARIABLE}={marker}".encode()
         return {"pid": pid}
 
     def signal(self, pid: int, number: int) -> "dict[str, object]":
@@ -166,6 +184,23 @@ class Supervisor:
         if pid in self.pids:  # not reaped yet, so the pid still belongs to this server
             os.kill(pid, number)
         return {"sent": pid in self.pids}
+
+    def signal_group(self, pid: int, number: int) -> "dict[str, object]":
+        """Signal all processes of a program; return {"sent": ...}, False if none is left.
+
+        On Linux that includes those that have left its process group. After SIGKILL the group is forgotten.
+        """
+        if pid not in self.groups:
+            return {"sent": False}
+        marker = self.groups.pop(pid) if number == signal.SIGKILL else self.groups[pid]
+        sent = try_kill(-pid, number)
+        if sys.platform == "linux":
+            members = find_marked(marker)  # no zombies, which have no environment
+            for member, group in members:
+                if group != pid:
+                    try_kill(member, number)
+            sent = bool(members) or pid in self.pids
+        return {"sent": sent}
 
     # events and shutdown
 
@@ -177,7 +212,9 @@ class Supervisor:
         """
         events: list[dict[str, object]] = []
         for pid in sorted(self.pids):
-            changed, status = os.waitpid(pid, os.WNOHANG | os.WUNTRACED | os.WCONTINUED)
+            # The client proxy may stop and continue a program at every write.
+            stops = 0 if pid in self.groups else os.WUNTRACED | os.WCONTINUED
+            changed, status = os.waitpid(pid, os.WNOHANG | stops)
             if not changed:
                 continue
             if os.WIFSTOPPED(status):
@@ -191,7 +228,9 @@ class Supervisor:
         return events
 
     def shut_down(self) -> None:
-        """Kill all servers, then remove the folders. The locks end with this process."""
+        """Kill all programs and servers, then remove the folders. The locks end with this process."""
+        for pid in tuple(self.groups):
+            self.signal_group(pid, signal.SIGKILL)
         for pid in self.pids:
             os.kill(pid, signal.SIGKILL)
         for pid in self.pids:
@@ -203,6 +242,28 @@ class Supervisor:
                 remove_tree(path)
             except OSError:
                 pass
+
+
+def try_kill(pid: int, number: int) -> bool:
+    """Send a signal to a process, or with a negative `pid` to a group; return whether that succeeded."""
+    try:
+        os.kill(pid, number)
+    except OSError:
+        return False
+    return True
+
+
+def find_marked(marker: bytes) -> "list[tuple[int, int]]":
+    """Return (pid, process group) of each process whose environment contains `marker`. Linux only."""
+    members = []
+    for name in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open(f"/proc/{name}/environ", "rb") as file:
+                if marker in file.read():
+                    members.append((int(name), os.getpgid(int(name))))
+        except OSError:  # it has exited, or belongs to another user
+            continue
+    return members
 
 
 def lock_folder(path: str) -> int:
@@ -301,7 +362,6 @@ def serve(supervisor: Supervisor) -> None:
 
 def main(parent: int) -> None:
     """Serve the parent process until it exits, then kill all servers and remove their folders."""
-    os.umask(0o077)
     supervisor = Supervisor(parent)
     try:
         serve(supervisor)

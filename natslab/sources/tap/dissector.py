@@ -10,12 +10,12 @@ from collections.abc import Iterator
 from typing import NamedTuple
 
 from natslab._util import redaction
+from natslab.servers.programs.frames import body_size
 
 MAX_TEXT, MAX_HEX = 400, 64  # characters of an operation, and bytes of a record, that are kept
 
 _RECORDS = {20: "handshake", 21: "alert", 22: "handshake", 23: "encrypted"}  # by TLS content type
 _OPERATION = re.compile(rb"(?i)(INFO|CONNECT|H?PUB|H?MSG|SUB|UNSUB|PING|PONG|\+OK|-ERR)\b")
-_PAYLOAD = re.compile(rb"(?i)H?(?:PUB|MSG)\s.*\s(\d{1,8})\r\n")
 _SECRETS = {"pass": "password", "auth_token": "token", "jwt": "JWT"}
 _FIELD = re.compile(r'(?i)("(pass|auth_token|jwt|sig)"\s*:\s*")(?:[^"\\]|\\.)+')
 
@@ -42,7 +42,7 @@ class Dissector:
         while 0 < (size := self._next_size()) <= len(self._buffer):
             raw = bytes(self._buffer[:size])
             del self._buffer[:size]
-            yield _parse_frame(raw)
+            yield parse_frame(raw)
 
     def _next_size(self) -> int:
         """Return the size in bytes of the next frame, which may exceed the buffer; 0 without a full line."""
@@ -50,11 +50,10 @@ class Dissector:
         if buffer and buffer[0] in _RECORDS:
             return 5 + int.from_bytes(buffer[3:5])
         line = buffer.find(b"\n") + 1
-        payload = _PAYLOAD.fullmatch(buffer[:line])
-        return line + int(payload[1]) + 2 if payload else line
+        return line + body_size(bytes(buffer[:line]))
 
 
-def _parse_frame(data: bytes) -> Frame:
+def parse_frame(data: bytes) -> Frame:
     """Return the Frame for one complete operation or TLS record, truncated and with secrets masked."""
     if data[0] in _RECORDS:
         return Frame(_RECORDS[data[0]], len(data), data[:MAX_HEX].hex(" "), tls=True)

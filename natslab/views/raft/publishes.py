@@ -49,7 +49,7 @@ def handle_publish(state: State, event: Pub) -> None:
         place=state.places.get(event.client, ""),
         subject=event.subject,
         t=event.t,
-        timeout=event.timeout,
+        timeout=max(0.0, event.timeout),
     )
     while len(state.asks) > MAX_PUBLISHES:
         old = next((k for k, a in state.asks.items() if a.outcome), next(iter(state.asks)))

@@ -48,7 +48,7 @@ class Request(msgspec.Struct, omit_defaults=True):
     requester: str
     inbox: str
     t: float
-    deadline: float  # its timeout in seconds
+    deadline: float  # its timeout in seconds; 0 for a program's request
     server: float = 0.0  # when it reached the server
     place: str = ""  # that server's name
     among: dict[str, str] = {}  # subscribers at that time: client -> queue group or ""
@@ -202,7 +202,7 @@ def _on_pub(state: State, event: Pub) -> None:
         else:
             request.more += 1
         return
-    if event.timeout <= 0 or not event.reply or event.dry or not _is_wanted(state, event):
+    if not event.timeout or not event.reply or event.dry or not _is_wanted(state, event):
         return
     among = {
         client: queue for client, pattern, queue in state.subs.values() if matches(pattern, event.subject)
@@ -215,7 +215,7 @@ def _on_pub(state: State, event: Pub) -> None:
         requester=event.client,
         inbox=event.reply,
         t=event.t,
-        deadline=event.timeout,
+        deadline=max(0.0, event.timeout),
         among=among,
     )
     state.of_inbox[event.reply] = event.id

@@ -1,0 +1,114 @@
+"""`%natslab explore diff`: search for a program's bugs under faults, and compare two recordings."""
+
+from __future__ import annotations
+
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from natslab import frontend
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, split_commas, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.lab.programs import parse_variables
+from natslab.errors import CommandError
+from natslab.faults import diagram
+from natslab.lab import open as open_tape
+from natslab.playback.view import Picture
+from natslab.views import sequence
+from natslab.views.sequence.state import MAX_STEPS
+
+if TYPE_CHECKING:
+    from natslab.faults.result import Exploration
+
+
+@NATSLAB.verb(
+    "explore", example="%natslab explore scenario.py -- python worker.py", records="", takes_body=True
+)
+@click.argument("words", metavar="SCENARIO -- COMMAND...", nargs=-1)
+@flag("--only", metavar="SCHEDULE", help="run only this schedule, such as 'kill before ack 1'")
+@switch("--all", help="continue after the first failure")
+@flag("--depth", type=COUNT, default=1, help="maximum number of faults in one run (default: 1)")
+@flag("--budget", type=DURATION, help="start no new schedule after this long; the result is then undecided")
+@switch("--real-time", help="wait for each ack wait to expire instead of skipping it")
+@multi_flag("--faults", help="faults to inject, instead of the scenario's FAULTS")
+@flag("--servers", type=COUNT, help="number of servers, instead of the scenario's SERVERS")
+@flag("--jobs", type=COUNT, default=1, help="number of schedules to run at once (default: 1)")
+@flag("--timeout", type=DURATION, help="how long a run may take to become quiet (default: 20s)")
+@flag("--name", help="the program's name in the diagram (default: the name of its script)")
+@multi_flag("--env", metavar="NAME=VALUE", help="additional environment variable for the program")
+@flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
+def explore(
+    context: Context,
+    words: tuple[str, ...],
+    faults: tuple[str, ...],
+    env: tuple[str, ...],
+    out: Path | None,
+    **options: Any,
+) -> Exploration:
+    """Find your program's bugs by injecting a fault at each point of its conversation with NATS.
+
+    The scenario is a Python file, or the cell body. It lists the FAULTS to try (kill, drop, freeze, lose,
+    late, leader, partition) and defines the async functions setup, workload and invariant. Each run gets new
+    servers and an empty working directory. In a terminal, the exit status is 0 if the invariant held, 1 if it
+    was broken, and 2 if that is undecided.
+    """
+    from natslab.faults import explorer, scenario
+
+    if len(words) < (1 if context.body else 2):
+        raise CommandError(
+            "`explore` needs a scenario and the command that starts your program.",
+            "For example: %natslab explore scenario.py -- python worker.py",
+        )
+    if out is not None and out.exists() and not out.is_dir():
+        raise CommandError(f"{out} is not a folder.", "Specify a folder with --out.")
+    result = explorer.explore(
+        scenario.Scenario(context.body, "<cell>", Path.cwd()) if context.body else words[0],
+        words if context.body else words[1:],
+        faults=split_commas(faults),
+        env=parse_variables(env),
+        on_progress=frontend.show_note if frontend.streams_output() else None,
+        **{name: value for name, value in options.items() if value is not None},
+    )
+    if context.body:
+        result.prefix, result.arguments = "%%natslab", result.arguments[1:]
+    elif context.session.namespace is not None:
+        result.prefix = "%natslab"
+    if out is not None and result.finding is not None:
+        result.save(out)
+    return result
+
+
+@NATSLAB.verb("diff", example="%natslab diff before.tape after.tape", records="")
+@click.argument("first", type=FILE)
+@click.argument("second", type=FILE)
+@click.argument("of", metavar="[FILTER]...", nargs=-1)
+def diff(context: Context, first: Path, second: Path, of: tuple[str, ...]) -> Comparison:
+    """Show the second recording as a sequence diagram, and mark where it first differs from the first.
+
+    Additional arguments limit the comparison to those clients or subjects. In a terminal, the exit status is
+    1 if the recordings differ.
+    """
+    tapes = [open_tape(path).tape for path in (first, second)]
+    states = [diagram.fold_steps(tape, of) for tape in tapes]
+    for path, tape, state in zip((first, second), tapes, states, strict=True):
+        if tape.foreign or tape.torn or tape.damaged_lines:
+            problem = "is of an attached system, so it has no messages" if tape.foreign else "is damaged"
+            raise CommandError(f"The recording {path} {problem}.", "Compare complete recordings of a lab.")
+        if state.forgotten:
+            raise CommandError(
+                f"The recording {path} has more than {MAX_STEPS:,} steps, which is too many to compare.",
+                "Add the name of a client or a subject as a filter, or record a shorter run.",
+            )
+    view = diagram.compare(tapes[1], states[0], first.name).view("sequence", *of)
+    return Comparison(view.state, view.svg(patterns=False))
+
+
+class Comparison(Picture):
+    """The sequence diagram of `%natslab diff`. `difference` is the first one, or None if there is none."""
+
+    def __init__(self, state: sequence.State, svg: str) -> None:
+        text = f"[sequence] {' '.join(filter(None, sequence.describe(state)))}\n\n{sequence.as_text(state)}"
+        super().__init__("sequence", text.rstrip(), svg)
+        self.difference = sequence.find_difference(state)

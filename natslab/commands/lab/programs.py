@@ -1,0 +1,176 @@
+"""`%natslab program`: run the user's own programs in the lab. Also their part of the fault commands."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+
+import click
+
+from natslab._util.text import available_hint, command
+from natslab.commands.common.context import Context
+from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, switch
+from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.results import Rows, Text, escape_text
+from natslab.errors import CommandError, LabError
+from natslab.lab_program import READY_TIMEOUT, STOP_GRACE, Program
+from natslab.loop import loop
+
+_MAX_LOG_LINES = 200  # shown without --tail
+
+PROGRAM = NATSLAB.group(
+    "program",
+    help="Run your own programs in the lab, in any language.\n\nViews show them by name, and kill, term, "
+    "freeze, thaw, restart and log work on them.",
+    why="The program connects to a proxy, which logs it in, forwards its messages and reports them to the "
+    "views.",
+)
+
+
+def parse_variables(assignments: tuple[str, ...]) -> dict[str, str]:
+    """Return the values of --env as a dict. Raises CommandError for one that is not NAME=VALUE."""
+    if invalid := next((text for text in assignments if "=" not in text[1:]), None):
+        raise CommandError(f"--env {invalid[:60]!r} has no name or no value.", "Use --env NAME=VALUE")
+    return dict(text.split("=", 1) for text in assignments)
+
+
+@PROGRAM.verb("add", example="%natslab program add billing --copies 2 -- node worker.mjs", takes_body=True)
+@click.argument("name")
+@click.argument("argv", metavar="[-- COMMAND...]", nargs=-1)
+@flag("--copies", type=COUNT, default=1, help="number of processes, shown as NAME#1, NAME#2 and so on")
+@multi_flag("--env", metavar="NAME=VALUE", help="additional environment variable")
+@flag("--cwd", type=FILE, help="working directory (default: the current one)")
+@flag("--user", default="app", help="lab user to log in as")
+@flag("--port", type=click.IntRange(1, 65535), help="port of the program's address (default: any free port)")
+@switch("--wait", default=True, help="wait until the program has subscribed or pulled (the default)")
+@flag("--timeout", type=DURATION, default=READY_TIMEOUT, help="how long the program may take to connect")
+def add(
+    context: Context,
+    name: str,
+    argv: tuple[str, ...],
+    copies: int,
+    env: tuple[str, ...],
+    cwd: str | None,
+    user: str,
+    port: int | None,
+    wait: bool,
+    timeout: float,
+) -> Text:
+    """Start a program that connects to the address in its environment variable NATS_URL.
+
+    Write its command after --, or put Python code in the cell body. With neither, you get an address for a
+    program that you start yourself, for example in a debugger.
+    """
+    program = context.lab.program(
+        name, argv or None, source=context.body, copies=copies, env=parse_variables(env), cwd=cwd, user=user,
+        port=port or 0, wait=wait, timeout=timeout,
+    )  # fmt: skip
+    if program.state == "external":
+        result = Text(f"Start {name} with NATS_URL={program.url}", program=name, url=program.url)
+        result.notes.append(
+            "Only your own OS user can connect there without credentials. Other users need those in "
+            f"lab.programs[{name!r}].env."
+        )
+        return result
+    ready = "is ready." if copies == 1 else f"is ready, with {copies} copies."
+    return report(program, describe_ready(program, ready) if wait else "is starting.")
+
+
+@PROGRAM.verb("ls", "list", example="%natslab program ls", records="")
+def ls(context: Context) -> Rows:
+    """List the lab's programs, with the state of each copy."""
+    lab = context.lab
+    lab.settle()
+    copies = [(name, copy) for name, program in lab.programs.items() for copy in program.copies]
+    rows = [[copy.name, _describe_state(copy), str(copy.connections)] for _, copy in copies]
+    entries = [
+        {"program": name, "name": copy.name, "state": copy.state, "pid": copy.pid, "url": copy.url,
+         "exit_code": copy.exit_code, "connections": copy.connections}
+        for name, copy in copies
+    ]  # fmt: skip
+    return Rows("" if rows else "This lab has no programs.", ["Name", "State", "Connections"], rows, entries)
+
+
+@PROGRAM.verb("rm", "remove", example="%natslab program rm billing")
+@click.argument("name")
+def rm(context: Context, name: str) -> Text:
+    """Stop a program gracefully, and remove it from the lab."""
+    program = find(context, name)
+    if program is None:
+        raise CommandError(f"There is no program called {name[:60]!r}.", available_hint(context.lab.programs))
+    program.remove()
+    return Text(f"{name} was removed.", program=name)
+
+
+def _describe_state(copy: Program) -> str:
+    """Return a copy's state for the table, with the cause if it has exited."""
+    if copy.state == "external":
+        return "started elsewhere"
+    if copy.exit_code is None:
+        return copy.state
+    return (
+        f"exited with code {copy.exit_code}" if copy.exit_code >= 0 else f"ended by signal {-copy.exit_code}"
+    )
+
+
+def find(context: Context, name: str | None) -> Program | None:
+    """Return the lab's program or copy with this name, or None."""
+    manager = context.lab.program_manager
+    return Program(manager, name) if name and manager.find(name) else None
+
+
+def report(program: Program, message: str) -> Text:
+    """Return a Text that says "NAME <message>", with the program's name and state as its JSON."""
+    return Text(f"{program.name} {message}", program=program.name, state=program.state)
+
+
+def describe_ready(program: Program, ready: str) -> str:
+    """Return `ready`, or for a program that has already exited the predicate that says so."""
+    return "has run and exited with code 0." if program.state == "exited" else ready
+
+
+def kill(program: Program) -> Text:
+    """Kill a program, and return the result."""
+    program.kill()
+    if program.state == "external":
+        return report(program, "was disconnected. It was started elsewhere, so its process was not killed.")
+    return report(program, command("was killed. Start it again: %natslab restart", program.name))
+
+
+def stop(program: Program) -> Text:
+    """Stop a program gracefully, and return the result."""
+    ending = "has shut down" if program.stop() else f"was killed, {STOP_GRACE:g} s after it ignored SIGTERM"
+    return report(program, command(f"{ending}. Start it again: %natslab restart", program.name))
+
+
+def freeze(program: Program, seconds: float | None) -> Text:
+    """Freeze a program, for `seconds` if that is not None, and return the result."""
+    program.freeze()
+    if seconds is None:
+        return report(program, command("is frozen. Resume it: %natslab thaw", program.name))
+
+    async def thaw_later() -> None:
+        await asyncio.sleep(seconds)
+        with contextlib.suppress(LabError):  # it is no longer frozen
+            await asyncio.to_thread(program.thaw)
+
+    loop().post(lambda: loop().spawn(thaw_later()))
+    return report(program, f"is frozen for {seconds:g} s.")
+
+
+def show_output(program: Program, grep: str | None, tail: int | None) -> Text:
+    """Return the last `tail` lines of a program's output that contain `grep`."""
+    if program.state == "external":
+        raise LabError(
+            f"natslab does not have the output of {program.name}, because it was started elsewhere.",
+            "Look in the terminal or IDE where you started it.",
+        )
+    matching = [line for line in program.log().splitlines() if not grep or grep in line]
+    lines = matching[-(tail or _MAX_LOG_LINES) :]
+    text = "\n".join(escape_text(line[:2000]) for line in lines)
+    result = Text(
+        text or f"{program.name} has printed nothing{' that matches' if grep else ''}.", lines=lines
+    )
+    if not tail and len(lines) < len(matching):
+        result.notes.append(f"These are the last {len(lines)} lines. For more, use --tail.")
+    return result

@@ -1,0 +1,67 @@
+"""Kill or partition a leader at a protocol point, and undo that once the cluster has reacted."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from collections.abc import Awaitable, Callable
+
+from natslab._util.subjects import overlaps
+from natslab.clients import records
+from natslab.errors import LabError
+from natslab.lab import Lab
+from natslab.servers.cluster import leaders
+from natslab.servers.programs.messages import Struck
+from natslab.servers.proxy.link import Link
+from natslab.sources.ack_subject import parse
+
+MAX_ELECTION = 20.0  # seconds; one takes 3 to 11
+
+
+async def _find_group(lab: Lab, struck: Struck) -> tuple[str, str | None] | None:
+    """Return the (stream, consumer) that a frame is meant for; None for a core NATS message."""
+    if attempt := parse(struck.step.reference):
+        return attempt.stream, attempt.consumer
+    for server in lab.fleet.servers if struck.step.kind == "publish" else ():
+        for stream in await lab.fleet.streams(server, config=True):
+            if any(
+                overlaps(pattern, struck.step.subject) for pattern in stream["config"].get("subjects", ())
+            ):
+                return stream["name"], None
+    return None
+
+
+async def strike(lab: Lab, struck: Struck, pause: float, evacuate: Callable[[str], Awaitable[None]]) -> None:
+    """Take the leader that a held frame is meant for out of the cluster, pass the frame on, and restore it.
+
+    For a core NATS message, the server is the one that the program is connected to. It stays out for `pause`
+    seconds, and until its group has a new leader. `evacuate(server)` is awaited first. Raises LabError.
+    """
+    fleet, asset = lab.fleet, await _find_group(lab, struck)
+    group = await leaders.find_group(fleet, *asset) if asset else None
+    victim = group.leader if group else struck.server
+    await evacuate(victim)
+    kills = struck.fault.action == "kill leader"
+    role = f" (the leader of {asset[1] or asset[0]})" if asset else ""
+    step = struck.step
+    data = {"action": struck.fault.action, "kind": step.kind, "subject": step.subject, "count": step.count}
+    data |= {"seconds": pause, "server": victim + role}
+    lab.hub.add_report(records.Note(at=time.time(), client=step.label, kind="fault", data=data))
+    if kills:
+        await fleet.servers[victim].kill()
+    else:
+        await fleet.wiring.apply(Link.cut, ("cut",), fleet.link_end(victim))
+    await lab.program_manager.proxy.request("release")
+    await asyncio.sleep(pause)
+    deadline = time.monotonic() + MAX_ELECTION
+    while asset and group and len(group.followers) > 1 and time.monotonic() < deadline:
+        with contextlib.suppress(LabError):  # it has no leader yet
+            if (await leaders.find_group(fleet, *asset)).leader != victim:
+                break
+        await asyncio.sleep(0.2)
+    if kills:
+        await fleet.servers[victim].restart()
+    else:
+        await fleet.wiring.heal()
+    await fleet.wait_ready()

@@ -1,0 +1,46 @@
+"""Build the recording in which the sequence view compares one run with another."""
+
+from __future__ import annotations
+
+import copy
+
+import msgspec
+
+from natslab.playback.recording import Recording
+from natslab.tape.event import Event, Server, Snap
+from natslab.tape.tape import Tape
+from natslab.views import sequence
+
+
+def _playback_events(tape: Tape) -> list[Event]:
+    """Return the events of a recording, and those before its start that name its servers and programs."""
+    return [
+        event
+        for event in tape.between(0, tape.head)
+        if event.n > tape.first
+        or isinstance(event, Server)
+        or (isinstance(event, Snap) and event.what == "program" and event.data.get("state") != "exited")
+    ]
+
+
+def fold_steps(tape: Tape, of: tuple[str, ...] = ()) -> sequence.State:
+    """Return the sequence view's state at the end of a tape, with the filters `of`."""
+    state = sequence.start(of)
+    for event in _playback_events(tape):
+        sequence.fold(state, event)
+    return state
+
+
+def compare(tape: Tape, other: sequence.State | None, other_name: str, verdict: str = "") -> Recording:
+    """Return a recording of `tape` that ends with the steps of the `other` run, if any, and a verdict."""
+    result = Tape(tape.lab, tape.started)
+    events = _playback_events(tape)
+    for event in events:
+        result.append(copy.copy(event))
+    steps = msgspec.to_builtins(other.messages if other else [])
+    data = {"name": other_name if other else "", "steps": steps, "verdict": verdict}
+    result.append(Snap(t=max((e.t for e in events), default=0.0), source="lab", what="comparison", data=data))
+    result.show(("sequence",))
+    finished = result.part(0, result.head)
+    result.close()
+    return Recording(finished)

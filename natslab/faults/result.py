@@ -1,0 +1,219 @@
+"""`Exploration`: the verdict on a program, with the schedule, diagram and output of each failure."""
+
+from __future__ import annotations
+
+import html
+import shlex
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any, Literal
+
+from natslab._util.escaping import escape_controls, escape_line
+from natslab._util.files import write_atomic
+from natslab._util.text import pluralize
+from natslab.errors import LabError
+from natslab.playback.recording import Recording
+from natslab.views import sequence
+
+EXIT_CODES = {"held": 0, "broken": 1, "undecided": 2}
+_MAX_LISTED = 5  # undecided schedules
+
+
+class ExplorationFailed(AssertionError):
+    """An exploration found a failure, or could not reach a verdict. `Exploration.check` raises it."""
+
+
+@dataclass
+class Finding:
+    """One run that failed, could not be judged, or was asked for by name.
+
+    Attributes
+    ----------
+    number: its place among the schedules, from 1; 0 for the fault-free run.
+    schedule: its faults, as `only` takes them; "" for the fault-free run.
+    reason: the failed assertion's message, or why the run cannot be judged.
+    recording: its events; the "sequence" view compares it with the fault-free run.
+    output: what the program printed.
+    repeats, repeated: how often it was run again, and how many of those runs failed too.
+    timed: whether it depends on timing.
+    skipped: whether an ack wait was skipped in it.
+    """
+
+    number: int
+    schedule: str
+    reason: str
+    recording: Recording
+    output: str
+    repeats: int = 0
+    repeated: int = 0
+    timed: bool = False
+    skipped: bool = False
+
+    @property
+    def fault(self) -> str:
+        """A sentence on each fault that struck."""
+        return " ".join(self.recording.view("sequence").state.faults)
+
+    def diagram(self) -> str:
+        """Return its sequence diagram as text, below a sentence on the first difference."""
+        state = self.recording.view("sequence").state
+        return f"{sequence.describe(state)[1] if state.faults else ''}\n\n{sequence.as_text(state)}".strip(
+            "\n"
+        )
+
+
+@dataclass(repr=False)
+class Exploration:
+    """What `natslab.explore` found. A cell displays it with the diagram of its first failure.
+
+    Attributes
+    ----------
+    total: the number of schedules that were planned.
+    held: how many of them held.
+    not_reached: the schedules whose point the program did not reach in their run.
+    failures: the schedules that broke the invariant, the most repeatable first.
+    undecided: the runs that cannot be judged.
+    untried: how many schedules were not run because the exploration ended early.
+    replayed: the run of `only`, if it held.
+    notes: remarks on what was not covered.
+
+    Examples
+    --------
+    >>> natslab.explore("scenario.py", ["python", "worker.py"]).check()
+    """
+
+    arguments: list[str]  # of `natslab explore`, without `--only` and the command
+    command: list[str]
+    total: int = 0
+    held: int = 0
+    not_reached: list[str] = field(default_factory=list)
+    failures: list[Finding] = field(default_factory=list)
+    undecided: list[Finding] = field(default_factory=list)
+    untried: int = 0
+    replayed: Finding | None = None
+    notes: list[str] = field(default_factory=list)
+    prefix: str = "natslab"  # how the user runs commands
+
+    @property
+    def verdict(self) -> Literal["held", "broken", "undecided"]:
+        """The verdict; "held" only if every schedule was tried, none is undecided, and at least one held."""
+        if self.failures:
+            return "broken"
+        return "held" if self.held and not (self.undecided or self.untried) else "undecided"
+
+    @property
+    def exit_code(self) -> int:
+        """0 for held, 1 for broken and 2 for undecided."""
+        return EXIT_CODES[self.verdict]
+
+    @property
+    def finding(self) -> Finding | None:
+        """The run to look at: the first failure, else the first undecided run, else the replayed one."""
+        return next(iter([*self.failures, *self.undecided]), self.replayed)
+
+    def __bool__(self) -> bool:
+        return self.verdict == "held"
+
+    def check(self) -> None:
+        """Raise an AssertionError with the report and the diagram, unless the verdict is "held"."""
+        __tracebackhide__ = True  # for pytest
+        if not self:
+            raise ExplorationFailed(self.report())
+
+    def replay_command(self, finding: Finding) -> str:
+        """Return the command that runs one schedule again."""
+        only = ["--only", finding.schedule] if finding.schedule else []
+        return f"{self.prefix} explore {shlex.join([*self.arguments, *only, '--', *self.command])}"
+
+    def text(self) -> str:
+        """Return the verdict, with each failure and the command that replays it."""
+        lines: list[str] = []
+        for failure in self.failures:
+            lines += self._describe_failure(failure)
+        if self.undecided and not self.undecided[0].number:
+            lines.append(f"Undecided: the run without faults did not pass: {self.undecided[0].reason}.")
+            lines.append("Fix the scenario or the program first. It must pass when nothing goes wrong.")
+        else:
+            lines += [self._summarise()] if not self.failures or not self.untried else []
+            for run in self.undecided[:_MAX_LISTED]:
+                lines.append(f"Schedule {run.number} ({run.schedule}) is undecided: {run.reason}.")
+            if self.undecided and not self.failures:
+                lines.append(f"Again: {self.replay_command(self.undecided[0])}")
+        return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in self.notes)]))
+
+    def _describe_failure(self, failure: Finding) -> list[str]:
+        """Return the lines about one failure."""
+        repeated = f" Repeated: {failure.repeated} of {failure.repeats}." if failure.repeats else ""
+        timing = " This depends on timing." if failure.timed else ""
+        return [
+            f"Schedule {failure.number} of {self.total} fails: {failure.reason}",
+            f"{failure.fault or 'The fault had not struck.'}{timing}{repeated}",
+            f"Again: {self.replay_command(failure)}",
+        ]
+
+    def _summarise(self) -> str:
+        """Return a sentence with the number of schedules that had each outcome."""
+        if not self.total:
+            return (
+                "Undecided: the program sent and received nothing at which the scenario's faults can strike."
+            )
+        if self.held == self.total:
+            return "The schedule held." if self.total == 1 else f"All {self.total} schedules held."
+        counts = (
+            (len(self.failures), "failed"),
+            (len(self.undecided), "could not be judged"),
+            (len(self.not_reached), "never reached the point of the fault"),
+            (self.untried, f"{'was' if self.untried == 1 else 'were'} not tried"),
+        )
+        rest = "".join(f"; {count} {what}" for count, what in counts if count)
+        start = "Undecided: " if self.verdict == "undecided" else ""
+        return f"{start}{self.held} of {pluralize(self.total, 'schedule')} held{rest}."
+
+    def report(self) -> str:
+        """Return `text`, followed by the diagram of `finding` as text."""
+        diagram = self.finding.diagram() if self.finding else ""
+        return f"{self.text()}\n\n{escape_controls(diagram)}".rstrip()
+
+    def save(self, folder: str | Path) -> Path:
+        """Write the recording, an HTML page and the program's output of `finding` into `folder`; return it.
+
+        Raises LabError if there is no such run, or if the files cannot be written.
+        """
+        if (finding := self.finding) is None:
+            raise LabError("There is no run to save, because every schedule held.", "Choose one with --only.")
+        target = Path(folder).expanduser()
+        try:
+            target.mkdir(parents=True, exist_ok=True)
+            write_atomic(target / "output.log", finding.output)
+        except OSError as e:
+            raise LabError(f"{target} cannot be written: {e.strerror}.", "Choose another folder.") from None
+        finding.recording.save(target / "run.tape")
+        finding.recording.export(target / "run.html", ["sequence"])
+        return target
+
+    def json(self) -> dict[str, Any]:
+        """Return the verdict, the counts and the findings as plain data."""
+        fields = ("number", "schedule", "reason", "repeats", "repeated", "timed", "skipped")
+        counts = {
+            name: getattr(self, name) for name in ("verdict", "total", "held", "not_reached", "untried")
+        }
+        return counts | {
+            kind: [{name: getattr(run, name) for name in fields} for run in runs]
+            for kind, runs in (("failures", self.failures), ("undecided", self.undecided))
+        }
+
+    def __repr__(self) -> str:
+        return self.text()
+
+    def _ipython_display_(self) -> None:
+        """Display the verdict, and the picture of `finding`."""
+        from IPython.display import display
+
+        text = self.text()
+        bundle = {
+            "text/plain": text,
+            "text/html": f'<pre style="white-space:pre-wrap">{html.escape(text)}</pre>',
+        }
+        display(bundle, raw=True)  # type: ignore[no-untyped-call]
+        if self.finding is not None:
+            display(self.finding.recording.view("sequence").picture())  # type: ignore[no-untyped-call]

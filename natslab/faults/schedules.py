@@ -1,0 +1,105 @@
+"""Schedules: derive them from the protocol points of a run, and convert them to and from text."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Collection, Iterator, Sequence
+from typing import TypeAlias
+
+from natslab.errors import CommandError
+from natslab.servers.programs.injector import KINDS_BY_ACTION, RECEIVED_KINDS, SENT_KINDS
+from natslab.servers.programs.messages import Fault, Step
+
+#: The faults of one run, in the order in which they strike.
+Schedule: TypeAlias = tuple[Fault, ...]
+
+#: The name in a scenario's FAULTS that allows each action.
+DECLARED_AS = {
+    "kill before": "kill",
+    "kill after": "kill",
+    "drop": "drop",
+    "lose": "lose",
+    "late": "late",
+    "freeze": "freeze",
+    "kill leader": "leader",
+    "partition": "partition",
+    "kill later": "kill",
+}
+_TIMED_POINTS = 2  # of each kind and subject
+_SHORTEST_DELAY = 0.0001  # seconds
+_BLIND_DELAYS = (0.001, 0.003)  # seconds, for a message after which the program sends nothing
+
+_FAULT = re.compile(
+    r"(?:kill (?P<delay>\d{1,6}(?:\.\d{1,6})?)ms after|(?P<action>kill before|kill after|kill leader|\w+))"
+    r"(?: at)? (?P<kind>\w+)(?: (?P<subject>\S+))? (?P<count>[1-9]\d{0,8})"
+)
+
+
+def format_schedule(schedule: Schedule) -> str:
+    """Return a schedule as `--only` takes it, such as "kill before ack 1, lose answer orders 2"."""
+    return ", ".join(map(_format_fault, schedule))
+
+
+def _format_fault(fault: Fault) -> str:
+    """Return one fault as text."""
+    action = f"kill {fault.delay * 1000:g}ms after" if fault.action == "kill later" else fault.action
+    return " ".join(filter(None, (action, fault.kind, fault.subject, str(fault.count))))
+
+
+def parse_schedule(text: str) -> Schedule:
+    """Return the schedule that `format_schedule` wrote as `text`. Raises CommandError if it is invalid."""
+    faults = []
+    for part in re.split(r"(?<=\d)[,;] ", " ".join(text.split())):
+        match = _FAULT.fullmatch(part)
+        action = (match["action"] or "kill later") if match else ""
+        if match is None or action not in KINDS_BY_ACTION:
+            raise CommandError(
+                f"{part[:80]!r} is not a valid schedule.",
+                "Write a fault and a point, such as 'kill before ack 1' or 'lose answer orders 1'.",
+            )
+        if match["kind"] not in KINDS_BY_ACTION[action]:
+            raise CommandError(
+                f"The fault in {part[:80]!r} cannot strike at {match['kind']!r}.",
+                f"It can strike at: {', '.join(KINDS_BY_ACTION[action])}.",
+            )
+        delay = round(float(match["delay"] or 0) / 1000, 9)
+        faults.append(Fault(action, match["kind"], match["subject"] or "", int(match["count"]), delay))
+    return tuple(faults)
+
+
+def is_timed(schedule: Schedule) -> bool:
+    """Return whether a schedule's effect depends on timing, so that it may not repeat."""
+    return any(fault.action == "kill later" for fault in schedule)
+
+
+def derive_faults(points: Sequence[Step], declared: Collection[str]) -> list[Fault]:
+    """Return every declared fault at every point, earliest first, followed by the timed kills.
+
+    Kills and drops come before the faults that make a run wait.
+    """
+    faults = [
+        Fault(action, point.kind, point.subject, point.count)
+        for point in points
+        for action, name in DECLARED_AS.items()
+        if name in declared and action != "kill later" and point.kind in KINDS_BY_ACTION[action]
+    ]
+    faults.sort(key=lambda fault: DECLARED_AS[fault.action] not in ("kill", "drop"))
+    return list(dict.fromkeys([*faults, *(_timed_kills(points) if "kill" in declared else ())]))
+
+
+def _timed_kills(points: Sequence[Step]) -> Iterator[Fault]:
+    """Yield kills in the time that the program spends on a message before it sends its next one.
+
+    No frame passes between two local writes, so only a timer can strike there. The first message of a kind is
+    tried at three moments, and the second at one.
+    """
+    for index, point in enumerate(points):
+        if point.kind not in RECEIVED_KINDS or point.count > _TIMED_POINTS:
+            continue
+        sent = (later for later in points[index:] if later.label == point.label and later.kind in SENT_KINDS)
+        following = next(sent, None)
+        fractions = (0.5, 0.25, 0.75) if point.count == 1 else (0.5,)
+        delays = [(following.at - point.at) * part for part in fractions] if following else _BLIND_DELAYS
+        for delay in delays:
+            rounded = float(f"{max(delay, _SHORTEST_DELAY):.1g}")  # one digit: the rest is noise
+            yield Fault("kill later", point.kind, point.subject, point.count, rounded)

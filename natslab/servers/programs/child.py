@@ -1,0 +1,155 @@
+"""The client proxy's process, which serves the kernel's requests until the kernel disconnects.
+
+It must not import nats-py, which would triple its startup time.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import errno
+import os
+from typing import Any, cast
+
+import msgspec
+
+from natslab.clients.meter import WINDOW
+from natslab.servers.programs import faults
+from natslab.servers.programs.endpoint import Endpoint, Shared
+from natslab.servers.programs.messages import Decoder, Fault, Identity, Notification, Reply, Request, encode
+from natslab.servers.programs.relay import Relay
+
+
+class Control(asyncio.Protocol):
+    """The connection to the kernel. A request calls the coroutine method that it names, in order."""
+
+    def __init__(self, first_number: int) -> None:
+        self.disconnected = asyncio.Event()
+        self._shared = Shared(self._send, self._flush, first_number)
+        self._endpoints: dict[str, Endpoint] = {}
+        self._decoder: Decoder[Request] = Decoder(Request)
+        self._outgoing: list[bytes] = []
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Store the transport, and start reporting counted messages."""
+        self._transport = cast(asyncio.Transport, transport)
+        self._report_counts()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """End the process."""
+        self.disconnected.set()
+
+    def data_received(self, data: bytes) -> None:
+        """Start a task for each complete request."""
+        for request in self._decoder.feed(data):
+            task = asyncio.ensure_future(self._handle(request))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _handle(self, request: Request) -> None:
+        """Carry out a request, and reply if it has an ID."""
+        try:
+            reply = Reply(request.id, await getattr(self, request.op)(**request.arguments) or 0)
+        except OSError as e:
+            reply = Reply(request.id, errno=e.errno or errno.EIO)
+        except KeyError:  # the program was removed meanwhile
+            reply = Reply(request.id, errno=errno.ESRCH)
+        if request.id:
+            self._send(reply)
+
+    def _send(self, message: Notification) -> None:
+        """Queue a message for the kernel; it is written at the latest in the loop's next iteration."""
+        if not self._outgoing:
+            asyncio.get_running_loop().call_soon(self._flush)
+        with contextlib.suppress(OverflowError, UnicodeError):  # an absurd value from an untrusted reply
+            self._outgoing.append(encode(message))
+
+    def _flush(self) -> None:
+        """Write the queued messages to the kernel."""
+        if self._outgoing:
+            self._transport.write(b"".join(self._outgoing))
+            self._outgoing.clear()
+
+    def _relays(self) -> list[Relay]:
+        """Return all open connections."""
+        return [relay for endpoint in self._endpoints.values() for relay in endpoint.relays]
+
+    def _report_counts(self) -> None:
+        """Report the counted messages of all connections, now and after every window."""
+        for relay in self._relays():
+            relay.observer.report_counts()
+        asyncio.get_running_loop().call_later(WINDOW, self._report_counts)
+
+    # requests
+
+    async def set_servers(self, ports: dict[str, int], running: list[str]) -> None:
+        """Store the servers' client ports and which of them accept clients; give new servers addresses."""
+        self._shared.ports, self._shared.running = ports, running
+        for endpoint in tuple(self._endpoints.values()):
+            for server in ports.keys() - endpoint.ports.keys():
+                await endpoint.listen(server)
+
+    async def set_tracing(self, enabled: bool, stored: list[str], accounts: dict[str, str]) -> None:
+        """Store whether publishes are traced, the subjects that streams store, and the users' accounts."""
+        self._shared.tracing, self._shared.accounts = enabled, accounts
+        self._shared.set_stored(stored)
+
+    async def open(self, label: str, identity: dict[str, Any], server: str, port: int) -> int:
+        """Open a copy's addresses, and return the port of the one for `server`: `port`, or for 0 any."""
+        endpoint = Endpoint(self._shared, label, msgspec.convert(identity, Identity))
+        port = await endpoint.listen(server, port)
+        for other in [name for name in self._shared.ports if name != server]:
+            await endpoint.listen(other)
+        self._endpoints[label] = endpoint
+        return port
+
+    async def close(self, label: str) -> None:
+        """Close a copy's addresses and connections."""
+        self._endpoints.pop(label).close()
+
+    async def reset(self, label: str) -> None:
+        """Forget a copy's previous process and close its connections."""
+        self._endpoints[label].reset()
+
+    async def set_process(self, label: str, pid: int) -> None:
+        """Store a copy's process group, which faults signal; 0 once it has exited."""
+        endpoint = self._endpoints[label]
+        endpoint.pid = pid
+        for relay in endpoint.relays:
+            faults.start_stepping(relay)
+
+    async def disconnect(self, label: str, why: str) -> None:
+        """Close a copy's connections."""
+        self._endpoints[label].disconnect(why)
+
+    async def arm(self, schedule: list[dict[str, Any]], pause: float, ignored: list[str]) -> None:
+        """Start exploring, with the faults of one schedule."""
+        self._shared.injector.arm(msgspec.convert(schedule, list[Fault]), pause, ignored)
+
+    async def release(self) -> None:
+        """Pass on the frames that were held back for a fault of a server."""
+        for relay in self._relays():
+            if relay.logged_in:
+                relay.release()
+
+    async def sync(self, timeout: float) -> None:
+        """Wait up to `timeout` seconds until the running servers have processed all frames; report counts."""
+        relays = [r for r in self._relays() if r.logged_in and r.observer.server in self._shared.running]
+        if relays:
+            await asyncio.wait([relay.ping() for relay in relays], timeout=timeout)
+        for relay in self._relays():
+            relay.observer.report_counts(force=True)
+
+
+async def serve(path: str, first_number: int) -> None:
+    """Connect to the kernel's Unix socket at `path`, and relay connections until it disconnects."""
+    control = Control(first_number)
+    await asyncio.get_running_loop().create_unix_connection(lambda: control, path)
+    await control.disconnected.wait()
+
+
+def main(path: str, first_number: int) -> None:
+    """Run the proxy, numbering connections from `first_number`; then exit the process without cleanup."""
+    asyncio.run(serve(path, first_number))
+    os._exit(0)

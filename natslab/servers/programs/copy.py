@@ -1,0 +1,268 @@
+"""One copy of a program: a process group, with its output and its addresses at the client proxy."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import secrets
+import signal
+import time
+from typing import Literal
+
+from natslab.clients import records
+from natslab.clients.registry import ClientRegistry
+from natslab.errors import LabError, ServerError
+from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.programs.launch import Launch, find_identity, login_variables
+from natslab.servers.programs.messages import Status
+from natslab.servers.programs.output import Output
+from natslab.servers.programs.proxy import ClientProxy
+
+#: "external": the user starts the process elsewhere.
+State = Literal["running", "frozen", "exited", "external"]
+
+_SILENCE = 0.05  # seconds after a subscription in which another one may follow
+_MAX_SETUP = 1.0  # seconds after the first subscription, or after connecting if it only publishes
+_MAX_IDLE = 3.0  # seconds after connecting if it neither subscribes nor publishes
+POLL_INTERVAL = 0.01  # seconds
+
+
+class Copy:
+    """One process of a program, called `label` in views. Use it on natslab's loop.
+
+    It logs in as the lab's `user`, and connects to `server` first. Without `launch` it is only an address.
+
+    Attributes
+    ----------
+    pid: the ID of its process and process group; 0 while there is none.
+    exit_code: that of its last process, negative for a signal; None while it is running.
+    """
+
+    def __init__(
+        self,
+        label: str,
+        launch: Launch | None,
+        user: str,
+        server: str,
+        port: int,
+        *,
+        fleet: Fleet,
+        registry: ClientRegistry,
+        proxy: ClientProxy,
+    ) -> None:
+        self.label, self.launch, self.port = label, launch, port
+        self.state: State = "exited" if launch else "external"
+        self.pid = 0
+        self.exit_code: int | None = None
+        self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}")
+        self._user, self._server = user, server
+        self._fleet, self._registry, self._proxy = fleet, registry, proxy
+        self._opened_at_start = 0  # the proxy process that has its addresses
+        self._group = 0  # a process group that may still have members
+        self._exited = asyncio.Event()
+        self._stopping = False
+        self._cleanup: asyncio.Task[None] | None = None
+
+    @property
+    def url(self) -> str:
+        """The address at which the proxy accepts this copy's connections."""
+        return f"nats://127.0.0.1:{self.port}"
+
+    @property
+    def variables(self) -> dict[str, str]:
+        """NATS_URL, and the variables with the credentials of its user."""
+        return {"NATS_URL": self.url, **login_variables(self._fleet, self._user)}
+
+    @property
+    def status(self) -> Status:
+        """What its current process has done so far."""
+        return self._proxy.statuses.get(self.label) or Status(self.label)
+
+    @property
+    def finished(self) -> bool:
+        """Whether its process has connected, and then exited with the code 0."""
+        return self.exit_code == 0 and bool(self.status.connected)
+
+    @property
+    def ready(self) -> bool:
+        """Whether it is waiting for messages, has finished, or has been connected for a while without."""
+        status, now = self.status, time.time()
+        if self.state == "exited" or not status.connected:
+            return self.finished
+        if status.listening:
+            settled = now - status.changed >= _SILENCE or now - status.listening >= _MAX_SETUP
+            return settled and status.connections > 0
+        return now - status.connected >= (_MAX_SETUP if status.published else _MAX_IDLE)
+
+    def _note(self, state: str, **data: object) -> None:
+        """Put a change of this copy's state onto the tape."""
+        fields = {"state": state, **data}
+        self._registry.read_relayed()  # its last frames come first
+        note = records.Note(at=time.time(), client=self.label, kind="program", data=fields)
+        self._registry.add_relayed(note)
+
+    async def open(self) -> None:
+        """Open its addresses, starting the proxy if necessary. Raises LabError if its port is in use."""
+        await self._proxy.start()
+        if self._opened_at_start == self._proxy.starts:
+            return
+        identity = find_identity(self._fleet, self._user)
+        try:
+            self.port = await self._proxy.request(
+                "open", label=self.label, identity=identity, server=self._server, port=self.port
+            )
+        except OSError as e:
+            raise LabError(
+                f"The proxy cannot listen on port {self.port}: {e.strerror}.", "Choose another port."
+            ) from None
+        self._opened_at_start = self._proxy.starts
+        if self.launch is None:
+            self._note("added")
+
+    async def start(self) -> None:
+        """Start its process, without waiting for it to connect. Raises LabError if that fails."""
+        assert self.launch is not None
+        if self._cleanup is not None:
+            await self._cleanup
+        await self.open()
+        await self._proxy.request("reset", label=self.label)
+        self._note("started")
+        self._exited.clear()
+        self.state, self.exit_code, self._stopping = "running", None, False
+        argv, env = self.launch.argv, {**self.variables, **self.launch.env}
+        starting = asyncio.ensure_future(self._spawn(argv, env))
+        try:
+            await asyncio.shield(starting)
+        except asyncio.CancelledError:
+            await asyncio.wait([starting])  # or nothing would know the process
+            raise
+
+    async def _spawn(self, argv: list[str], env: dict[str, str]) -> None:
+        """Have the supervisor start the process, and give the proxy its ID."""
+        assert self.launch is not None
+        try:
+            self._group = await self._fleet.supervisor.start(
+                argv, self.output.path, None, self._on_event, env, self.launch.cwd
+            )
+        except ServerError as e:
+            self.state = "exited"
+            self._exited.set()
+            reason = e.what.rstrip(".").rpartition(": ")[2]
+            raise LabError(
+                f"{self.label} cannot be started: {reason}.",
+                f"Check that {argv[0]} is a program for this machine, or a script that begins with #!",
+            ) from None
+        if self.state != "exited":
+            self.pid = self._group
+            self._proxy.post("set_process", label=self.label, pid=self.pid)
+
+    def _on_event(self, event: str, code: int) -> None:
+        """Record that its process has exited, and kill what it left behind unless `stop` is waiting."""
+        if event not in ("exited", "lost"):
+            return
+        if event == "lost" and self._group:  # no supervisor is left to do this
+            with contextlib.suppress(OSError):
+                os.killpg(self._group, signal.SIGKILL)
+        self.state, self.pid, self.exit_code = "exited", 0, code
+        self._proxy.post("set_process", label=self.label, pid=0)
+        self._note("exited", code=code)
+        self._exited.set()
+        if not self._stopping:
+            self._cleanup = asyncio.ensure_future(self._kill_group())
+
+    async def _signal(self, number: int) -> bool:
+        """Signal all its processes, and return whether there are any."""
+        with contextlib.suppress(ServerError):  # the supervisor has died, and they with it
+            return await self._fleet.supervisor.signal_group(self._group, number)
+        return False
+
+    async def _kill_group(self) -> None:
+        """Kill all its processes, without waiting for them."""
+        await asyncio.sleep(0)  # a process can exit before `_spawn` has stored its group
+        await self._signal(signal.SIGKILL)
+
+    async def kill(self) -> None:
+        """Kill its processes (SIGKILL) and wait for the exit; for an external copy, drop its connections."""
+        if self.state == "external":
+            await self._proxy.request("disconnect", label=self.label, why="its connection was cut")
+            return
+        await self._kill_group()
+        if self.state != "exited":
+            await self._exited.wait()
+
+    async def stop(self, grace: float) -> bool:
+        """Send SIGTERM, and after `grace` seconds SIGKILL. Return whether all its processes ended in time."""
+        self._stopping = True
+        try:
+            await self._signal(signal.SIGTERM)
+            await self._signal(signal.SIGCONT)
+            deadline = time.monotonic() + grace
+            # A wrapping shell exits at once, while the program inside may still be draining.
+            while (alive := await self._signal(0)) and time.monotonic() < deadline:
+                await asyncio.sleep(2 * POLL_INTERVAL)
+        finally:
+            await asyncio.shield(self.kill())
+        return not alive
+
+    async def freeze(self) -> None:
+        """Suspend its processes (SIGSTOP)."""
+        await self._signal(signal.SIGSTOP)
+        if self.state == "running":
+            self.state = "frozen"
+            self._note("frozen")
+
+    async def thaw(self) -> None:
+        """Resume its processes (SIGCONT)."""
+        if self.state == "frozen":
+            self.state = "running"
+            self._note("thawed")
+        await self._signal(signal.SIGCONT)
+
+    async def close(self) -> None:
+        """Kill its processes, and close its addresses and its output."""
+        if self.launch is not None:
+            await self.kill()
+        self.output.close()
+        with contextlib.suppress(ServerError, OSError):
+            await self._proxy.request("close", label=self.label)
+        self._proxy.statuses.pop(self.label, None)
+
+    async def wait_ready(self, timeout: float) -> None:
+        """Wait until it is `ready`. Raises LabError if it exits, or has not connected after `timeout` s."""
+        deadline = time.monotonic() + timeout
+        while not self.ready:
+            if self.state == "exited":
+                await self._proxy.sync(1.0)  # its last frames may not have been reported yet
+                if not self.finished:
+                    raise self.explain_exit()
+            elif time.monotonic() > deadline + (_MAX_IDLE if self.status.connected else 0):
+                raise self.explain_silence(timeout)
+            await asyncio.sleep(POLL_INTERVAL)
+
+    def _quote_output(self) -> str:
+        """Return a sentence, with a leading space, on the server's or else the program's last error."""
+        if self.status.error:
+            return f" The server reported: {self.status.error}."
+        line = self.output.find_error()
+        return f" Its output includes: {line}" if line else ""
+
+    def explain_exit(self) -> LabError:
+        """Return the error that its process has exited too early."""
+        code = self.exit_code or 0
+        ending = f"exited with code {code}" if code >= 0 else f"was ended by signal {-code}"
+        when = "after" if self.status.connected else "without"
+        return LabError(
+            f"{self.label} {ending} {when} connecting to the lab.{self._quote_output()}",
+            "Fix the program and try again."
+            if code
+            else "The program must stay in the foreground, and connect to the address in NATS_URL.",
+        )
+
+    def explain_silence(self, timeout: float) -> LabError:
+        """Return the error that its process has not connected within `timeout` seconds."""
+        return LabError(
+            f"{self.label} did not connect to the lab within {timeout:g} s.{self._quote_output()}",
+            "The program must connect, without TLS, to the address in the environment variable NATS_URL. "
+            "If it starts slowly, allow a longer timeout.",
+        )

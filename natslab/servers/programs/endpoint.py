@@ -1,0 +1,143 @@
+"""The client proxy's side of one copy of a program: its ports, its connections and its process group."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import os
+import signal
+import time
+from collections.abc import Callable, Iterable
+
+from natslab._util.subjects import matches
+from natslab.servers.programs.conversation import Conversation
+from natslab.servers.programs.injector import Injector
+from natslab.servers.programs.messages import Identity, Notification, Status
+from natslab.servers.programs.relay import Relay
+
+_MAX_CACHED = 10_000  # subjects
+
+
+class Shared:
+    """The state that all endpoints share. `send` queues a message for the kernel; `flush` writes them."""
+
+    def __init__(self, send: Callable[[Notification], None], flush: Callable[[], None], first: int) -> None:
+        self.send, self.flush = send, flush
+        self.numbers = itertools.count(first)  # client numbers
+        self.injector = Injector()
+        self.ports: dict[str, int] = {}  # the client ports of the lab's servers, by name
+        self.running: list[str] = []  # the servers that accept clients
+        self.accounts: dict[str, str] = {}  # by user name
+        self.tracing = False
+        self._stored: set[str] = set()
+        self._stored_cache: dict[str, bool] = {}
+
+    def set_stored(self, patterns: Iterable[str]) -> None:
+        """Replace the subject patterns that streams store."""
+        self._stored, self._stored_cache = set(patterns), {}
+
+    def add_stored(self, patterns: Iterable[str]) -> None:
+        """Add the subject patterns of a new stream."""
+        self.set_stored([*self._stored, *patterns])
+
+    def is_stored(self, subject: str) -> bool:
+        """Return whether a stream stores this subject."""
+        stored = self._stored_cache.get(subject)
+        if stored is None:
+            stored = subject.startswith(("$KV.", "$O.")) or any(matches(p, subject) for p in self._stored)
+            if len(self._stored_cache) < _MAX_CACHED:
+                self._stored_cache[subject] = stored
+        return stored
+
+    def is_traceable(self, subject: str) -> bool:
+        """Return whether a message may carry a trace header, which a stream would store."""
+        return self.tracing and not subject.startswith("$") and not self.is_stored(subject)
+
+
+class Endpoint:
+    """The addresses of the copy called `label`, one for each server, and the connections made to them.
+
+    A connection goes to its address's server, or to another one while that is down.
+    """
+
+    def __init__(self, shared: Shared, label: str, identity: Identity) -> None:
+        self.shared, self.label, self.identity = shared, label, identity
+        self.conversation = Conversation(shared.is_stored)
+        self.relays: set[Relay] = set()
+        self.ports: dict[str, int] = {}  # by server
+        self.pid = 0  # the copy's process group; 0 if it has none
+        self.frozen = False
+        self.status = Status(label)
+        self._listeners: list[asyncio.Server] = []
+
+    async def listen(self, server: str, port: int = 0) -> int:
+        """Open the address for `server` on 127.0.0.1, and return its port. Raises OSError."""
+        loop = asyncio.get_running_loop()
+        listener = await loop.create_server(lambda: Relay(self, server), "127.0.0.1", port)
+        self._listeners.append(listener)
+        self.ports[server] = listener.sockets[0].getsockname()[1]
+        return self.ports[server]
+
+    def close(self) -> None:
+        """Close the addresses and all connections."""
+        for listener in self._listeners:
+            listener.close()
+        self.disconnect("the program was removed")
+
+    def disconnect(self, why: str) -> None:
+        """Close all connections at once, discarding what the program has sent but the proxy has not read."""
+        for relay in tuple(self.relays):
+            relay.disconnect(why)
+
+    def free_label(self) -> str:
+        """Return the label for a new connection: the copy's, or with +2, +3 and so on if that is in use."""
+        taken = {relay.observer.label for relay in self.relays}
+        labels = itertools.chain([self.label], (f"{self.label}+{n}" for n in itertools.count(2)))
+        return next(label for label in labels if label not in taken)
+
+    # the process
+
+    def reset(self) -> None:
+        """Forget the previous process, before a new one starts."""
+        self.disconnect("its process ended")
+        self.pid, self.frozen = 0, False
+        self.status = Status(self.label)
+        self.shared.send(self.status)
+
+    def signal(self, number: signal.Signals) -> None:
+        """Send a signal to the copy's process group, if it has one."""
+        if self.pid:
+            with contextlib.suppress(OSError):
+                os.killpg(self.pid, number)
+
+    def kill(self) -> None:
+        """Kill the copy's processes, and close its connections."""
+        self.signal(signal.SIGKILL)
+        self.pid = 0
+        self.disconnect("its process was killed")
+
+    def resume(self) -> None:
+        """Continue a process that was stopped at a write, unless it is frozen or more must be read first."""
+        if not self.frozen and not any(relay.has_unread_data for relay in self.relays):
+            self.signal(signal.SIGCONT)
+
+    # progress towards being ready
+
+    def report_status(self) -> None:
+        """Send the copy's status to the kernel."""
+        self.status.connections = sum(relay.logged_in for relay in self.relays)
+        self.status.changed = time.time()
+        self.shared.send(self.status)
+
+    def mark_listening(self, *, again: bool = True) -> None:
+        """Record that the copy is waiting for messages; with `again`, report that even if it was known."""
+        if again or not self.status.listening:
+            self.status.listening = self.status.listening or time.time()
+            self.report_status()
+
+    def mark_published(self) -> None:
+        """Record that the copy has published a message."""
+        if not self.status.published:
+            self.status.published = True
+            self.report_status()

@@ -1,0 +1,145 @@
+"""Carry out a fault at a frame, inside the client proxy.
+
+Holding a frame back does not hold the program, which could finish its work before a signal arrives. So while
+a kill is due, Linux stops the program whenever it writes to its connection ("stepping"): the socket's I/O
+signal is set to SIGSTOP, and its owner to the program. The proxy reads, then kills or continues it.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import fcntl
+import os
+import signal
+import time
+from typing import TYPE_CHECKING
+
+from natslab.servers.programs.conversation import Meaning, parse_pub_ack
+from natslab.servers.programs.frames import Frame
+from natslab.servers.programs.messages import Fault, Step, Struck
+
+if TYPE_CHECKING:
+    from natslab.servers.programs.relay import Relay
+
+_WATCHDOG = 0.01  # seconds between checks for a stop that arrived after its SIGCONT
+_MAX_BLOCKING = 0.005  # seconds; the event loop's timers are too coarse for shorter delays
+_MAX_PAYLOAD = 256  # bytes of a struck message that are reported
+_F_SETSIG = getattr(fcntl, "F_SETSIG", 0)  # Linux only
+
+
+def start_stepping(relay: Relay) -> None:
+    """Have the program stopped at each write to this connection, if a kill is due and the OS can do that."""
+    if relay.stepping or not (_F_SETSIG and relay.endpoint.pid and relay.shared.injector.needs_stepping):
+        return
+    descriptor = relay.program.get_extra_info("socket").fileno()
+    fcntl.fcntl(descriptor, fcntl.F_SETOWN, -relay.endpoint.pid)
+    fcntl.fcntl(descriptor, _F_SETSIG, signal.SIGSTOP)
+    fcntl.fcntl(descriptor, fcntl.F_SETFL, fcntl.fcntl(descriptor, fcntl.F_GETFL) | os.O_ASYNC)
+    relay.stepping = True
+    _watch(relay)
+
+
+def _watch(relay: Relay) -> None:
+    """Continue the program regularly while it is being stepped, and once more afterwards."""
+    if relay.stepping:
+        asyncio.get_running_loop().call_later(_WATCHDOG, _watch, relay)
+        if not relay.shared.injector.needs_stepping:
+            stop_stepping(relay)
+    if not relay.endpoint.frozen and not relay.stepping:
+        relay.endpoint.signal(signal.SIGCONT)
+    relay.endpoint.resume()
+
+
+def stop_stepping(relay: Relay) -> None:
+    """Let the program write to this connection without being stopped."""
+    if relay.stepping:
+        relay.stepping = False
+        descriptor = relay.program.get_extra_info("socket").fileno()
+        fcntl.fcntl(descriptor, fcntl.F_SETFL, fcntl.fcntl(descriptor, fcntl.F_GETFL) & ~os.O_ASYNC)
+
+
+def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> bool:
+    """Carry out a fault at a message from the program; return whether the message must be held back.
+
+    Faults of servers are carried out by the kernel, which then releases the message.
+    """
+    if fault.action in ("kill leader", "partition"):
+        relay.shared.send(Struck(fault, step, relay.observer.server))
+        return True
+    if fault.action != "drop":
+        relay.endpoint.signal(signal.SIGKILL)
+    if fault.action == "kill after":
+        relay.send_to_server(frame, meaning)
+    _report(relay, frame, meaning, fault, step)
+    if fault.action == "drop":
+        relay.disconnect("its connection was dropped")
+    else:
+        relay.endpoint.kill()
+    return False
+
+
+def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> None:
+    """Carry out a fault at a message for the program."""
+    endpoint, loop, pause = relay.endpoint, asyncio.get_running_loop(), relay.shared.injector.pause
+    pid = endpoint.pid
+
+    def thaw() -> None:
+        endpoint.frozen = False
+        endpoint.signal(signal.SIGCONT)
+        _report_end(relay, fault, step)
+
+    def deliver() -> None:
+        _report_end(relay, fault, step)
+        relay.send_to_program(frame, meaning)
+        relay.write()
+
+    def kill() -> None:
+        if endpoint.pid == pid:
+            endpoint.signal(signal.SIGKILL)
+            _report(relay, frame, meaning, fault, step)
+            endpoint.kill()
+
+    if fault.action == "kill later":
+        relay.send_to_program(frame, meaning)
+        relay.write()
+        if fault.delay > _MAX_BLOCKING:
+            loop.call_later(fault.delay, kill)
+        else:
+            time.sleep(fault.delay)
+            loop.call_soon(loop.call_soon, kill)  # after reading what the program has sent meanwhile
+        return
+    if fault.action == "freeze":
+        endpoint.frozen = True
+        endpoint.signal(signal.SIGSTOP)
+        relay.send_to_program(frame, meaning)
+        loop.call_later(pause, thaw)
+    elif fault.action == "late":
+        loop.call_later(pause, deliver)
+    _report(relay, frame, meaning, fault, step)
+
+
+def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> None:
+    """Report that a fault has struck, to the explorer and for the tape."""
+    relay.shared.send(Struck(fault, step, relay.observer.server))
+    awaited = meaning.awaited.kind if meaning.awaited else ""
+    is_pub_ack = awaited == "store" and meaning.kind == "answer"
+    relay.observer.note(
+        "fault",
+        action=fault.action,
+        kind="PubAck" if is_pub_ack else step.kind,
+        subject=step.subject,
+        count=step.count,
+        reply=meaning.reference,
+        payload=frame.payload[:_MAX_PAYLOAD].decode(errors="replace"),
+        request=awaited == "request",
+        deletes=b"KV-Operation:" in frame.headers,
+        ack=parse_pub_ack(frame.payload) if is_pub_ack else None,
+        seconds=fault.delay or relay.shared.injector.pause,
+    )
+
+
+def _report_end(relay: Relay, fault: Fault, step: Step) -> None:
+    """Report that a freeze or a delay is over."""
+    relay.shared.send(Struck(fault, step, relay.observer.server, ended=True))
+    if fault.action == "freeze":
+        relay.observer.note("program", state="thawed")

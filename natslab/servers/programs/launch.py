@@ -1,0 +1,114 @@
+"""Check a program's command, and prepare its environment and its login."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import sys
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from natslab.auth.creds_file import parse_creds
+from natslab.errors import CommandError
+from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.config.tenancy import may_trace
+from natslab.servers.programs.messages import Identity
+
+CommandLike = str | Sequence[str | os.PathLike[str]]
+
+#: The variable for each `nats.connect` option, as the nats CLI names it.
+_LOGIN_VARIABLES = {
+    "user": "NATS_USER",
+    "password": "NATS_PASSWORD",
+    "user_credentials": "NATS_CREDS",
+    "nkeys_seed": "NATS_NKEY",
+}
+# The user's settings for another NATS system must not reach a program in the lab.
+_CONNECTION_VARIABLES = {
+    *_LOGIN_VARIABLES.values(),
+    *(f"NATS_{name}" for name in ("URL", "TOKEN", "JWT", "SEED", "CONTEXT", "CA", "CERT", "KEY")),
+}
+
+
+@dataclass(frozen=True)
+class Launch:
+    """How to start a program: its arguments, the first being a full path, its folder and its environment."""
+
+    argv: list[str]
+    cwd: Path
+    env: dict[str, str]
+
+
+def split_command(command: CommandLike) -> list[str]:
+    """Return a command's arguments; a string is split as a shell would. Raises CommandError if invalid."""
+    hint = "Specify the program and its arguments, for example: python worker.py"
+    try:
+        argv = shlex.split(command) if isinstance(command, str) else [os.fspath(word) for word in command]
+    except (ValueError, TypeError) as e:
+        raise CommandError(f"The command is invalid: {e}.", hint) from None
+    if not argv or not argv[0] or any("\0" in word for word in argv):
+        raise CommandError("The command is empty, or contains a null character.", hint)
+    return argv
+
+
+def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str] | None) -> Launch:
+    """Return the Launch of a command, with `env` added to this process's environment.
+
+    Raises CommandError if the folder or the executable does not exist.
+    """
+    argv, folder = split_command(command), Path(cwd or ".").expanduser().absolute()
+    if not os.path.isdir(folder):
+        raise CommandError(f"The folder {folder} does not exist.", "Specify the program's working directory.")
+    variables = {name: value for name, value in os.environ.items() if name not in _CONNECTION_VARIABLES}
+    variables |= {"PATH": _search_path(), "PYTHONUNBUFFERED": "1"}
+    for name, value in (env or {}).items():
+        if not name or "=" in name or "\0" in f"{name}{value}":
+            raise CommandError(f"{name!r} cannot be set in the environment.", "Use the form NAME=VALUE.")
+        variables[name] = str(value)
+    name = os.path.expanduser(argv[0])
+    executable = shutil.which(folder / name if os.sep in name else name, path=variables["PATH"])
+    if executable is not None:
+        return Launch([os.path.abspath(executable), *argv[1:]], folder, variables)
+    if os.path.isfile(folder / name):
+        raise CommandError(
+            f"{argv[0]!r} is a file, but not a command that can be run.",
+            "Put its interpreter first, as in: python worker.py",
+        )
+    raise CommandError(
+        f"The command {argv[0][:200]!r} was not found.", "Check its name, or specify its full path."
+    )
+
+
+def _search_path() -> str:
+    """Return PATH with this Python's folder added: first, unless the user has activated another environment.
+
+    A kernel or a test often runs from an environment that is not activated, and `python` should mean that.
+    """
+    folders = [os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath)]
+    active = os.environ.get("VIRTUAL_ENV") or os.environ.get("CONDA_PREFIX") or sys.prefix
+    return os.pathsep.join(folders if Path(active) == Path(sys.prefix) else reversed(folders))
+
+
+def login_variables(fleet: Fleet, user: str) -> dict[str, str]:
+    """Return the environment variables with a lab user's credentials. Raises LabError if there is none."""
+    return {_LOGIN_VARIABLES[option]: value for option, value in fleet.accounts.login(user).items()}
+
+
+def find_identity(fleet: Fleet, name: str) -> Identity:
+    """Return the Identity of a lab user, for the proxy. Raises LabError if there is no such user."""
+    account, user = fleet.accounts.user(name)
+    login = fleet.accounts.login(name)
+    file = login.get("user_credentials") or login.get("nkeys_seed")
+    jwt, seed = parse_creds(Path(file).read_text(encoding="utf-8")) if file else ("", "")
+    tenant = fleet.accounts.tenants.get(account)
+    return Identity(
+        account,
+        may_trace=tenant is not None and may_trace(user),
+        max_payload=tenant.limits.payload if tenant else -1,
+        user=login.get("user", ""),
+        password=login.get("password", ""),
+        jwt=jwt,
+        seed=seed,
+    )

@@ -1,0 +1,126 @@
+"""The messages that the kernel and the client proxy exchange, as length-prefixed MessagePack."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Any, Generic, TypeAlias, TypeVar
+
+import msgspec
+
+from natslab.clients import records
+
+T = TypeVar("T")
+
+
+class Identity(msgspec.Struct, frozen=True):
+    """The lab user that a program logs in as, unless it brings credentials of its own."""
+
+    account: str
+    may_trace: bool
+    max_payload: int  # the account's; -1 means the server's
+    user: str = ""
+    password: str = ""
+    jwt: str = ""
+    seed: str = ""
+
+
+class Fault(msgspec.Struct, frozen=True, tag=True):
+    """A fault, and the protocol point at which it strikes: the `count`-th frame of a `kind` and `subject`.
+
+    `action` is "kill before", "kill after", "kill later", "drop", "freeze", "lose", "late", "kill leader" or
+    "partition". An empty subject stands for any. "kill later" strikes `delay` seconds after its point.
+    """
+
+    action: str
+    kind: str
+    subject: str
+    count: int
+    delay: float = 0.0
+
+
+class Request(msgspec.Struct):
+    """A call of the proxy's method `op`. Unless `id` is 0, it gets a `Reply`."""
+
+    id: int
+    op: str
+    arguments: dict[str, Any]
+
+
+class Reply(msgspec.Struct, tag=True):
+    """The result of a request, or the `errno` of the OSError that it raised."""
+
+    id: int
+    result: int = 0
+    errno: int = 0
+
+
+class Status(msgspec.Struct, tag=True):
+    """What the current process of a copy has done so far. Times are `time.time()`, or 0 for not yet."""
+
+    label: str
+    connections: int = 0  # those open now
+    connected: float = 0.0  # when the server first accepted its login
+    listening: float = 0.0  # when it first pulled, or subscribed to something other than an inbox
+    published: bool = False
+    changed: float = 0.0  # its last step of setting up
+    error: str = ""  # the server's last -ERR
+
+
+class Step(msgspec.Struct, tag=True):
+    """One frame of a program under exploration.
+
+    Protocol points have a `count`. The other kinds are "pull", "progress", "bind" (to a push consumer),
+    "undelivered" (it arrived for a closed connection) and "disconnect". `reference` is the ack subject of a
+    delivery or an acknowledgement, or STREAM.CONSUMER for a pull or bind.
+    """
+
+    at: float
+    label: str
+    connection: int
+    kind: str
+    subject: str = ""
+    count: int = 0
+    reference: str = ""
+
+
+class Struck(msgspec.Struct, tag=True):
+    """A fault has struck at this step, on a connection to `server`; with `ended`, it is over."""
+
+    fault: Fault
+    step: Step
+    server: str
+    ended: bool = False
+
+
+class StreamSubjects(msgspec.Struct, tag=True):
+    """A program has created or updated a stream with these subjects."""
+
+    subjects: list[str]
+
+
+Notification: TypeAlias = Reply | Status | Step | Struck | StreamSubjects | records.Report
+
+_encode = msgspec.msgpack.Encoder().encode
+
+
+def encode(message: Request | Notification) -> bytes:
+    """Return a message with its length before it."""
+    data = _encode(message)
+    return len(data).to_bytes(4) + data
+
+
+class Decoder(Generic[T]):
+    """An incremental decoder for one direction of the control socket, whose messages are of type `kind`."""
+
+    def __init__(self, kind: Any) -> None:
+        self._decode = msgspec.msgpack.Decoder(kind).decode
+        self._buffer = bytearray()
+
+    def feed(self, data: bytes) -> Iterator[T]:
+        """Buffer `data`, and yield each message that is now complete."""
+        buffer = self._buffer
+        buffer += data
+        while len(buffer) >= (end := 4 + int.from_bytes(buffer[:4])):
+            message = self._decode(buffer[4:end])
+            del buffer[:end]
+            yield message

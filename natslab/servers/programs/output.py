@@ -1,0 +1,79 @@
+"""Keep the end of a program's output in memory, however much it writes."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import re
+from pathlib import Path
+
+from natslab._util.redaction import redact
+
+MAX_KEPT = 256 * 1024  # bytes
+_READ_SIZE = 64 * 1024  # bytes; what a pipe holds
+_PAUSE = 0.01  # seconds after a large read, which slows a flood down to 6 MB a second
+_COLOUR = re.compile(r"\x1b\[[0-9;]*m")
+_ERROR = re.compile(r"(?i)error|exception|fatal|panic|not found")
+
+
+class Output:
+    """The reader of the named pipe at `path`, which takes a program's stdout and stderr.
+
+    Use it on natslab's loop. `dropped` counts the bytes that are no longer kept.
+    """
+
+    def __init__(self, path: Path) -> None:
+        self.path = path
+        self.dropped = 0
+        self._data = bytearray()
+        os.mkfifo(path, 0o600)
+        # Opened for writing too, so that it does not end between two processes.
+        self._descriptor = os.open(path, os.O_RDWR | os.O_NONBLOCK)
+        self._listen()
+
+    def _listen(self) -> None:
+        """Read whenever there is data, unless closed."""
+        if self._descriptor >= 0:
+            asyncio.get_running_loop().add_reader(self._descriptor, self._on_readable)
+
+    def _on_readable(self) -> None:
+        """Read once, and pause if the program writes a lot, so that the kernel stays responsive."""
+        if self.read() > _READ_SIZE // 16:
+            loop = asyncio.get_running_loop()
+            loop.remove_reader(self._descriptor)
+            loop.call_later(_PAUSE, self._listen)
+
+    def read(self) -> int:
+        """Read what is in the pipe now, and return the number of bytes."""
+        data = b""
+        with contextlib.suppress(OSError):
+            data = os.read(self._descriptor, _READ_SIZE)
+        self._data += data
+        if (excess := len(self._data) - MAX_KEPT) > 0:
+            del self._data[:excess]
+            self.dropped += excess
+        return len(data)
+
+    def close(self) -> None:
+        """Read the rest, and remove the pipe. The text stays available."""
+        if self._descriptor >= 0:
+            self.read()
+            asyncio.get_running_loop().remove_reader(self._descriptor)
+            os.close(self._descriptor)
+            self._descriptor = -1
+            self.path.unlink(missing_ok=True)
+
+    def text(self) -> str:
+        """Return the output that is kept, without colour codes and with the lab's secrets masked."""
+        self.read()
+        text = self._data.decode(errors="replace")
+        if self.dropped:
+            text = text.partition("\n")[2] or text  # the first line is incomplete
+        return redact(_COLOUR.sub("", text))
+
+    def find_error(self) -> str:
+        """Return the line that most likely explains a failure: the last error, or else the last line."""
+        lines = [line.strip() for line in self.text().splitlines()[-60:] if line.strip()]
+        errors = [line for line in lines if _ERROR.search(line) and not line.startswith(("at ", "File "))]
+        return (errors or lines or [""])[-1][:300]

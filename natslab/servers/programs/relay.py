@@ -1,0 +1,348 @@
+"""Relay one connection between a program and a server, frame by frame."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import itertools
+import json
+import re
+import select
+import time
+from collections import deque
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, Any, cast
+
+from natslab.servers.programs import faults, login
+from natslab.servers.programs.conversation import Meaning, load_object, text
+from natslab.servers.programs.frames import Frame
+from natslab.servers.programs.messages import Fault, Step
+from natslab.servers.programs.observer import Observer
+
+if TYPE_CHECKING:
+    from natslab.servers.programs.endpoint import Endpoint
+
+_LINGER = 1.0  # seconds for which the server may keep its side open after the program's has closed
+_REFUSED_TRACE = re.compile(rb'(?i)publish to "_natslab\.\d+\.(\d{1,18})"')
+
+
+class _ServerSide(asyncio.Protocol):
+    """The protocol of a relay's connection to the server."""
+
+    def __init__(self, relay: Relay) -> None:
+        self._relay = relay
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Give the relay its transport to the server."""
+        self._relay.attach_server(cast(asyncio.Transport, transport))
+
+    def data_received(self, data: bytes) -> None:
+        """Pass the server's data on to the program."""
+        self._relay.pass_to_program(data)
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Close the program's side too, once it has everything that the server sent."""
+        self._relay.disconnect("the server closed the connection", flush=True)
+
+    def pause_writing(self) -> None:
+        """Stop reading from the program while the server is behind."""
+        self._relay.program.pause_reading()
+
+    def resume_writing(self) -> None:
+        """Read from the program again, unless a fault holds its frames."""
+        if not self._relay.holding:
+            self._relay.program.resume_reading()
+
+
+class Relay(asyncio.Protocol):
+    """The protocol of a program's connection, which dials `server` or, if that is down, another one.
+
+    It changes only INFO (the addresses), CONNECT (the credentials) and the trace header. Reports are written
+    to the kernel before their frames are passed on, so the kernel has them before their effects.
+    """
+
+    program: asyncio.Transport
+    observer: Observer
+
+    def __init__(self, endpoint: Endpoint, server: str) -> None:
+        self.endpoint, self.shared = endpoint, endpoint.shared
+        self.logged_in = self.closed = self.stepping = False
+        self._preferred = server
+        self._server: asyncio.Transport | None = None
+        self._to_server: list[bytes] = []
+        self._to_program: list[bytes] = []
+        self._held: Iterator[Frame | bytes] | None = None
+        self._info: dict[str, Any] = {}
+        self._trusted = self._announced = False
+        self._error = ""
+        # One entry per PING that awaits its PONG: the proxy's future, or None if the program sent it.
+        self._pings: deque[asyncio.Future[None] | None] = deque()
+
+    # opening and closing
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Check who has connected, and start dialling a server."""
+        self.program = cast(asyncio.Transport, transport)
+        self.program.pause_reading()
+        self.observer = Observer(self.endpoint, self.endpoint.free_label(), next(self.shared.numbers))
+        self.endpoint.relays.add(self)
+        peer, own = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
+        self._trusted = bool(peer) and peer[0] == own[0] and login.is_own_user(peer[1], own[1])
+        self._dialling = asyncio.ensure_future(self._dial())
+
+    async def _dial(self) -> None:
+        """Connect to the preferred server or else to any running one; if none accepts, disconnect."""
+        for name in sorted(self.shared.running, key=lambda name: name != self._preferred):
+            with contextlib.suppress(OSError, KeyError):
+                await asyncio.get_running_loop().create_connection(
+                    lambda: _ServerSide(self), "127.0.0.1", self.shared.ports[name]
+                )
+                return
+        self.disconnect("no server is running")
+
+    def attach_server(self, transport: asyncio.Transport) -> None:
+        """Start relaying, now that the server has accepted the connection."""
+        self._server = transport
+        if self.closed:
+            transport.close()
+        else:
+            self.program.resume_reading()
+
+    def connection_lost(self, exc: Exception | None) -> None:
+        """Close the server's side too."""
+        self.disconnect("")
+
+    def disconnect(self, why: str, *, flush: bool = False) -> None:
+        """Close the connection and report it. The server still gets every frame that was passed on.
+
+        With `flush`, so does the program.
+        """
+        if self.closed:
+            return
+        self.write()
+        self.closed, self._held = True, None
+        faults.stop_stepping(self)
+        (self.program.close if flush else self.program.abort)()
+        if self._server is not None and not self._server.is_closing():
+            # Closing at once could reset the connection before the server has read the last frames.
+            with contextlib.suppress(OSError):
+                self._server.write_eof()
+            self._server.resume_reading()
+            asyncio.get_running_loop().call_later(_LINGER, self._server.close)
+        for future in filter(None, self._pings):
+            future.cancel()
+        self.endpoint.relays.discard(self)
+        if self._announced:
+            self.observer.report_connection("closed", self._error or why)
+            self._step(Meaning("disconnect"))
+        self.endpoint.report_status()
+
+    def pause_writing(self) -> None:
+        """Stop reading from the server while the program is behind, so that it sees a slow consumer."""
+        if self._server is not None:
+            self._server.pause_reading()
+
+    def resume_writing(self) -> None:
+        """Read from the server again."""
+        if self._server is not None:
+            self._server.resume_reading()
+
+    def write(self) -> None:
+        """Write the queued reports to the kernel, then the queued frames in both directions."""
+        self.shared.flush()
+        for transport, queue in ((self._server, self._to_server), (self.program, self._to_program)):
+            if queue and transport is not None and not self.closed and not transport.is_closing():
+                transport.write(b"".join(queue))
+            queue.clear()
+
+    def ping(self) -> asyncio.Future[None]:
+        """Return a future that is done once the server has processed everything passed on so far."""
+        future = asyncio.get_running_loop().create_future()
+        self._pings.append(future)
+        self._to_server.append(b"PING\r\n")
+        self.write()
+        return future
+
+    # from the program
+
+    @property
+    def has_unread_data(self) -> bool:
+        """Whether the program has sent data that the proxy is about to read."""
+        poller = select.poll()
+        poller.register(self.program.get_extra_info("socket"), select.POLLIN)
+        return self.program.is_reading() and bool(poller.poll(0))
+
+    @property
+    def holding(self) -> bool:
+        """Whether the program's frames are held back until `release`."""
+        return self._held is not None
+
+    def data_received(self, data: bytes) -> None:
+        """Pass the program's data on to the server, and let the program continue if it was stopped."""
+        self._pass_to_server(self.observer.sent_frames.feed(data))
+        if self.stepping:
+            self.endpoint.resume()
+
+    def _pass_to_server(self, items: Iterator[Frame | bytes]) -> None:
+        """Handle the program's frames in order, until a fault closes or holds the connection."""
+        for item in items:
+            if isinstance(item, bytes):
+                self._to_server.append(item)
+                continue
+            if self._trusted or self._announced or item.op == b"CONNECT":
+                self.observer.capture(item, sent=True)
+            if item.op == b"CONNECT" and not self._announced:
+                self._to_server.append(self._handle_connect(item))
+                if not self._announced:  # nothing that another user sends is reported before their login
+                    self._hold(items)
+                    break
+                continue
+            if item.op != b"PUB" or not self._announced:
+                self._to_server.append(self._handle_command(item))
+                continue
+            meaning = self.endpoint.conversation.interpret_sent(item)
+            if not (due := self._step(meaning)):
+                self.send_to_server(item, meaning)
+            elif faults.strike_sent(self, item, meaning, *due):
+                self._hold(itertools.chain([self.observer.report_sent(item, meaning)], items))
+            if self.closed or self.holding:
+                break
+        self.write()
+
+    def _hold(self, items: Iterator[Frame | bytes]) -> None:
+        """Keep these frames, and read no further ones, until `release`."""
+        self._held = items
+        self.program.pause_reading()
+
+    def release(self) -> None:
+        """Pass on the frames that were held back."""
+        items, self._held = self._held, None
+        if items is not None:
+            self.program.resume_reading()
+            self._pass_to_server(items)
+
+    def send_to_server(self, frame: Frame, meaning: Meaning) -> None:
+        """Report a message from the program, and queue it for the server."""
+        self._to_server.append(self.observer.report_sent(frame, meaning))
+
+    def _handle_command(self, frame: Frame) -> bytes:
+        """Track a frame from the program that is not a message, and return what to pass on."""
+        if frame.op == b"SUB" and self._announced:
+            self.observer.subscribe(frame.args)
+        elif frame.op == b"UNSUB":
+            self.observer.unsubscribe(frame.args)
+        elif frame.op == b"PING":
+            self._pings.append(None)
+        return frame.raw
+
+    def _handle_connect(self, frame: Frame) -> bytes:
+        """Return the CONNECT to pass on, with the lab's credentials if this OS user sent it without any."""
+        identity, observer, line = self.endpoint.identity, self.observer, frame.raw
+        options = load_object(frame.line.strip()[len(b"CONNECT") :])
+        is_lab_user = bool(identity.user) and options.get("user") == identity.user
+        if self._trusted and not login.has_credentials(options):
+            options |= login.make_credentials(identity, str(self._info.get("nonce", "")))
+            line, is_lab_user = b"CONNECT %b\r\n" % json.dumps(options).encode(), True
+        own_account = self.shared.accounts.get(str(options.get("user")), "")
+        observer.account = identity.account if is_lab_user else own_account
+        if is_lab_user and identity.may_trace and options.get("headers") is True:
+            limits = (self._info.get("max_payload", 0), identity.max_payload)
+            observer.trace_limit = min((limit for limit in limits if limit > 0), default=0)
+        if self._trusted:
+            self._announce()
+        # Not every client pings, and only a PONG shows that the login was accepted.
+        self._pings.append(asyncio.get_running_loop().create_future())
+        return line + b"PING\r\n"
+
+    def _announce(self) -> None:
+        """Report the connection as open."""
+        self._announced = True
+        self.observer.report_connection("open")
+        faults.start_stepping(self)
+
+    # from the server
+
+    def pass_to_program(self, data: bytes) -> None:
+        """Handle the server's frames in order. After the connection has closed, only note the deliveries."""
+        for item in self.observer.received_frames.feed(data):
+            if isinstance(item, bytes):
+                self._to_program.append(item)
+            elif item.op != b"MSG":
+                self._handle_server_command(item)
+            else:
+                meaning = self.endpoint.conversation.interpret_received(item)
+                if self.closed:
+                    self._step(Meaning("undelivered", meaning.subject, meaning.reference))
+                elif due := self._step(meaning):
+                    faults.strike_received(self, item, meaning, *due)
+                else:
+                    self.send_to_program(item, meaning)
+        self.write()
+
+    def send_to_program(self, frame: Frame, meaning: Meaning) -> None:
+        """Report a message from the server, and queue it for the program; not if the connection is closed."""
+        if not self.closed:
+            self.observer.capture(frame, sent=False)
+            self._to_program.append(self.observer.report_received(frame, meaning))
+
+    def _handle_server_command(self, frame: Frame) -> None:
+        """Track a frame from the server that is not a message, and queue it unless it is the proxy's own."""
+        if self.closed:
+            return
+        if frame.op == b"INFO":
+            frame = self._rewrite_info(frame)
+        elif frame.op == b"PONG" and self._pings and (future := self._pings.popleft()):
+            self._handle_own_pong(future)
+            return
+        elif frame.op == b"-ERR":
+            if refused := _REFUSED_TRACE.search(frame.line):
+                self._to_server.append(self.observer.stop_tracing(int(refused[1])))
+                return
+            reason = text(frame.line[4:]).strip(" '\r\n")[:300]
+            if "Permissions Violation" in reason:  # the connection stays open
+                self.observer.report_connection("open", reason)
+            else:
+                self._error = self.endpoint.status.error = reason
+        self.observer.capture(frame, sent=False)
+        self._to_program.append(frame.raw)
+
+    def _handle_own_pong(self, future: asyncio.Future[None]) -> None:
+        """Complete one of the proxy's pings. The first one confirms the login."""
+        if not future.done():
+            future.set_result(None)
+        if not self.logged_in:
+            self.logged_in = True
+            self.endpoint.status.connected = self.endpoint.status.connected or time.time()
+            self.endpoint.report_status()
+        if not self._announced:
+            self._announce()
+            self.release()
+
+    def _rewrite_info(self, frame: Frame) -> Frame:
+        """Return an INFO that lists the proxy's addresses; the servers' own would let clients bypass it."""
+        info: dict[str, Any] = load_object(frame.line[len(b"INFO") :])
+        if not self._info:
+            self._info = info
+            self.observer.server, self.observer.cid = info.get("server_name", ""), info.get("client_id", 0)
+        if "connect_urls" in info:
+            listed = {url.rpartition(":")[2] for url in info["connect_urls"]}
+            info["connect_urls"] = [
+                f"127.0.0.1:{port}"
+                for server, port in self.endpoint.ports.items()
+                if str(self.shared.ports.get(server)) in listed
+            ]
+        if "port" in info:
+            info["port"] = self.program.get_extra_info("sockname")[1]
+        return Frame(b"INFO %b\r\n" % json.dumps(info, separators=(",", ":")).encode())
+
+    # exploring
+
+    def _step(self, meaning: Meaning) -> tuple[Fault, Step] | None:
+        """While exploring, tell the kernel about a frame, and return the fault that is due at it."""
+        if not self.shared.injector.exploring or meaning.kind in ("api", "status"):
+            return None
+        label, number = self.endpoint.label, self.observer.number
+        step = Step(time.time(), label, number, meaning.kind, meaning.subject, reference=meaning.reference)
+        fault = self.shared.injector.count(step)
+        self.shared.send(step)
+        return (fault, step) if fault else None

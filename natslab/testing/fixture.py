@@ -1,0 +1,70 @@
+"""The work behind the pytest fixture `nats_lab`, which is imported only when a test uses it."""
+
+from __future__ import annotations
+
+import inspect
+import re
+import zlib
+from pathlib import Path
+
+import pytest
+
+from natslab import Lab
+from natslab._util.files import write_atomic
+from natslab._util.redaction import redact
+from natslab._util.text import available_hint, did_you_mean
+from natslab.errors import NatslabError
+
+
+def start_lab(item: pytest.Item) -> Lab:
+    """Start a lab with the options of the test's `natslab` markers; the closest one takes precedence.
+
+    Fails the test without a traceback if they are invalid.
+    """
+    options: dict[str, object] = {}
+    for marker in reversed(list(item.iter_markers("natslab"))):
+        options |= dict(zip(["servers"], marker.args, strict=False)) | dict(marker.kwargs)
+    valid = list(inspect.signature(Lab.start).parameters)
+    if unknown := [name for name in options if name not in valid]:
+        hint = did_you_mean(unknown[0], valid) or available_hint(valid, len(valid))
+        pytest.fail(f"The marker natslab has no option {unknown[0]!r}. {hint}", pytrace=False)
+    try:
+        return Lab.start(**options)  # type: ignore[arg-type]
+    except (NatslabError, TypeError) as e:
+        problem = f"The lab for this test did not start. {e}"
+    pytest.fail(problem, pytrace=False)
+
+
+def report_failure(
+    item: pytest.Item, report: pytest.TestReport, lab: Lab, temporary: pytest.TempPathFactory
+) -> None:
+    """Save the lab's files, and add a section that names their folder to a failed test's report."""
+    # The checksum keeps apart tests whose names differ only in what is replaced or cut off.
+    readable = re.sub(r"[^\w-]+", "-", item.name, flags=re.ASCII)[:60].strip("-")
+    name = f"{readable}-{zlib.crc32(item.nodeid.encode(errors='replace')):08x}"
+    chosen = item.config.getoption("natslab_artifacts")
+    folder = item.config.invocation_params.dir / chosen / name if chosen else temporary.getbasetemp() / name
+    try:
+        save_lab(lab, folder)
+        text = f"The lab's recording and logs are in {folder}\nOpen {folder / 'lab.html'} in a browser."
+    except (NatslabError, OSError) as e:
+        text = f"The lab's files could not be saved in {folder}: {e}"
+    if hasattr(report.longrepr, "addsection"):
+        report.longrepr.addsection("natslab", text)  # type: ignore[union-attr]
+    else:
+        report.sections.append(("natslab", text))
+
+
+def save_lab(lab: Lab, folder: Path) -> None:
+    """Write a lab's tape, an HTML page of its views, and its servers' and programs' logs into `folder`."""
+    folder.mkdir(parents=True, exist_ok=True)
+    lab.save(folder / "lab.tape")
+    for name, server in lab.servers.items():
+        lines = (f"[{entry.level}] {entry.text}\n" for entry in server.log())
+        write_atomic(folder / f"server-{name}.log", redact("".join(lines)))
+    for name, program in lab.programs.items():
+        write_atomic(folder / f"program-{name}.log", program.log())
+    views: list[str | tuple[str, ...]] = ["sequence", "routing"]
+    if lab.monitor.may_have_streams:
+        views += ["stream", "acks"]
+    lab.export(folder / "lab.html", [*views, *["topology"] * (len(lab.servers) > 1)])

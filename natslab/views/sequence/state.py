@@ -1,0 +1,322 @@
+"""The state of the sequence view, and how events update it."""
+
+from __future__ import annotations
+
+import bisect
+from typing import Any, Literal, TypeAlias
+
+import msgspec
+
+from natslab._util.text import format_int
+from natslab.drawing.text import preview_payload, short_name
+from natslab.tape import event as events
+from natslab.tape.subject import matches
+from natslab.views._contract import ViewState, fold_common
+from natslab.views.sequence.faults import describe_fault, format_seconds
+
+MAX_STEPS = 1000
+MAX_REMEMBERED = 1000  # entries in each lookup table
+
+#: "sent" is an arrow to the server, "received" one from it, and "note" a remark on a lane.
+Direction: TypeAlias = Literal["sent", "received", "note"]
+Tone: TypeAlias = Literal["flight", "done", "retry", "dead", "ink3"]
+
+_ACKS: dict[str, tuple[str, Tone]] = {
+    "ack": ("ack", "done"),
+    "nak": ("nak", "retry"),
+    "term": ("term", "dead"),
+    "wpi": ("in progress", "ink3"),
+    "progress": ("in progress", "ink3"),
+}
+
+
+class Step(msgspec.Struct, omit_defaults=True):
+    """One row of the diagram: a message between `client` and the server, or a note on a lane."""
+
+    client: str
+    direction: Direction
+    label: str
+    detail: str = ""  # the beginning of the payload
+    tone: Tone = "flight"
+    subject: str = ""
+    n: int = 0  # its event
+    t: float = 0.0
+    fault: bool = False  # a fault struck here
+    lost: bool = False  # it did not arrive, or not yet
+    condition: str = ""  # the lane's condition from here on: "up", "down" or "frozen"
+
+    @property
+    def key(self) -> str:
+        """The key of its mark and table row."""
+        return f"step/{self.n}/{self.direction}"
+
+
+class State(ViewState, kw_only=True):
+    """The steps of the clients or subjects in `of` (by default all), and the run to compare them with."""
+
+    steps: list[Step] = []
+    forgotten: int = 0  # older steps that are no longer kept
+    faults: list[str] = []
+    programs: dict[str, str] = {}  # label -> its last state
+    direct: bool = False  # a client has connected directly, so its messages are not seen
+    other_name: str = ""  # "the fault-free run"; "" if there is nothing to compare with
+    other_steps: list[Step] = []
+    verdict: str = ""
+    payloads: dict[str, str] = {}  # a message's ID, inbox or "STREAM #SEQ" -> the beginning of its payload
+    requests: dict[str, str] = {}  # a request's inbox -> its subject
+    deliveries: dict[str, str] = {}  # ack subject -> "STREAM #SEQ"
+    stored_subjects: dict[str, str] = {}  # "STREAM #SEQ" -> its subject
+
+    @property
+    def messages(self) -> list[Step]:
+        """The steps that are arrows."""
+        return [step for step in self.steps if step.direction != "note"]
+
+
+def start(of: tuple[str, ...] = ()) -> State:
+    """Return an empty state. `of` names the clients, programs or subjects to show; empty means all."""
+    return State(of=of)
+
+
+def program_name(label: str) -> str:
+    """Return a client's label without the number of its copy or connection."""
+    return label.partition("#")[0].partition("+")[0]
+
+
+def fold(state: State, event: events.Event) -> None:
+    """Apply one event to `state`, adding its steps in order of time."""
+    was = state.servers.get(event.name) if isinstance(event, events.Server) else None
+    fold_common(state, event)
+    if state.foreign:
+        return
+    if isinstance(event, events.Server) and event.state in ("down", "frozen") and was == "up" and event.why:
+        steps = [Step("", "note", f"{event.name} is {event.state}", tone="ink3")]
+    elif isinstance(event, events.Server) and event.state == "up" and state.steps and was != "up":
+        steps = [Step("", "note", f"{event.name} is up", tone="ink3")]
+    else:
+        steps = _make_steps(state, event)
+    for step in steps:
+        if _is_wanted(state, step):
+            step.n, step.t = event.n, event.t
+            bisect.insort(state.steps, step, key=lambda step: step.t)
+    if (excess := len(state.steps) - MAX_STEPS) > 0:
+        del state.steps[:excess]
+        state.forgotten += excess
+
+
+def _is_wanted(state: State, step: Step) -> bool:
+    """Return whether a step passes the filters. Notes on the server's lane always do."""
+    names = (step.client, program_name(step.client))
+    return not (state.of and step.client) or any(
+        name in names or (step.subject and matches(name, step.subject)) for name in state.of
+    )
+
+
+def _remember(table: dict[str, str], key: str, value: str) -> None:
+    """Store an entry in a lookup table, and forget the oldest beyond MAX_REMEMBERED."""
+    table[key] = value
+    if len(table) > MAX_REMEMBERED:
+        del table[next(iter(table))]
+
+
+def _name(subject: str) -> str:
+    """Return a subject for a label."""
+    return short_name(subject, 48)
+
+
+def _make_steps(state: State, event: events.Event) -> list[Step]:
+    """Return the steps that an event stands for, and update the lookup tables."""
+    match event:
+        case events.Pub(dry=False):
+            return [_on_publish(state, event)]
+        case events.Recv() if not event.reply.startswith("$JS.ACK.") and event.status in ("", "503"):
+            return [_on_receive(state, event)]
+        case events.Deliver(how="observed") if event.client:
+            return [_on_deliver(state, event)]
+        case events.Store():
+            return _on_store(state, event)
+        case events.Ack():
+            return _on_ack(state, event)
+        case events.Many():
+            verb, sent = ("publish", True) if event.way == "pub" else ("deliver", False)
+            label = f"{verb} {_name(event.subject)} ×{format_int(event.count)}"
+            return [Step(event.client, "sent" if sent else "received", label, subject=event.subject)]
+        case events.Conn(state="open"):
+            state.direct |= not event.no
+            if state.programs.get(event.client) == "dropped":
+                state.programs[event.client] = "started"
+                return [Step(event.client, "note", "reconnected", tone="ink3")]
+        case events.Snap() if "client" in event.data or event.what == "comparison":
+            return _on_snap(state, event.what, event.data)
+    return []
+
+
+def _publish_label(state: State, subject: str, *, is_request: bool, deletes: bool = False) -> str:
+    """Return the label of a publish: a reply, a key-value write, a request or a plain publish."""
+    if subject in state.requests or subject.startswith("_INBOX."):
+        return "reply"
+    if subject.startswith("$KV."):
+        return f"{'delete' if deletes else 'put'} {_name(subject[4:])}"
+    return f"{'request' if is_request else 'publish'} {_name(subject)}"
+
+
+def _on_publish(state: State, event: events.Pub) -> Step:
+    """Return the step of a publish, and remember its payload for the deliveries."""
+    detail = preview_payload(event.payload, event.size)
+    deletes = any(name == "KV-Operation" for name, _ in event.headers)
+    label = _publish_label(state, event.subject, is_request=bool(event.timeout), deletes=deletes)
+    for key in (event.id, event.subject if label == "reply" else event.reply):
+        _remember(state.payloads, key, detail)
+    if event.reply and event.timeout:
+        _remember(state.requests, event.reply, event.subject)
+    return Step(event.client, "sent", label, detail, subject=state.requests.get(event.subject, event.subject))
+
+
+def _on_receive(state: State, event: events.Recv) -> Step:
+    """Return the step of a core message that a client received: a reply, a 503 or a delivery."""
+    request = state.requests.get(event.subject, "")
+    if event.status:
+        return Step(event.client, "received", "no responders", tone="dead", subject=request)
+    is_reply = bool(request) or event.subject.startswith("_INBOX.")
+    key = event.id or (event.subject if is_reply else event.reply)
+    label = (
+        f"reply from {_name(request)}"
+        if request
+        else "reply"
+        if is_reply
+        else f"deliver {_name(event.subject)}"
+    )
+    detail = state.payloads.get(key, "") if key else ""
+    return Step(event.client, "received", label, detail, subject=request or event.subject)
+
+
+def _message_name(stream: str, seq: int) -> str:
+    """Return the name of a stored message, such as "JOBS #1"."""
+    return f"{_name(stream)} #{seq}"
+
+
+def _on_deliver(state: State, event: events.Deliver) -> Step:
+    """Return the step of a consumer's delivery, and remember its message for the acknowledgement."""
+    message = _message_name(event.stream, event.seq)
+    _remember(state.deliveries, event.reply, message)
+    _remember(state.stored_subjects, message, event.subject)
+    label, again = f"deliver {message}, attempt {event.attempt}", event.attempt > 1
+    return Step(event.client, "received", label, tone="retry" if again else "flight", subject=event.subject)
+
+
+def _pub_ack(stream: str, seq: int, *, duplicate: bool, error: str) -> tuple[str, Tone]:
+    """Return the label and the tone of a stream's response to a publish."""
+    if error:
+        return f"rejected: {short_name(error, 60)}", "dead"
+    return f"PubAck {_message_name(stream, seq)}{', duplicate' if duplicate else ''}", "done"
+
+
+def _on_store(state: State, event: events.Store) -> list[Step]:
+    """Return the step of a PubAck; none if the message was read from the stream."""
+    if not event.client:
+        return []
+    label, tone = _pub_ack(event.stream, event.seq, duplicate=event.duplicate, error=event.error)
+    if event.count > 1:
+        label = f"{'rejected' if event.error else 'PubAck'} ×{format_int(event.count)}"
+    return [Step(event.client, "received", label, tone=tone, subject=event.subject)]
+
+
+def _on_ack(state: State, event: events.Ack) -> list[Step]:
+    """Return the step of a lab client's acknowledgement, or the server's note on a message's fate."""
+    message = _message_name(event.stream, event.seq)
+    if event.client == events.SKIPPED_WAIT:
+        return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
+    if event.verb == "expired":
+        return [Step("", "note", f"ack wait expired for {message}", tone="retry")]
+    if event.verb == "exhausted":
+        return [Step("", "note", f"{message} reached max_deliver", tone="dead")]
+    if not event.client or event.client.partition("+")[0] in state.programs:  # the proxy's time is exact
+        return []
+    return [_ack_step(state, event.client, event.verb, message)]
+
+
+def _ack_step(state: State, client: str, verb: str, message: str) -> Step:
+    """Return the step of an acknowledgement of the stored message with this name."""
+    word, tone = _ACKS.get(verb, ("ack", "done"))
+    subject = state.stored_subjects.get(message, "")
+    return Step(client, "sent", f"{word} {message}".strip(), tone=tone, subject=subject)
+
+
+def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
+    """Return the steps of a report from the client proxy or the explorer; store a comparison."""
+    client, subject = str(data.get("client", "")), str(data.get("subject", ""))
+    if kind == "ack sent":
+        return [_ack_step(state, client, data["verb"], state.deliveries.get(data["reply"], ""))]
+    if kind == "kv get":
+        return [Step(client, "sent", f"get {_name(subject[4:])}", subject=subject)]
+    if kind == "kv value":
+        label = f"revision {short_name(data['revision'])}" if data["revision"] else "not found"
+        return [Step(client, "received", label, subject=subject)]
+    if kind == "program":
+        return _on_program(state, client, data)
+    if kind == "fault":
+        return _on_fault(state, client, data)
+    if kind == "comparison":
+        state.other_name, state.verdict = str(data["name"]), str(data["verdict"])
+        state.other_steps = [s for s in msgspec.convert(data["steps"], list[Step]) if _is_wanted(state, s)]
+    return []
+
+
+def _on_program(state: State, client: str, data: dict[str, Any]) -> list[Step]:
+    """Record a program's new state, and return a note on it, except at its first start."""
+    before, now = state.programs.get(client), str(data["state"])
+    _remember(state.programs, client, now)
+    if now == "exited" and before != "killed":
+        code = int(data["code"])
+        label = (
+            "killed" if code == -9 else f"ended by signal {-code}" if code < 0 else f"exited with code {code}"
+        )
+        return [
+            Step(client, "note", label, tone="dead" if code else "ink3", fault=code == -9, condition="down")
+        ]
+    if now == "frozen":
+        return [Step(client, "note", "frozen", tone="dead", fault=True, condition="frozen")]
+    if now == "thawed" or (now == "started" and before):
+        return [
+            Step(client, "note", "thawed" if now == "thawed" else "restarted", tone="ink3", condition="up")
+        ]
+    return []
+
+
+def _on_fault(state: State, client: str, data: dict[str, Any]) -> list[Step]:
+    """Record a fault, and return the arrow that it stopped and the note on its lane, as far as they exist."""
+    action, (sentence, note) = str(data["action"]), describe_fault(data)
+    state.faults = [*state.faults[-9:], sentence]
+    steps = []
+    if action in ("kill before", "drop", "lose", "late"):
+        step = _stopped_step(state, client, data)
+        step.lost = step.fault = True
+        step.label += f" (delayed {format_seconds(data['seconds'])})" if action == "late" else " (lost)"
+        steps.append(step)
+    on_server = action in ("kill leader", "partition")
+    condition = "" if on_server else "down" if action.startswith("kill") else "frozen" * (action == "freeze")
+    if condition == "down" or action == "drop":
+        state.programs[client.partition("+")[0]] = "killed" if condition else "dropped"
+    if note:
+        steps.append(
+            Step("" if on_server else client, "note", note, tone="dead", fault=True, condition=condition)
+        )
+    return steps
+
+
+def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
+    """Return the step of the message that a fault kept from arriving."""
+    kind, subject, payload = str(data["kind"]), str(data["subject"]), str(data["payload"]).encode()
+    detail = preview_payload(payload, len(payload))
+    if kind in _ACKS:
+        return _ack_step(state, client, kind, state.deliveries.get(data["reply"], ""))
+    if kind in ("publish", "reply"):
+        is_request, deletes = bool(data.get("request")), bool(data.get("deletes"))
+        label = _publish_label(state, subject, is_request=is_request, deletes=deletes)
+        return Step(client, "sent", "reply" if kind == "reply" else label, detail, subject=subject)
+    if ack := data.get("ack"):
+        label, tone = _pub_ack(ack["stream"], ack["seq"], duplicate=ack["duplicate"], error=ack["error"])
+        return Step(client, "received", label, tone=tone, subject=subject)
+    if kind == "read":
+        return Step(client, "received", "value", subject=subject)
+    return Step(client, "received", f"reply from {_name(subject)}", detail, subject=subject)

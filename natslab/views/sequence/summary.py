@@ -1,0 +1,77 @@
+"""The text of the sequence view. It omits times, which differ from run to run."""
+
+from __future__ import annotations
+
+from natslab._util.text import pluralize
+from natslab.drawing.text import short_name
+from natslab.views._contract import Table, describe_outage
+from natslab.views.sequence.comparison import Difference, find_difference
+from natslab.views.sequence.rows import format_step, select_rows, server_name
+from natslab.views.sequence.state import MAX_STEPS, State, Step
+
+_DIRECT = "Messages of clients that connect directly are not shown; see %natslab program --help."
+
+
+def describe(state: State) -> tuple[str, str]:
+    """Return the headline (the fault, the first difference or the latest step) and the note."""
+    if state.foreign:
+        return "Sequence diagrams are available only in a lab.", ""
+    comparison = _describe_comparison(state)
+    if state.faults:
+        return " ".join(state.faults), comparison
+    if comparison:
+        return comparison, ""
+    if not state.steps:
+        empty = describe_outage(state) or "No client in this lab has sent or received a message yet."
+        return empty, _DIRECT if state.direct else ""
+    step = next((step for step in reversed(state.steps[-20:]) if step.fault), state.steps[-1])
+    if step.direction == "note":
+        sentence = (
+            f"{short_name(step.client, 44)} was {step.label}." if step.fault else f"Latest: {_quote(step)}."
+        )
+    else:
+        sentence = f"Latest: {_quote(step)}."
+    return sentence, _DIRECT if state.direct else "Time runs downwards. Each arrow is one message."
+
+
+def _quote(step: Step) -> str:
+    """Return a step with its client, for a sentence."""
+    text, client = short_name(format_step(step), 60), short_name(step.client, 44)
+    if step.direction == "note":
+        return f"{client} {text}".strip()
+    return f"{text} ({'from' if step.direction == 'sent' else 'to'} {client})"
+
+
+def _describe_comparison(state: State) -> str:
+    """Return a sentence on the first difference from the other run; "" if there is no other run."""
+    other = short_name(state.other_name, 40)
+    if not other:
+        return ""
+    if state.forgotten:
+        return f"Runs of more than {pluralize(MAX_STEPS, 'step')} are not compared."
+    match find_difference(state):
+        case Difference(kind="extra", step=step):
+            return f"First difference: {_quote(step)} does not happen in {other}."
+        case Difference(kind="missing", step=step):
+            return f"First difference: {_quote(step)} happens only in {other}."
+        case Difference(step=step, other=Step() as instead):
+            return (
+                f"First difference: {_quote(step)}, where {other} has {short_name(format_step(instead), 40)}."
+            )
+    if state.faults:
+        return f"The messages are the same as in {other}, so any difference lies inside the program."
+    return f"The messages are the same as in {other}."
+
+
+def table(state: State) -> Table:
+    """Return a table with a row for each step in the picture, and one for each run of omitted steps."""
+    server, rows, keys = server_name(state), [], []
+    for row in select_rows(state, idle=False):
+        keys.append(row.key)
+        if (step := row.step) is None:
+            rows.append(["", "", row.text, ""])
+            continue
+        ends = {"sent": [step.client, server], "received": [server, step.client]}
+        remark = {"missing": "missing here", "": "fault" * step.fault}.get(row.difference, "first difference")
+        rows.append([*ends.get(step.direction, [step.client or server, ""]), format_step(step), remark])
+    return Table(["from", "to", "step", "remark"], rows, keys)
