@@ -33,6 +33,7 @@ NAMES = [
     "paint",
     "workbench",
     "room",
+    "programs",
 ]
 
 

@@ -23,10 +23,18 @@ def tap(context: Context, clients: tuple[str, ...]) -> Text:
     connected = [name for name in clients if name in lab.hub.clients and name not in lab.hub.redirects]
     lab.tap(*clients)
     result = Text(
-        f"New connections from {one_line(join_names(clients))} pass through a tap.", clients=list(clients)
+        f"The lab's clients called {one_line(join_names(clients))} pass through a tap when they next connect."
+        if len(clients) > 1
+        else f"The lab's client {one_line(clients[0])} passes through a tap when it next connects.",
+        clients=list(clients),
     )
     result.notes += [
         command(f"{name} is already connected. To disconnect it, run: %natslab kill", name)
         for name in connected
+    ]
+    result.notes += [
+        f"{name} is a program, so the first frames of its connections are captured without a tap."
+        for name in clients
+        if name in lab.programs
     ]
     return result

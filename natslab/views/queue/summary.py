@@ -71,6 +71,8 @@ def _describe_group(group: Group) -> str:
     if not group.total:
         k = len(group.alive)
         return f"{name} has {pluralize(k, 'member')} and no messages yet."
+    if len(lanes) == 1 and lanes[0].foreign and lanes[0].gone:  # its last messages came after the last poll
+        return f"{short_name(lanes[0].label)} received at least {messages} as a member of {name}."
     if len(lanes) == 1 and not (group.total == 1 and len(group.lanes) > 1):
         return (
             f"{short_name(lanes[0].label)} is the only member of {name} and received "
@@ -145,7 +147,9 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         )
         yield f"{total} messages were lost{names}; core NATS does not redeliver."
     external = sorted({lane.client for _, lane in lanes if lane.foreign})
-    if len(external) == 1:
+    if any(lane.foreign and lane.gone for _, lane in lanes):
+        yield "An external client has left, and its messages after the server's last count are missing."
+    elif len(external) == 1:
         yield f"{short_name(external[0])} is an external client, so its count comes from the server."
     elif external:
         yield "Some members are external clients, so their counts come from the server."

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import join_names, pluralize, spell_number
-from natslab.drawing.text import SENTENCE, short_name
+from natslab.drawing.text import SENTENCE, join_note, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views.requests.counters import build_chart
 from natslab.views.requests.plan import split_requests
@@ -44,9 +44,14 @@ def describe(state: State) -> tuple[str, str]:
     if not state.total:
         return _describe_empty(state)
     parts = [f"{n} {OUTCOMES[outcome]}" for outcome, n in state.outcomes.items()]
+    note = _note(state)
+    if any(r.outcome == "waiting" and not r.deadline for r in state.asked.values()):
+        note = "natslab cannot see when a program stops waiting, so its request may have timed out."
+    elif state.strangers:
+        note = join_note(["Only requests from the lab's clients and programs are shown.", note])
     if state.total == 1:
-        return f"1 request {parts[0][2:]}.", _note(state)
-    return f"{state.total} requests: {', '.join(parts)}.", _note(state)
+        return f"1 request {parts[0][2:]}.", note
+    return f"{state.total} requests: {', '.join(parts)}.", note
 
 
 def latency_of(r: Request) -> float:

@@ -1,0 +1,71 @@
+"""Small programs for the tests, and a client that speaks the protocol by hand."""
+
+import contextlib
+import json
+import socket
+import sys
+import textwrap
+from pathlib import Path
+from urllib.parse import urlsplit
+
+PAIRS = Path(__file__).parents[1] / "data" / "programs"
+
+# Without aiohttp, which nats-py would import, a program starts three times faster.
+PRELUDE = """\
+import asyncio, os, signal, sys
+sys.modules["aiohttp"] = None
+import nats
+"""
+
+
+def source(body):
+    """Return a program that runs `body` with the client `nc`, and then keeps running."""
+    return (
+        f"{PRELUDE}async def main():\n"
+        '    nc = await nats.connect(os.environ["NATS_URL"], reconnect_time_wait=0.05)\n'
+        f"{textwrap.indent(textwrap.dedent(body), '    ')}\n"
+        "    await asyncio.Event().wait()\n"
+        "asyncio.run(main())\n"
+    )
+
+
+def command(body):
+    """Return the command that runs `source(body)`."""
+    return [sys.executable, "-c", source(body)]
+
+
+ECHO = command("""
+async def echo(msg):
+    print("got", msg.data.decode(), msg.headers)
+    if msg.reply:
+        await msg.respond(msg.data.upper())
+await nc.subscribe("work", queue="workers", cb=echo)
+""")
+
+
+class RawClient:
+    """A connection to `url` that sends exactly the bytes that a test gives it."""
+
+    def __init__(self, url):
+        self.socket = socket.create_connection(("127.0.0.1", urlsplit(url).port), timeout=30)
+        self.file = self.socket.makefile("rb")
+        self.info = json.loads(self.file.readline()[5:])
+
+    def send(self, data):
+        """Send `data` and a PING; return everything up to the PONG, or until the connection closes."""
+        self.socket.sendall(data + b"PING\r\n")
+        received = b""
+        with contextlib.suppress(ConnectionError):
+            while (line := self.file.readline()) not in (b"PONG\r\n", b""):
+                received += b"" if line.startswith((b"INFO", b"PING")) else line
+        return received
+
+    def connect(self, **options):
+        return self.send(b"CONNECT %b\r\n" % json.dumps({"verbose": False, **options}).encode())
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_):
+        self.file.close()
+        self.socket.close()

@@ -1,0 +1,312 @@
+"""The explorer's faults, verdicts and bad input, in Python and in a terminal."""
+
+import shlex
+import signal
+import subprocess
+import sys
+import textwrap
+import threading
+
+import psutil
+import pytest
+
+import natslab
+from natslab import CommandError, LabError
+from tests.kit.waiting import wait_until
+from tests.kit.wording import mentions
+from tests.programs.samples import source
+
+SCENARIO = """
+FAULTS = ["kill", "drop"]
+PAUSE = 0.3
+
+async def setup(nc, folder):
+    js = nc.jetstream()
+    await js.add_stream(name="JOBS", subjects=["jobs"], num_replicas=globals().get("SERVERS", 1))
+    await js.add_consumer("JOBS", durable_name="w", ack_policy="explicit", **globals().get("CONSUMER", {}))
+    (folder / "done").touch()
+
+async def workload(nc, folder):
+    for job in (b"1", b"2"):
+        await nc.jetstream().publish("jobs", job)
+
+async def invariant(nc, folder):
+    done = (folder / "done").read_text().split()
+    assert sorted(done) == ["1", "2"], f"done {done}"
+"""
+RECORD = 'print(msg.data.decode(), file=open("done", "a"), flush=True)'
+PULL = """
+sub = await nc.jetstream().pull_subscribe_bind("w", "JOBS")
+while True:
+    try:
+        (msg,) = await sub.fetch(1, timeout=0.3)
+    except TimeoutError:
+        continue
+"""
+REPEATS_WORK = f"{PULL}    {RECORD}\n    await msg.ack()"
+
+
+@pytest.fixture
+def explore(tmp_path, monkeypatch):
+    """`explore(program, more_scenario, **options)` writes both files into the working directory first."""
+    monkeypatch.chdir(tmp_path)
+
+    def run(program=REPEATS_WORK, more="", **options):
+        (tmp_path / "worker.py").write_text(source(program))
+        (tmp_path / "scenario.py").write_text(SCENARIO + textwrap.dedent(more))
+        if options.pop("write_only", False):
+            return None
+        return natslab.explore("scenario.py", "python worker.py", **options)
+
+    return run
+
+
+def labels(result):
+    return [step.label for step in result.finding.recording.view("sequence").state.steps]
+
+
+def terminal(*arguments):
+    argv = [sys.executable, "-m", "natslab", *arguments]
+    return subprocess.run(argv, capture_output=True, text=True, timeout=110, check=False)
+
+
+def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tmp_path):
+    explore(write_only=True)
+    first = terminal("explore", "--out", "kept", "scenario.py", "--", "python", "worker.py")
+    assert first.returncode == 1 and "['1', '2', '1']" in first.stdout, (
+        first.stderr
+    )  # the order of a real wait
+    assert mentions(first.stdout, "3 of 3", "attempt 2") and "kill before ack 1" in first.stderr
+    assert {path.name for path in (tmp_path / "kept").iterdir()} == {"run.tape", "run.html", "output.log"}
+    again = next(line for line in first.stdout.splitlines() if "--only" in line).partition("natslab explore")[
+        2
+    ]
+    assert terminal("explore", "--out", "again", *shlex.split(again)).returncode == 1
+    held = terminal(
+        "explore", "scenario.py", "--only", "kill after ack 2", "--out", "held", "--", "python", "worker.py"
+    )
+    assert held.returncode == 0, held.stdout
+    assert terminal("diff", "kept/run.tape", "kept/run.tape").returncode == 0
+    different = terminal("diff", "held/run.tape", "kept/run.tape")
+    assert different.returncode == 1 and "attempt 2" in different.stdout.splitlines()[0]
+    assert terminal("explore", "missing.py", "--", "python", "worker.py").returncode == 2
+    assert terminal("diff", "kept/run.tape", "worker.py").returncode == 2
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="only Linux can stop a program at a write")
+def test_kill_strikes_before_the_programs_next_statement(explore):
+    acks_first = f'{PULL}    nc._transport.write(b"PUB %b 0\\r\\n\\r\\n" % msg.reply.encode())\n    {RECORD}'
+    assert explore(acks_first, only="kill after ack 2").failures[0].reason == "done ['1']"
+
+
+def test_skipped_wait_is_not_drawn_as_a_nak_and_real_time_waits(explore):
+    more = "CONSUMER = {'ack_wait': 2.5}"
+    skipped, waited = (explore(more=more, only="drop ack 2", real_time=real) for real in (False, True))
+    assert (skipped.failures[0].skipped, waited.failures[0].skipped) == (True, False)
+    assert "ack wait skipped for JOBS #2" in labels(skipped) and "nak JOBS #2" not in labels(skipped)
+    assert skipped.failures[0].reason == waited.failures[0].reason == "done ['1', '2', '2']"
+    assert "--real-time" in waited.replay_command(waited.failures[0])
+
+
+def test_push_consumer_is_explored(explore):
+    push = f"""
+async def handle(msg):
+    {RECORD}
+await nc.jetstream().subscribe("jobs", durable="w", stream="JOBS", cb=handle)
+"""
+    result = explore(push, "CONSUMER = {'deliver_subject': '_INBOX.push'}", only="kill before ack 1")
+    assert result.verdict == "broken" and "deliver JOBS #1, attempt 2" in labels(result)
+
+
+def test_frozen_reader_loses_a_key_value_update(explore):
+    counter = """
+kv = await nc.jetstream().key_value("N")
+async def add(msg):
+    await kv.put("n", b"%d" % (int((await kv.get("n")).value) + 1))
+await nc.subscribe("add", cb=add)
+"""
+    more = """
+        import asyncio
+        FAULTS, PAUSE = ["freeze"], 4
+
+        async def setup(nc, folder):
+            await (await nc.jetstream().create_key_value(bucket="N")).put("n", b"0")
+
+        async def workload(nc, folder):
+            kv = await nc.jetstream().key_value("N")
+            await nc.publish("add")
+            for _ in range(100):  # a second writer, once the program has written or is overdue
+                if (await kv.get("n")).value == b"1":
+                    break
+                await asyncio.sleep(0.02)
+            await kv.put("n", b"%d" % (int((await kv.get("n")).value) + 1))
+
+        async def invariant(nc, folder):
+            assert (await (await nc.jetstream().key_value("N")).get("n")).value == b"2"
+    """
+    result = explore(counter, more, only="freeze read $KV.N.n 1")
+    assert result.verdict == "broken" and {"get N.n", "revision 1", "put N.n"} <= set(labels(result))
+
+
+def test_pure_publisher_is_restarted_and_done_when_it_exits(explore):
+    publisher = 'await nc.jetstream().publish("jobs", b"1")\nreturn'
+    more = """
+        FAULTS = ["kill"]
+        async def workload(nc, folder): pass
+        async def invariant(nc, folder):
+            assert (await nc.jetstream().stream_info("JOBS")).state.messages == 1, "stored twice"
+    """
+    result = explore(publisher, more)
+    assert (result.held, [failure.schedule for failure in result.failures]) == (
+        1,
+        ["kill after publish jobs 1"],
+    )
+
+
+def test_slow_living_holder_raises_no_alarm(explore):
+    """Its silence looks like an abandoned message, so the failure must be checked without that guess."""
+    slow_when_late = f"""
+import time
+async def handle(msg):
+    began = time.time()
+    await nc.request("service", timeout=30)
+    if time.time() - began > 1:
+        await asyncio.sleep(5)
+    {RECORD}
+await nc.jetstream().subscribe("jobs", durable="w", stream="JOBS", cb=handle)
+"""
+    more = """
+        PAUSE, CONSUMER = 1.5, {"deliver_subject": "_INBOX.push"}
+        create = setup
+        async def setup(nc, folder):
+            await create(nc, folder)
+            async def reply(msg):
+                await msg.respond(b"")
+            await nc.subscribe("service", cb=reply)
+    """
+    explore(slow_when_late, more, only="late answer service 2").check()
+
+
+@pytest.mark.parametrize("fault", ["kill leader", "partition"])
+def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault):
+    careful = (
+        f'{PULL}    if msg.data.decode() not in open("done").read():\n        {RECORD}\n    await msg.ack()'
+    )
+    result = explore(
+        careful.replace("TimeoutError", "Exception"), "SERVERS = 3", only=f"{fault} ack 2", timeout=60
+    )
+    result.check()
+    events = result.finding.recording.events
+    if fault == "partition":
+        assert (
+            len({(e.a, e.b) for e in events if isinstance(e, natslab.events.Link) and e.state == "cut"}) == 2
+        )
+    else:
+        assert [e.why for e in events if isinstance(e, natslab.events.Server) and e.state == "down"]
+    assert mentions(result.finding.fault, "leader", "w")
+
+
+def test_depth_two_finds_what_one_fault_does_not(explore):
+    more = """
+        FAULTS = ["drop"]
+        async def workload(nc, folder):
+            await nc.jetstream().publish("jobs", b"1")
+        async def invariant(nc, folder):
+            assert len((folder / "done").read_text().split()) < 3
+    """
+    assert explore(more=more).text() == "The schedule held."
+    assert explore(more=more, depth=2, all=True).failures[0].schedule == "drop ack 1, drop ack 2"
+
+
+def test_unreached_untried_and_empty_explorations_are_not_a_pass(explore):
+    unreached, cut_short = explore(only="drop ack 9"), explore(budget=0.001)
+    nothing = explore(faults=["lose"])
+    assert unreached.not_reached == ["drop ack 9"] and cut_short.untried == cut_short.total > 0
+    assert nothing.total == 0
+    for result in (unreached, cut_short, nothing):
+        assert result.exit_code == 2
+        with pytest.raises(AssertionError, match="Undecided"):
+            result.check()
+
+
+@pytest.mark.parametrize(
+    ("more", "fact"),
+    [
+        ("async def invariant(nc, folder): assert 1 == 2, 'never true'", "never true"),
+        ("async def invariant(nc, folder): {}['key']", "KeyError"),
+        ("async def setup(nc, folder): raise SystemExit(3)", "SystemExit"),
+        ("async def setup(nc, folder):\n    while True: pass", "setup"),
+        ("import asyncio\nasync def workload(nc, folder): await asyncio.Event().wait()", "workload"),
+    ],
+    ids=["fails", "raises", "exits", "spins", "hangs"],
+)
+def test_scenario_that_does_not_pass_without_faults_is_undecided(explore, more, fact):
+    result = explore(more=more, timeout=5 if fact in ("setup", "workload") else 60)
+    assert (result.verdict, result.total) == ("undecided", 0) and fact in result.undecided[0].reason
+    wait_until(lambda: "natslab-scenario" not in [thread.name for thread in threading.enumerate()])
+
+
+def test_program_that_keeps_crashing_is_undecided(explore):
+    crashing = f'if open("done").read():\n    1 / 0{REPEATS_WORK}'
+    assert "ZeroDivisionError" in explore(crashing, only="kill before ack 1").undecided[0].reason
+
+
+@pytest.mark.parametrize(
+    ("more", "options", "fact"),
+    [
+        ("del workload", {}, "workload"),
+        ("def invariant(nc, folder): pass", {}, "async"),
+        ("async def setup(nc): pass", {}, "setup"),
+        ("del FAULTS", {}, "FAULTS"),
+        ("FAULTS = ['kil']", {}, "kill"),
+        ("FAULTS = ['partition']", {}, "SERVERS"),
+        ("COPIES = 0", {}, "COPIES"),
+        ("PAUSE = '1s'", {}, "PAUSE"),
+        ("import no_such_module", {}, "no_such_module"),
+        ("def (", {}, "Python"),
+        ("", {"depth": 9}, "depth"),
+        ("", {"only": "partition ack 1"}, "--servers"),
+    ],
+)
+def test_invalid_scenario_is_refused(explore, more, options, fact):
+    with pytest.raises(CommandError) as error:
+        explore(more=more, **options)
+    assert fact in str(error.value)
+
+
+def test_program_that_exits_at_once_is_an_error(explore):
+    with pytest.raises(LabError, match="ZeroDivisionError"):
+        explore("1 / 0")
+
+
+def test_attached_system_is_refused(explore, nats_lab):
+    with natslab.Session().activate() as session:
+        natslab.attach(nats_lab.url)
+        with pytest.raises(LabError, match="external"):
+            explore()
+        session.close()
+
+
+def test_cell_body_is_the_scenario(explore, nats_lab):
+    explore(write_only=True)
+    result = nats_lab.run("natslab explore --only 'drop ack 1' -- python worker.py", SCENARIO)
+    assert (
+        result.replay_command(result.failures[0])
+        == "%%natslab explore --only 'drop ack 1' -- python worker.py"
+    )
+    assert not nats_lab.run("stream ls").json()  # it had servers of its own
+
+
+@pytest.mark.parametrize("lines", [1, 2])
+def test_interrupt_leaves_nothing_running(explore, alive, lines):
+    explore(write_only=True)
+    argv = [sys.executable, "-m", "natslab", "explore", "scenario.py", "--", "python", "worker.py"]
+    with subprocess.Popen(argv, stderr=subprocess.PIPE, text=True) as process:
+        for _ in range(lines):
+            process.stderr.readline()
+        started = wait_until(
+            lambda: (found := psutil.Process(process.pid).children(recursive=True))[3:] and found
+        )
+        process.send_signal(signal.SIGINT)
+        assert "Traceback" not in process.stderr.read() and process.wait() == 130
+    wait_until(lambda: not any(alive(child.pid) for child in started))

@@ -1,0 +1,67 @@
+"""The fixture `nats_lab` in someone else's project."""
+
+import subprocess
+import sys
+
+import pytest
+
+import natslab
+
+TESTS = """
+import nats, pytest
+
+def test_sync(nats_lab):
+    nats_lab.run("stream add A --subjects a --defaults")
+
+def test_next_lab_is_clean(nats_lab):
+    assert not nats_lab.run("stream ls").json()
+
+@pytest.mark.asyncio
+async def test_async(nats_lab):
+    client = await nats.connect(nats_lab.url)
+    await client.flush()
+    await client.close()
+
+@pytest.mark.natslab(servers=3)
+def test_cluster(nats_lab):
+    assert len(nats_lab.servers) == 3
+
+@pytest.mark.natslab(server=3)
+def test_typo(nats_lab):
+    pass
+
+@pytest.mark.parametrize("name", ["../<b>"])
+def test_fails(nats_lab, name):
+    nats_lab.run("stream add A --subjects a --defaults")
+    nats_lab.program("hello", source="import nats, os; print('hi'); await (await nats.connect(os.environ['NATS_URL'])).close()")
+    nats_lab.run("pub orders.new tea")
+    assert False
+"""  # noqa: E501
+
+
+def run_pytest(folder, *arguments):
+    argv = [sys.executable, "-m", "pytest", "--strict-markers", "-p", "no:cacheprovider", *arguments]
+    return subprocess.run(argv, cwd=folder, capture_output=True, text=True, timeout=110, check=False).stdout
+
+
+@pytest.mark.parametrize("flags", [[], ["-n", "2"]], ids=["serial", "xdist"])
+def test_only_a_failed_test_keeps_its_files(tmp_path, flags):
+    (tmp_path / "test_mine.py").write_text(TESTS)
+    output = run_pytest(tmp_path, "--natslab-artifacts", "kept", *flags)
+    assert "1 failed, 4 passed, 1 error" in output and "'server'" in output, output
+    (folder,) = (tmp_path / "kept").iterdir()
+    assert str(folder / "lab.html") in output
+    assert {path.name for path in folder.iterdir()} == {
+        "lab.tape",
+        "lab.html",
+        "server-n1.log",
+        "program-hello.log",
+    }
+    assert (folder / "program-hello.log").read_text() == "hi\n"
+    assert natslab.open(folder / "lab.tape").view("routing").state.last.subject == "orders.new"
+
+
+def test_plugin_loads_nothing_slow_unless_it_is_used(tmp_path):
+    test = "import sys\ndef test(): assert not {'nats', 'natslab.lab', 'msgspec'} & set(sys.modules)"
+    (tmp_path / "test_mine.py").write_text(test)
+    assert "1 passed" in run_pytest(tmp_path)

@@ -1,0 +1,134 @@
+"""The sequence view, from hand-written events."""
+
+import msgspec
+import pytest
+
+from natslab.tape.event import SKIPPED_WAIT, Ack, Conn, Deliver, Many, Pub, Recv, Store
+from natslab.views import sequence
+from natslab.views.sequence.rows import MAX_ROWS
+from natslab.views.sequence.state import MAX_STEPS
+from tests.views.pictures import snapshotted
+from tests.views.replay import Replay
+
+
+class Run(Replay):
+    """A lab with the program `worker`, and shortcuts for its events."""
+
+    def __init__(self, *of):
+        super().__init__(sequence, *of)
+        self.program("started")
+
+    def program(self, state, after=0.001, **data):
+        return self.snap("program", {"client": "worker", "state": state, **data}, after=after)
+
+    def store(self, seq, payload, client="shop"):
+        self.add(Pub(id=f"c/{self.n}", client=client, subject="jobs", payload=payload, size=len(payload)))
+        return self.add(Store(stream="JOBS", client=client, subject="jobs", seq=seq))
+
+    def deliver(self, seq, attempt=1):
+        fields = {"seq": seq, "attempt": attempt, "reply": f"$JS.ACK.{seq}", "subject": "jobs"}
+        return self.add(Deliver(stream="JOBS", consumer="w", client="worker", **fields))
+
+    def ack(self, seq):
+        self.snap("ack sent", {"client": "worker", "verb": "ack", "reply": f"$JS.ACK.{seq}"})
+        return self.add(Ack(stream="JOBS", consumer="w", seq=seq, verb="ack", client="worker"))
+
+    def fault(self, action, kind, subject="", **more):
+        data = {"action": action, "kind": kind, "subject": subject, "count": 1, "seconds": 1.5, "payload": ""}
+        return self.snap("fault", {"client": "worker", "reply": "$JS.ACK.1", **data, **more})
+
+    def compare(self, other, verdict=""):
+        steps = msgspec.to_builtins(other.state.messages)
+        self.snap("comparison", {"name": "the other run", "steps": steps, "verdict": verdict})
+        return sequence.find_difference(self.state)
+
+
+def clean():
+    return Run().store(1, b"tea").deliver(1).ack(1)
+
+
+def test_redelivery_after_a_kill_is_the_first_difference():
+    run = Run().store(1, b"tea").deliver(1).fault("kill before", "ack").program("exited", code=-9)
+    run.program("started").add(
+        Ack(stream="JOBS", consumer="w", seq=1, verb="nak", client=SKIPPED_WAIT), after=2
+    )
+    difference = run.deliver(1, 2).ack(1).compare(clean(), "The invariant failed: <charged> twice")
+    assert (difference.kind, difference.step.label) == ("extra", "deliver JOBS #1, attempt 2")
+    marks = run.check("killed", "attempt 2")
+    assert {"difference", "verdict"} <= marks.keys() and any(key.startswith("idle/") for key in marks)
+    assert run.column(2).count("killed") == run.column(2).count("ack JOBS #1") == 1
+    snapshotted(sequence.as_text(run.state))
+
+
+def test_retry_is_told_from_the_next_message_by_its_payload():
+    other = Run().store(1, b"a", "worker").store(2, b"b", "worker")
+    run = Run().add(Pub(id="1", client="worker", subject="jobs", payload=b"a", size=1))
+    run.fault("lose", "PubAck", "jobs", ack={"stream": "JOBS", "seq": 1, "duplicate": False, "error": ""})
+    difference = run.store(2, b"a", "worker").store(3, b"b", "worker").compare(other)
+    assert (difference.position, difference.step.detail) == (2, "a")
+    run.check("PubAck")
+
+
+def test_missing_step_is_drawn_where_it_belongs():
+    run = Run().store(1, b"tea").deliver(1)
+    assert run.compare(clean())[:3:2] == ("missing", 3)
+    assert "missing" in run.check("ack JOBS #1")
+    snapshotted(sequence.as_text(run.state))
+
+
+def test_other_payload_differs_only_if_no_fault_explains_the_run():
+    assert Run().store(1, b"milk").deliver(1).ack(1).compare(clean()).other.detail == "tea"
+    frozen = (
+        Run().store(1, b"milk").deliver(1).fault("freeze", "delivery", "jobs").program("thawed", 1.5).ack(1)
+    )
+    assert frozen.compare(clean()) is None
+    frozen.check("frozen", "1.5 s")
+
+
+def test_request_reply_and_bulk_traffic():
+    run = Run().add(
+        Conn(client="cid 9"),
+        Pub(id="1", client="shop", subject="price", reply="_INBOX.1", payload=b"tea", size=3, timeout=1),
+        Recv(id="1", client="worker", sid=1, subject="price", reply="_INBOX.1"),
+        Pub(id="2", client="worker", subject="_INBOX.1", payload=b"5", size=1),
+        Recv(id="", client="shop", sid=1, subject="_INBOX.1"),
+        Many(client="shop", way="pub", subject="log", count=500),
+    )
+    run.check("directly")
+    assert run.column(2) == [
+        'request price "tea"', 'deliver price "tea"', 'reply "5"', 'reply from price "5"', "publish log ×500",
+    ]  # fmt: skip
+
+
+@pytest.mark.parametrize("action", ["drop", "kill later", "late", "partition"])
+def test_each_fault_is_marked(action):
+    run = (
+        Run()
+        .deliver(1)
+        .fault(action, "ack" if action in ("drop", "partition") else "answer", "x", server="n1")
+    )
+    run.check("worker")
+    assert "fault" in run.column(3)
+
+
+def test_long_run_shows_the_steps_around_its_difference():
+    other, run = Run(), Run()
+    for seq in range(1, 100):
+        other.deliver(seq)
+        run.deliver(seq, 2 if seq == 50 else 1)
+    run.compare(other)
+    run.check("#50")
+    assert len(run.rows) == MAX_ROWS + 2 and run.column(3).count("first difference") == 1
+    for seq in range(MAX_STEPS):
+        run.deliver(seq)
+    assert len(run.state.steps) == MAX_STEPS and sequence.find_difference(run.state) is None
+
+
+def test_many_clients_share_a_lane_and_filters_select_steps():
+    everyone, filtered = Run(), Run("client3", "other.*")
+    for run in (everyone, filtered):
+        for n in range(8):
+            run.store(n, b"x" * 200, f"client{n}")
+        run.add(Pub(id="0", client="ann", subject="other.x")).deliver(1)
+    assert len([key for key in everyone.check() if key.endswith("/box")]) == 5
+    assert {step.client for step in filtered.state.steps} == {"client3", "ann"}
