@@ -101,7 +101,7 @@ def test_wrong_input_changes_nothing(typed: Typed, line: str, facts: list[str], 
     assert files() == before
 
 
-@pytest.mark.parametrize(("text", "said"), [("{", "cannot be read"), ('{"format": 2}', "format 2")])
+@pytest.mark.parametrize(("text", "said"), [("{", "damaged or unreadable"), ('{"format": 2}', "format 2")])
 def test_unreadable_course_file_is_reported(typed: Typed, text: str, said: str) -> None:
     Path(course.FILE).write_text(text)
     assert said in typed("natslab lessons .", 1)

@@ -57,7 +57,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
     go("natslab class close")
     until(lambda: second.over)
     assert not (teacher.roster.people() or teacher.path.exists() or second.path.exists())
-    with pytest.raises(LabError, match="reachable"):
+    with pytest.raises(LabError, match="Cannot reach"):
         join("late")
 
 
@@ -86,7 +86,7 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
     assert other.check_ticket()
 
-    with pytest.raises(LabError, match="rejected this code"):
+    with pytest.raises(LabError, match="rejected .* code"):
         join("mistyped", code="aaaa-aaaa-aaaa")
     url = f"nats://learner:{teacher.ticket.code}@127.0.0.1:{teacher.ticket.teacher_port}"
     with pytest.raises(nats.errors.Error, match="Authorization"):

@@ -266,7 +266,7 @@ def test_kv_put_and_get_benchmarks(go: Bench) -> None:
     said = go("bench kv put --bucket {S} --msgs 30 --clients 2 --size 7")
     assert said.count == said.facts["stored"] == 30
     assert go("bench kv get --bucket {S} --msgs 30").bytes == 210
-    refused(go.fill("bench kv get --bucket {S} --msgs 31"), ClientError, go.stream, "key 30")
+    refused(go.fill("bench kv get --bucket {S} --msgs 31"), ClientError, go.stream, "key called 30")
     assert go("bench kv put --msgs 5 --purge --randomize 3").count == 5
     go("js kv rm benchbucket -f")
 

@@ -30,14 +30,16 @@ def test_unsuitable_streams_are_refused(go, snapshot):
     texts = [refused(go.fill("bench js get sync --stream {S}"), ClientError, "--allow-direct")]
     go("stream edit {S} --allow-direct -f")
     table = {
-        "get sync --msgs 1": "0 1",
+        "get sync --msgs 1": "empty 1",
         "fetch --msgs 1 --timeout 1s": go.stream,
         "pub sync elsewhere": f"elsewhere {go.subject}.>",
     }
     texts += all_refused(ClientError, table, f"bench js {{}} --stream {go.stream}").values()
     go.fill_with(3)
     go("stream rmm {S} 2 -f")
-    texts.append(refused(go.fill("bench js get sync --stream {S} --msgs 2"), ClientError, "message 2"))
+    texts.append(
+        refused(go.fill("bench js get sync --stream {S} --msgs 2"), ClientError, "sequence number 2")
+    )
     assert texts == snapshot
     assert go("bench js get batch --stream {S} --msgs 2 --filter {s}.a").count == 2
 

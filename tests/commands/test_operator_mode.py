@@ -117,7 +117,7 @@ def test_incompatible_auth_options_are_refused() -> None:
         with pytest.raises(LabError):
             Lab.up(auth="jwt")
         assert current_lab().fleet.operator is None
-    assert "passwords" in refused("%natslab up --auth jwt --store kept", LabError, "kept")
+    assert "password authentication" in refused("%natslab up --auth jwt --store kept", LabError, "kept")
     refused("%natslab leaf hub edge1 --auth jwt", NatslabError, "leafnodes")
     with pytest.raises(LabError, match="jtw"):
         Lab.up(auth="jtw")

@@ -60,7 +60,7 @@ CHECKS = {
     "stream --stream COPY --min-sources 1 --lag-critical 3": "OK sources",
     "stream --stream COPY --min-sources 2": "CRITICAL 1",
     "stream --stream COPY --seen-critical 1h": "OK sources",
-    "stream --stream COPY --seen-critical 1ns": "CRITICAL sources",
+    "stream --stream COPY --seen-critical 1ns": "CRITICAL 1 source 1ns",
     "stream --stream ORDRES": "CRITICAL ORDRES",
     CONSUMER: "OK",
     f"{CONSUMER} --outstanding-ack-critical 3": "OK 2",

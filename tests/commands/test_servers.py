@@ -265,7 +265,7 @@ def test_other_topologies_start(snapshot) -> None:
             assert list(lab.servers) == names
             assert not go(line).notes and natslab.current() is lab
             if "no-wires" in line:
-                texts[line].append(refusal("natslab cut n1 n2", "no links"))
+                texts[line].append(refusal("natslab cut n1 n2", "no server links"))
             if "leaf" in line:
                 texts[line] += [output_of("natslab cut edge1 hub"), output_of("natslab heal")]
         finally:

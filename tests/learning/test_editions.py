@@ -75,7 +75,7 @@ def test_start_over_resets_the_lesson_and_keeps_a_backup(tmp_path: Path) -> None
         assert kept is not None and kept.name == f"mine-{number}-{lesson.name}"
         assert (kept.read_bytes(), lesson.read_bytes()) == (b"what I wrote", fresh)
     assert lessons.lay_out(lessons.shipped(), tmp_path) == []
-    with pytest.raises(CommandError, match="author"):
+    with pytest.raises(CommandError, match="original lesson"):
         lessons.reset_lesson(lessons.shipped() / lesson.name)
 
 

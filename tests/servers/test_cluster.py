@@ -389,7 +389,7 @@ def test_cluster_without_a_proxy_has_no_links(wait_for: WaitFor) -> None:
         run(fleet.wait_ready())
         assert fleet.links == {}
         assert routes(fleet, "n1") == {"n2"}
-        with pytest.raises(LabError, match="no links"):
+        with pytest.raises(LabError, match="no server links"):
             fleet.link("n1", "n2")
     finally:
         run(fleet.stop())

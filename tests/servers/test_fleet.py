@@ -31,7 +31,7 @@ def test_monitoring_over_the_system_account(fleet: Fleet) -> None:
     assert run(fleet.query("n1", "healthz"))["status"] == "ok"
     with pytest.raises(ServerError, match=r"rejected the jsz request: .*bool"):
         run(fleet.query("n1", "jsz", accounts=1))
-    with pytest.raises(LabError, match="no server 'n2'"):
+    with pytest.raises(LabError, match="no server called 'n2'"):
         run(fleet.query("n2", "varz"))
 
 
@@ -164,7 +164,7 @@ def test_concurrent_requests_share_one_connection(fleet: Fleet) -> None:
 
 def test_watcher_raises_when_no_server_is_up(fleet: Fleet) -> None:
     run(fleet.servers["n1"].kill())
-    with pytest.raises(ServerError, match=r"None .* is up"):
+    with pytest.raises(ServerError, match=r"All servers .* are down"):
         run(fleet.watcher_client())
 
 

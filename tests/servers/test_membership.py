@@ -126,10 +126,10 @@ def test_jetstream_works_after_shrinking_to_one_server() -> None:
     fleet = run(Fleet.start(cluster(2)))
     try:
         run(fleet.wait_ready())
-        for wrong, say in (("n3", "no server 'n3'"),):
+        for wrong, say in (("n3", "no server called 'n3'"),):
             with pytest.raises(LabError, match=say):
                 run(fleet.remove(wrong))
-        with pytest.raises(LabError, match="no cluster 'C2'"):
+        with pytest.raises(LabError, match="no cluster called 'C2'"):
             run(fleet.add(cluster="C2"))
         with pytest.raises(LabError, match="'n2' already"):
             run(fleet.add("n2"))

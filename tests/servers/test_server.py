@@ -518,8 +518,8 @@ def test_failing_listener_does_not_affect_others(fleet: Fleet) -> None:
 
 
 def test_unknown_server_or_user_raises(fleet: Fleet) -> None:
-    with pytest.raises(LabError, match="no server 'n9'") as e:
+    with pytest.raises(LabError, match="no server called 'n9'") as e:
         fleet.url("n9")
     assert "n1" in e.value.hint
-    with pytest.raises(LabError, match="no user 'root'"):
+    with pytest.raises(LabError, match="no user called 'root'"):
         fleet.login("root")
