@@ -86,7 +86,7 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     assert (set(overheard), set(at_hub)) == ({FROM_TEACHER}, {protocol.FROM_LEARNERS})
     assert other.check_ticket()
 
-    with pytest.raises(LabError, match="rejected .* code"):
+    with pytest.raises(LabError, match=r"rejected .* code"):
         join("mistyped", code="aaaa-aaaa-aaaa")
     url = f"nats://learner:{teacher.ticket.code}@127.0.0.1:{teacher.ticket.teacher_port}"
     with pytest.raises(nats.errors.Error, match="Authorization"):
