@@ -131,6 +131,20 @@ def test_a_message_that_is_gone_does_not_come_back() -> None:
     assert orders.removed == {1: "no interest"} and orders.gone[0].subject == "orders.new"
 
 
+def test_removal_before_the_first_report_keeps_its_reason() -> None:
+    story = Story("ORDERS")
+    # The files are read after the report was made, and before the publisher has its ack.
+    story.drop("no interest", 1)
+    story.drop("no interest", 1, name="OTHER")
+    orders = story.add_stream(retention="interest")
+    story.store(1, 2, 3, client="shop")
+    story.drop("no interest", 2, last=3, count=2)
+    story.report("ORDERS", 0, 4, 3)
+    assert orders.removed == dict.fromkeys((1, 2, 3), "no interest")
+    assert orders.reasons == {"no interest": 3} and orders.messages == 0
+    assert list(story.state.streams) == ["ORDERS"]
+
+
 def test_reports_and_messages_in_any_order_agree_in_the_end() -> None:
     story = Story()
     orders = story.add_stream()

@@ -44,8 +44,9 @@ def fold(state: State, event: Event) -> None:
         if _is_wanted(state, event.stream):
             _on_store(state, _ensure_stream(state, event.stream), event)
     elif isinstance(event, Drop):
-        if event.stream in state.streams:
-            _on_drop(state.streams[event.stream], event)
+        # A removal can be the stream's first event: its files are read before its first report is emitted.
+        if _is_wanted(state, event.stream):
+            _on_drop(_ensure_stream(state, event.stream), event)
     elif isinstance(event, Deliver):
         if event.stream in state.streams:
             _on_deliver(state.streams[event.stream], event)
