@@ -12,6 +12,7 @@ from typing import Any
 import nats.errors
 
 from natslab._util.files import load_json
+from natslab.clients import records
 from natslab.clients.client import Client
 from natslab.faults.tracker import Holding, Tracker
 from natslab.tape.event import SKIPPED_WAIT
@@ -100,8 +101,10 @@ class Consumers:
                 self.guessed = True
             del tracker.holdings[key]
             self.skipped, tracker.active = True, time.time()
-            await self._client.publish(holding.step.reference, b"-NAK")
-            self._client.hub.record_ack(holding.step.reference, SKIPPED_WAIT)
+            client, data = self._client, {"stream": key[0], "seq": key[2]}
+            client.hub.add_report(records.Note(at=time.time(), client="", kind="wait skipped", data=data))
+            await client.publish(holding.step.reference, b"-NAK")
+            client.hub.record_ack(holding.step.reference, SKIPPED_WAIT)
 
     def _seems_abandoned(self, holding: Holding, silence: float, *, is_pull: bool) -> bool:
         """Return whether a living holder seems to have moved on without acknowledging its message."""

@@ -134,7 +134,7 @@ class Exploration:
             lines.append(f"Undecided: the run without faults did not pass: {self.undecided[0].reason}.")
             lines.append("Fix the scenario or the program first. It must pass when nothing goes wrong.")
         else:
-            lines += [self._summarise()] if not self.failures or not self.untried else []
+            lines += [self._summarise()] if not self.failures or (self.total > 1 and not self.untried) else []
             for run in self.undecided[:_MAX_LISTED]:
                 lines.append(f"Schedule {run.number} ({run.schedule}) is undecided: {run.reason}.")
             if self.undecided and not self.failures:
@@ -212,7 +212,7 @@ class Exploration:
         text = self.text()
         bundle = {
             "text/plain": text,
-            "text/html": f'<pre style="white-space:pre-wrap">{html.escape(text)}</pre>',
+            "text/html": f'<pre style="white-space:pre-wrap;word-break:normal">{html.escape(text)}</pre>',
         }
         display(bundle, raw=True)  # type: ignore[no-untyped-call]
         if self.finding is not None:

@@ -472,7 +472,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
     fault: what `explore` did to `client`: `action`, `seconds`, and the `kind`, `subject` and `count` of the
-        frame. comparison: the `steps` of the run called `name`, and this run's `verdict`.
+        frame. wait skipped: the `stream` and `seq` of a message whose ack wait it has cut short.
+    comparison: the `steps` of the run called `name`, and this run's `verdict`.
     advisory: a message that a server published on $JS.EVENT.>, with `type`. API audits are kept only for
         requests that changed something: subject, request, client, and `purged`, the messages a purge removed.
     """

@@ -17,6 +17,7 @@ from natslab.authoring.outputs import run_lesson
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.plugins.missing_programs import find_chromium
+from tests.programs.samples import documented_exploration
 
 SCALE = 1.5  # PNG pixels per SVG pixel
 
@@ -102,11 +103,15 @@ def workbench(browser: Browser, target: Path) -> None:
 
 
 def views() -> None:
-    """Regenerate the images of docs/views.md from the commands above them."""
+    """Regenerate the images of docs/views.md from the commands above them, and the README's diagram."""
     with tempfile.TemporaryDirectory() as folder:
         for path, svg in manual.stills([*manual.pictures()], Path(folder)).items():
             path.write_text(svg, encoding="utf-8")
             print(path.relative_to(manual.ROOT))
+        diagram = documented_exploration(Path(folder)).failures[0].recording.view("sequence")
+        (manual.VIEWS.parent / "images" / "sequence-fault.svg").write_text(
+            diagram.svg(patterns=False), "utf-8"
+        )
 
 
 def main() -> int:

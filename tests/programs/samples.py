@@ -8,6 +8,9 @@ import textwrap
 from pathlib import Path
 from urllib.parse import urlsplit
 
+import natslab
+from tests.manual import ROOT, blocks
+
 PAIRS = Path(__file__).parents[1] / "data" / "programs"
 
 # Without aiohttp, which nats-py would import, a program starts three times faster.
@@ -69,3 +72,11 @@ class RawClient:
     def __exit__(self, *_):
         self.file.close()
         self.socket.close()
+
+
+def documented_exploration(folder):
+    """Write the scenario and the worker of the manual into `folder`, and return their exploration."""
+    _, scenario, worker = blocks(ROOT / "docs" / "test-your-application.md", "python")
+    (folder / "scenario.py").write_text(scenario)
+    (folder / "worker.py").write_text(worker)
+    return natslab.explore(folder / "scenario.py", [sys.executable, folder / "worker.py"])

@@ -14,7 +14,8 @@ import natslab
 from natslab import CommandError, LabError
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
-from tests.programs.samples import source
+from tests.manual import ROOT, blocks
+from tests.programs.samples import documented_exploration, source
 
 SCENARIO = """
 FAULTS = ["kill", "drop"]
@@ -310,3 +311,9 @@ def test_interrupt_leaves_nothing_running(explore, alive, lines):
         process.send_signal(signal.SIGINT)
         assert "Traceback" not in process.stderr.read() and process.wait() == 130
     wait_until(lambda: not any(alive(child.pid) for child in started))
+
+
+def test_documented_example_fails_as_documented(tmp_path):
+    page = ROOT / "docs" / "test-your-application.md"
+    failure = documented_exploration(tmp_path).failures[0]
+    assert mentions(blocks(page, "console")[0], failure.reason, failure.schedule, failure.fault)

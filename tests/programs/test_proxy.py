@@ -176,7 +176,9 @@ def test_program_fails_over_and_stays_visible(nats_lab):
     program = nats_lab.program("billing", ECHO)
     with RawClient(program.url) as client:
         advertised = {int(url.rpartition(":")[2]) for url in client.info["connect_urls"]}
-    assert len(advertised) == 3 and not advertised & {server.port for server in nats_lab.fleet.servers.values()}
+    assert len(advertised) == 3 and not advertised & {
+        server.port for server in nats_lab.fleet.servers.values()
+    }
     nats_lab.server("n1").kill()
     wait_until(lambda: [e for e in recorded(nats_lab, events.Sub, client="billing") if e.place != "n1"])
     program.restart()  # its NATS_URL was that of n1

@@ -49,9 +49,8 @@ def clean():
 
 def test_redelivery_after_a_kill_is_the_first_difference():
     run = Run().store(1, b"tea").deliver(1).fault("kill before", "ack").program("exited", code=-9)
-    run.program("started").add(
-        Ack(stream="JOBS", consumer="w", seq=1, verb="nak", client=SKIPPED_WAIT), after=2
-    )
+    run.program("started").snap("wait skipped", {"client": "", "stream": "JOBS", "seq": 1}, after=2)
+    run.add(Ack(stream="JOBS", consumer="w", seq=1, verb="nak", client=SKIPPED_WAIT))
     difference = run.deliver(1, 2).ack(1).compare(clean(), "The invariant failed: <charged> twice")
     assert (difference.kind, difference.step.label) == ("extra", "deliver JOBS #1, attempt 2")
     marks = run.check("killed", "attempt 2")

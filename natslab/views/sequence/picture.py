@@ -25,7 +25,7 @@ class _Lanes:
     def __init__(self, state: State, rows: list[Row]) -> None:
         self.width = state.width
         left, right = select_lanes(state, rows, 3 if state.width == WIDTH else 2)
-        self.box = 124 if state.width == WIDTH else 84  # the width of a heading
+        self.box = 124 if state.width == WIDTH else 88  # the width of a heading
         first, last = EDGE + self.box / 2, state.width - EDGE - self.box / 2
         share = (len(left) + 2) / (len(left) + len(right) + 4) if left and right else float(bool(left))
         self.server = round(first + (last - first) * share) + 0.5
@@ -87,7 +87,8 @@ def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bo
             pen.path(f"line{i}", f"M{x} {begin}V{end}", _CONDITIONS.get(condition, "edge line"), width)
         paint = "edge line base-panel" if client else "edge ink3 base-raised"
         pen.rect("box", x - lanes.box / 2, HEAD, lanes.box, 28, paint, 5)
-        pen.label("name", x, HEAD + 18.5, fit(name, lanes.box - 8, "t13 w6", 2), "t13 w6 middle")
+        font = "t13 w6" if text_width(name, "t13 w6") <= lanes.box - 8 else "t11 w6"
+        pen.label("name", x, HEAD + 18.5, fit(name, lanes.box - 8, font, 2), f"{font} middle")
         marks.append(pen.group(short_name(name, 60) + ("." if client else ", the server.")))
     return marks
 
@@ -110,10 +111,8 @@ def _draw_row(row: Row, top: float, lanes: _Lanes) -> Mark:
     pen, step = Pen(row.key), row.step
     if step is None:
         pen.path("rule", f"M{EDGE} 12.5H{lanes.width - EDGE}", "edge line dash")
-        pen.label("text", lanes.server + 12, 16, row.text, "t11 ink3 halo")
-        if lanes.server > lanes.width * 0.7:
-            pen.marks.pop()
-            pen.label("text", lanes.server - 12, 16, row.text, "t11 ink3 halo end")
+        offset, anchor = (-12, " end") if lanes.server > lanes.width * 0.7 else (12, "")
+        pen.label("text", lanes.server + offset, 16, row.text, f"t11 ink3 halo{anchor}")
         return pen.group(f"{row.text}.", y=top)
     if step.direction == "note":
         _draw_note(pen, step, lanes)

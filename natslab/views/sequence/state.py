@@ -224,8 +224,8 @@ def _on_store(state: State, event: events.Store) -> list[Step]:
 def _on_ack(state: State, event: events.Ack) -> list[Step]:
     """Return the step of a lab client's acknowledgement, or the server's note on a message's fate."""
     message = _message_name(event.stream, event.seq)
-    if event.client == events.SKIPPED_WAIT:
-        return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
+    if event.client == events.SKIPPED_WAIT:  # it has a Snap of its own, with the exact time
+        return []
     if event.verb == "expired":
         return [Step("", "note", f"ack wait expired for {message}", tone="retry")]
     if event.verb == "exhausted":
@@ -247,6 +247,9 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
     client, subject = str(data.get("client", "")), str(data.get("subject", ""))
     if kind == "ack sent":
         return [_ack_step(state, client, data["verb"], state.deliveries.get(data["reply"], ""))]
+    if kind == "wait skipped":
+        message = _message_name(data["stream"], data["seq"])
+        return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
     if kind == "kv get":
         return [Step(client, "sent", f"get {_name(subject[4:])}", subject=subject)]
     if kind == "kv value":
