@@ -302,7 +302,7 @@ def parse(
         if body is not None and parsed.verb is not None and not parsed.verb.takes_body:
             raise CommandError(
                 f"`{parsed.verb.name}` does not accept a cell body.",
-                f"Use a line magic, with a single %: %{parsed.path} …",
+                f"Run it as a line magic (with a single %) instead: %{parsed.path} …",
             )
         if body == "" and parsed.verb is not None:
             raise CommandError(
@@ -330,7 +330,7 @@ def _parse_script(args: list[str], body: str | None, variables: Mapping[str, Any
         )
     if body is None:
         raise CommandError(
-            "`script` reads its commands from the cell body, but there is no input.",
+            "`script` needs a list of commands in the cell body, but none was provided.",
             "Use %%nats script, followed by one command per line.",
         )
     lines = shell_words.split_script(body)

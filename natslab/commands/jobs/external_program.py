@@ -60,8 +60,9 @@ class Program:
         for before, after in zip(self.argv, filled, strict=True):
             if after.startswith("-") and not before.startswith("-"):
                 raise CommandError(
-                    f"Text from the message would be passed to {self.argv[0]} as the option {after!r}.",
-                    "For safety, the program was not run.",
+                    f"The program was not run, because {self.argv[0]} would treat the text {after!r} from "
+                    "the message as an option.",
+                    "Do not start an argument with a placeholder whose value can begin with a hyphen.",
                 )
         return filled
 
@@ -104,14 +105,14 @@ async def _run_process(
     except (OSError, ValueError) as e:
         reason = "there is no such program" if isinstance(e, FileNotFoundError) else str(e)
         raise CommandError(
-            f"{name} cannot be run: {reason}.", "Specify a program that is installed on this machine."
+            f"Could not run {name}: {reason}.", "Specify a program that is installed on this machine."
         ) from None
     try:
         async with asyncio.timeout(max(0.0, limit - (time.monotonic() - started))):
             output, _ = await process.communicate(stdin)
     except TimeoutError:
         raise CommandError(
-            f"{name} was killed after running for more than {limit:g} s.",
+            f"{name} was killed because it ran for more than {limit:g} s.",
             "Use a program that finishes sooner.",
         ) from None
     finally:

@@ -181,7 +181,7 @@ class PullReader(Reader):
             raise CommandError(
                 f"{self.consumer} has priority groups, which this command does not support.",
                 command(
-                    "Fetch the messages instead: %js consumer next",
+                    "To fetch its messages, run: %js consumer next",
                     self.stream,
                     self.consumer,
                     flags=f"--group {quoted(groups[0])}",
@@ -390,9 +390,9 @@ class PushReader(Reader):
         if config.get("deliver_group", "") != group:
             actual = config.get("deliver_group")
             raise CommandError(
-                f"{self.consumer} has "
-                + (f"the queue group {actual}" if actual else "no queue group")
-                + f", but {one_line(group, 40) or 'none'} was specified.",
+                f"The consumer {self.consumer} "
+                + (f"delivers to the queue group {actual}" if actual else "does not use a queue group")
+                + f", but you specified {one_line(group, 40) or 'no group'}.",
                 f"Use --deliver-group {quoted(actual)}" if actual else "Omit --deliver-group.",
             )
         self._sub = await client.subscribe(config["deliver_subject"], queue=group, cb=self._handle_push)
@@ -449,7 +449,10 @@ class DirectReader(Reader):
     def __init__(self, context: Context, stream: str, start: StartPosition) -> None:
         super().__init__(context, stream)
         if len(start.subjects) > 1 and start.policy != "last_per_subject":
-            raise CommandError("--direct can read only one subject.", "Use a wildcard, or omit --direct.")
+            raise CommandError(
+                "--direct supports only one subject filter.",
+                "Use a single subject with a wildcard, or omit --direct.",
+            )
         self._start = start
         self._last_seq = 0  # the stream's last sequence at the start
         self._position: dict[str, Any] = {"seq": 1}
@@ -532,7 +535,8 @@ async def find_stream(api: Api, subjects: tuple[str, ...]) -> str:
     label = " and ".join(map(one_line, subjects))
     if not streams:
         raise CommandError(
-            f"No stream captures {label}.", "To list the streams and their subjects, run: %js stream ls"
+            f"No stream stores messages for {label}.",
+            "To list the streams and their subjects, run: %js stream ls",
         )
     raise CommandError(
         f"Several streams match {label}: {', '.join(sorted(streams))}.",

@@ -110,7 +110,7 @@ class Subscribed(Handle):
             write_atomic(path, json.dumps(_to_dump(message)))
         except OSError as e:
             self.errors.append(
-                CommandError(f"{path} cannot be written: {e.strerror}.", "Specify a different folder.")
+                CommandError(f"Could not write to {path}: {e.strerror}.", "Specify a different folder.")
             )
 
     def text(self) -> str:

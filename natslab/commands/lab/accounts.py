@@ -120,7 +120,9 @@ def import_(
     """Import all or part of a stream or service that another account exports."""
     lab = context.lab
     if source is None:
-        raise CommandError("The exporting account was not specified.", "Add --from, for example: --from SHOP")
+        raise CommandError(
+            "You must specify which account to import from.", "Add --from, for example: --from SHOP"
+        )
     if rm:
         lab.do(lab.fleet.accounts.remove_import(account, subject, source))
         return Text(f"{account} no longer imports {subject} from {source}.")

@@ -171,7 +171,7 @@ def connect_external(
             (
                 'The name "lab" is reserved for the local lab.'
                 if name == "lab"
-                else "The system name is too long or contains unprintable characters."
+                else "The name for the attached system is too long or contains unprintable characters."
             ),
             "Choose another name of at most 60 printable characters, for example: --name prod",
         )
@@ -225,8 +225,8 @@ def _with_environment(options: dict[str, Any]) -> dict[str, Any]:
         defaults["context"] = chosen
     if not (defaults | options).keys() & {"server_url", "context"}:
         raise CommandError(
-            "No NATS system was specified.",
-            "Specify an address or a context: %natslab attach nats://HOST:4222",
+            "`attach` needs to know which NATS system to connect to.",
+            "Specify a server URL or a NATS context, for example: %natslab attach nats://HOST:4222",
         )
     return defaults | options
 
@@ -331,4 +331,4 @@ def use(context: Context, name: str) -> Text:
         if names
         else "Start a lab with %natslab up, or attach to a system with %natslab attach."
     )
-    raise LabError(f"Cannot switch to {one_line(name, 60)}: there is no system with that name.", hint)
+    raise LabError(f"Cannot switch to {one_line(name, 60)}: no attached system has that name.", hint)

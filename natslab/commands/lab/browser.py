@@ -46,7 +46,7 @@ class Chat(Text):
         """Return the lab's WebSocket URL. Raises LabError if the lab has stopped."""
         if not self._lab.running:
             raise LabError(
-                "The lab that this chat was connected to is no longer running.",
+                "The chat window is disconnected because the lab is no longer running.",
                 "Start a lab and run the cell again.",
             )
         return self._endpoint.url

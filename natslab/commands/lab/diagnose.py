@@ -147,10 +147,10 @@ def _format_finding(finding: Finding) -> str:
 def doctor(
     context: Context, /, target: str | None, wait: float | None, sample: bool, **flags: Any
 ) -> Diagnosis:
-    """Diagnose problems in a NATS system that you specify or have attached to.
+    """Diagnose problems in the NATS system that you specify, or in the one you have attached to.
 
-    If there is no such system, this machine and the lab are checked instead. In a terminal, the exit status
-    is 0 if everything is healthy, 2 if there is a problem, and 1 if the health cannot be determined.
+    If you have done neither, this machine and the lab are checked instead. In a terminal, the exit status is
+    0 if everything is healthy, 2 if there is a problem, and 1 if the health cannot be determined.
     """
     if not 0 <= (wait or 0) <= _MAX_WAIT:
         raise CommandError(
@@ -241,9 +241,10 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
 def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
     """Sample traffic to find subjects without subscribers, likely subject typos and unanswered requests.
 
-    If no subjects are given, the command subscribes to everything under the first token of each subscription
-    and stream subject. Payloads are discarded without being read. During the sample, a request that has no
-    other subscriber times out instead of failing with "no responders".
+    If no subjects are given, the command takes the first token of each subscription and stream subject, and
+    subscribes to every subject that starts with one of those tokens. Payloads are discarded without being
+    read. While sampling is in progress, a request that has no other subscriber times out instead of failing
+    with "no responders".
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)

@@ -35,8 +35,8 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     if sum(given is not None for given in (server, config, context.body)) > 1:
         raise CommandError(
             "Only one configuration can be checked at a time.",
-            "Name a server, pass a file with --config, or supply the configuration in the cell body, but "
-            "do not combine them.",
+            "Use only one of the following: a server name, a file passed with --config, or a "
+            "configuration in the cell body.",
         )
     source = config or context.body
     warnings: list[str] = []

@@ -213,7 +213,7 @@ def _not_held_error(lab: Lab, stream: str, consumer: str, seq: int) -> CommandEr
     listing = ", ".join(f"{s} {c} {n}" for s, c, n in keys[:10]) + (", …" if len(keys) > 10 else "")
     return CommandError(
         f"Message {seq} in stream {stream} is not being held for consumer {consumer}.",
-        f"The held messages are: {listing}."
+        f"These messages are currently held: {listing}."
         if keys
         else (
             "No messages are held. To fetch and hold one, run: "

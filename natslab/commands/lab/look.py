@@ -98,7 +98,8 @@ def _open_view(name: str | None, filters: tuple[str, ...]) -> View:
     """
     if name is None:
         raise CommandError(
-            "Specify a view.", f"{available_hint(views.list_views(), 99)} For example: %natslab view routing"
+            "The view name is missing.",
+            f"{available_hint(views.list_views(), 99)} For example: %natslab view routing",
         )
     views.load_view(name)
     return current_session().view_source().view(name, *filters)
@@ -132,7 +133,8 @@ def stop(context: Context, ids: tuple[int, ...]) -> Text:
         if number not in handles:
             available = ", ".join(map(str, handles)) or "none"
             raise CommandError(
-                f"There is no job {number}.", f"Running jobs: {available}. For details, run: %natslab jobs"
+                f"There is no running job with ID {number}.",
+                f"Running jobs: {available}. For details, run: %natslab jobs",
             )
     for number in ids or tuple(handles):
         handles[number].stop()

@@ -54,8 +54,8 @@ def metrics(
     Metric names and labels match those of nats-surveyor and prometheus-nats-exporter. The endpoint listens on
     127.0.0.1 and requires a token, which is included in the files written by --dir.
 
-    If you give an address or run the command in a terminal, it prints the metrics once. With --dir, it
-    instead serves them until interrupted.
+    If you give an address or run the command in a terminal, it prints the metrics once and exits. Add --dir
+    to keep serving them until you interrupt the command.
     """
     from natslab.sources.metrics.rules import RULES, format_rule_file
 
@@ -69,7 +69,8 @@ def metrics(
     if target or any(flags.values()) or frontend.streams_output():
         if port and folder is None:
             raise CommandError(
-                "The metrics port requires a token, which is only available in the files written by --dir.",
+                "The metrics endpoint requires an access token, which you can get only from the files "
+                "that --dir writes.",
                 "Add --dir, for example: --dir monitoring",
             )
         with connect_external(target, None, POLL_INTERVAL, flags) as attached:

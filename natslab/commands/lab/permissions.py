@@ -26,13 +26,13 @@ def try_all(context: Context, subjects: tuple[str, ...], user: tuple[str, ...], 
     """Test whether each user can publish and subscribe to each subject.
 
     The `permissions` view shows the result. The test runs on a separate server with the same rules, so no
-    messages reach the lab's subscribers or streams. If no subjects are given, the command tests as many as it
-    can of the subjects that appear in the rules or were denied to a client.
+    messages reach the lab's subscribers or streams. If no subjects are given, the command uses the subjects
+    that appear in the rules or were denied to a client, and tests as many of them as it can.
     """
     if again and (subjects or user):
         raise CommandError(
             "--again repeats the previous test, so it cannot be combined with new subjects or users.",
-            "Omit either --again or the subjects and users.",
+            "Omit --again, or remove the subjects and users from the command.",
         )
     matrix = context.lab.permissions.again() if again else context.lab.permissions.matrix(subjects, user)
 
@@ -82,7 +82,7 @@ def allow(context: Context, user: str) -> Text:
 @PERMISSIONS.verb("needs", example="%natslab permissions needs billing", records="")
 @click.argument("client")
 def needs(context: Context, client: str) -> Text:
-    """Work out the minimum permissions for everything that a lab client has done.
+    """Work out the minimum permissions that a lab client needs, based on what it has done so far.
 
     CLIENT is the name given to `--as` or `lab.connect`. Its publishes and subscriptions are replayed on a
     separate server, first with all the proposed permissions and then with each one removed in turn.

@@ -21,22 +21,22 @@ from natslab.views import _contract as views
 @NATSLAB.verb("record", example="%natslab record on", records="")
 @click.argument("what", type=click.Choice(["on", "off"]), default="on")
 def record(context: Context, what: str) -> Text | Recording:
-    """Record part of a lab session: `on` starts recording, and `off` stops and returns the recording.
+    """Record part of a lab session: `on` starts recording, and `off` stops it and returns the result.
 
-    The Python equivalent is: with lab.record() as rec: …
+    In Python, you can use a `with lab.record() as rec:` block instead.
     """
     target = context.session.target()
     if what == "on":
         if target.recording is not None:
             raise CommandError(
                 "This lab is already being recorded.",
-                "Stop the current recording first: rec = %natslab record off",
+                "To stop the current recording, run: rec = %natslab record off",
             )
         target.recording = target.record()
         target.recording.start()
         return Text("Recording has started. To stop it, run: rec = %natslab record off")
     if target.recording is None:
-        raise CommandError("Nothing is being recorded.", "Start a recording first: %natslab record on")
+        raise CommandError("No recording is in progress.", "To start one, run: %natslab record on")
     recording, target.recording = target.recording, None
     recording.stop()
     return recording
@@ -66,8 +66,9 @@ def save(context: Context, path: Path) -> Text:
 def open_(context: Context, path: Path) -> Recording:
     """Open a saved tape (event log). Its views, such as rec.view('routing'), work without a server.
 
-    When this is the last line of a cell, it displays the views that were shown most recently before the tape
-    was saved. While no lab is running, %natslab view, picture and export also use this tape.
+    When this command is the last line of a cell, it displays the views that were shown most recently before
+    the tape was saved. While no lab is running, the %natslab commands `view`, `picture` and `export` also use
+    this tape.
     """
     context.session.recording = open_tape(path)
     return context.session.recording
@@ -79,8 +80,8 @@ def open_(context: Context, path: Path) -> Recording:
 def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
     """Export views to an HTML page that can replay them without a kernel or a network connection.
 
-    By default, it exports the views opened in this lab. You can also name them: routing, 'acks ORDERS' and so
-    on.
+    By default, the views that you opened in this lab are exported. To choose the views, list them by name,
+    such as routing or 'acks ORDERS'.
     """
     specs: list[tuple[str, ...]] = [tuple(shell_words.split(spec)) for spec in chosen]
     for name in specs:

@@ -114,7 +114,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
         cluster, equals, number = spec.partition("=")
         if not equals or not number.isascii() or not number.isdecimal() or len(number) > 3:
             raise CommandError(
-                f"{spec!r} does not specify a number of servers.",
+                f"The cluster definition {spec!r} does not include the number of servers.",
                 "Use the format NAME=SERVERS, as in %natslab super EAST=3 WEST=3",
             )
         if cluster in sizes:
@@ -138,12 +138,12 @@ def leaf(
 ) -> Text:
     """Start a hub and leafnodes that connect to it.
 
-    The hub and each leafnode have their own JetStream domain, named after them. For example: %js --js-domain
-    edge1 stream ls
+    The hub and each leafnode get their own JetStream domain, named after them. For example, to list the
+    streams on edge1, run: %js --js-domain edge1 stream ls
     """
     if hub is None:
         raise CommandError(
-            "`leaf` needs a name for the hub and for at least one leafnode.",
+            "`leaf` needs a hub name and at least one leafnode name.",
             "For example: %natslab leaf hub edge1",
         )
     options = _lab_options(**flags)
@@ -173,7 +173,10 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     """Permanently remove a server from the lab and from its cluster."""
     lab = context.lab
     if server is None:
-        raise CommandError("Specify a server.", f"For example: %natslab remove {list(lab.servers)[-1]}")
+        raise CommandError(
+            "You must specify which server to remove.",
+            f"For example: %natslab remove {list(lab.servers)[-1]}",
+        )
     target = resolve_server(server, lab)
     degraded = lab.remove(target.name, force=force)
     left = f"{join_names(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
@@ -203,7 +206,7 @@ def _lab_options(port: int | None, max_payload: int | None, **flags: Any) -> dic
         if not 1 <= max_payload <= 64 * 1024 * 1024:
             raise CommandError(
                 "--max-payload must be between 1 byte and 64 MiB.",
-                "For example, the usual limit is: --max-payload 1M",
+                "For example, to set the usual limit, use: --max-payload 1M",
             )
         flags["max_payload"] = max_payload
     return {"port": port, **flags}
@@ -294,7 +297,10 @@ def down(context: Context) -> Text:
 
 @NATSLAB.verb("status", example="%natslab status", records="")
 def status(context: Context) -> Rows:
-    """Show the lab's servers, clients and background jobs, or the monitoring load on an attached system."""
+    """Show the lab's servers, clients and background jobs.
+
+    For an attached system, show how much load natslab's monitoring puts on it.
+    """
     if (attached := context.session.remote) is not None:
         return _attached_status(attached, context.session.lab)
     lab = context.lab

@@ -59,7 +59,10 @@ def hold(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
 @_SERVERS
 @_ISOLATE
 def delay(context: Context, servers: tuple[str, ...], isolate: str | None) -> Text:
-    """Add latency to a link in both directions. The last argument is the delay."""
+    """Add latency to the link between two servers, in both directions.
+
+    Give the delay as the last argument.
+    """
     if not servers:
         raise CommandError(
             "`delay` needs two servers and a duration.", "For example: %natslab delay n1 n2 80ms"

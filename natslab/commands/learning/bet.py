@@ -216,13 +216,14 @@ class BetCards(dict[str, BetCard]):
 def predict(context: Context, name: str) -> BetCard:
     """Ask the learner to predict a result. The cell body has the question, then one option per line.
 
-    Write `- 5` for a single choice, `- [ ] billing` for multiple choice, or `1. sent` for options to put in
-    order. Without options, the learner types a number. Answering is optional, and the notebook does not wait
-    for it.
+    Write options as `- 5` for a single-choice question, `- [ ] billing` for a multiple-choice question, or
+    `1. sent` for an ordering question. If there are no options, the learner types a number. Answering is
+    optional, and the notebook does not wait for an answer.
     """
     if context.body is None:
         raise CommandError(
-            "A prediction needs a question.", f"Write it as the cell body: %%natslab predict {name}"
+            "A prediction needs a question.",
+            f"Write the question in the cell body, below the line %%natslab predict {name}",
         )
     cards = context.session.state(BetCards)
     bet, previous = bets.parse_bet(name, context.body), cards.get(name)
@@ -248,16 +249,17 @@ def _describe_position(name: str) -> str:
     help="range of predictions that count as correct, for a result that varies between runs",
 )
 def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None) -> AnswerCard:
-    """Compare a prediction with the actual result, given as values such as `{=view.state.last.receivers}`.
+    """Compare the learner's prediction with the actual result.
 
-    The cell body may contain a sentence in which {} is replaced by the result, followed by one explanation
-    per option: `1: One copy leaves the publisher.`
+    Pass the result as one or more values, such as `{=view.state.last.receivers}`. The cell body may contain a
+    sentence in which {} is replaced by the result, followed by one explanation per option, such as `1: One
+    copy leaves the publisher.`
     """
     cards = context.session.state(BetCards)
     if name not in cards:
         raise CommandError(
             f"The prediction question {name} has not been shown in this kernel yet.",
-            f"Run the cell with %%natslab predict {name} first, then the cells below it.",
+            f"First run the cell that starts with %%natslab predict {name}, then run the cells below it.",
         )
     card = cards[name]
     if _follows_bet_directly(name):
@@ -267,8 +269,8 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
         )
     if not seen and card.bet.kind != "several":
         raise CommandError(
-            f"No result was given for the prediction {name}.",
-            f"Pass the observed value: %%natslab answer {name} {{=count}}",
+            f"The actual result for the prediction {name} is missing.",
+            f"Pass the observed value as an argument, for example: %%natslab answer {name} {{=count}}",
         )
     card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     card.has_answer_card = True

@@ -54,7 +54,7 @@ def open_(context: Context, port: int | None) -> ClassCard:
         teacher = _require_teacher()
         if port not in (None, teacher.ticket.port):
             raise LabError(
-                "The class is already open on another port.", "Close it first: %natslab class close"
+                "The class is already open on another port.", "To close it, run: %natslab class close"
             )
         return ClassCard(teacher)
     code = "-".join("".join(secrets.choice(_CODE_ALPHABET) for _ in range(4)) for _ in range(3))
@@ -70,7 +70,7 @@ def open_(context: Context, port: int | None) -> ClassCard:
 @click.argument("code")
 @click.argument("name", nargs=-1)
 def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> ClassCard:
-    """Join a class. This applies to all notebooks in this folder.
+    """Join a live class from all the notebooks in this folder.
 
     The teacher sees your name and votes, and can inject faults into your lab.
     """
@@ -89,12 +89,12 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
         raise CommandError("The join command does not include your name.", _COPY_HINT)
     if len(full_name) > MAX_NAME_LENGTH:
         raise CommandError(
-            f"Your name is longer than the limit of {MAX_NAME_LENGTH} characters.", "Use a shorter name."
+            f"Your name must be at most {MAX_NAME_LENGTH} characters long.", "Use a shorter name."
         )
     member = attendance.current_member()
     if isinstance(member, Teacher):
         raise LabError(
-            "The notebooks in this folder are hosting a class, so they cannot join one.",
+            "You cannot join a class from this folder, because you are already hosting one here.",
             "Join from a notebook in another folder.",
         )
     new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
@@ -111,7 +111,7 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
 
 @CLASS.verb("status", "follow", example="%natslab class follow", records="")
 def status(context: Context) -> ClassCard:
-    """Show the live class status.
+    """Show a live status panel for the class.
 
     Learners see the teacher's shared view, and the teacher sees who has joined.
     """
@@ -124,7 +124,10 @@ def status(context: Context) -> ClassCard:
 @click.argument("view")
 @click.argument("of", nargs=-1)
 def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
-    """Share one of this lab's views with all learners, in sync with your timeline; `off` stops sharing."""
+    """Share one of this lab's views with all learners, in sync with your timeline.
+
+    To stop sharing, pass `off` instead of a view name.
+    """
     teacher = _require_teacher()
     if view == "off":
         run(teacher.show(lambda: None))
@@ -190,7 +193,7 @@ def save(context: Context, file: str, force: bool) -> Text:
         with rewriting(path) as out:
             out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
     except OSError as e:
-        raise LabError(f"{file} cannot be written: {e.strerror}.", "Choose another path.") from None
+        raise LabError(f"Could not write to {file}: {e.strerror}.", "Choose another path.") from None
     return Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
 
 
@@ -224,7 +227,9 @@ def _require_teacher() -> Teacher:
     """
     member = attendance.current_member()
     if member is None:
-        raise LabError("No class is open.", "Open one: %natslab class open")
+        raise LabError("No class is open.", "To open one, run: %natslab class open")
     if not isinstance(member, Teacher):
-        raise LabError("Only the teacher can run this command.", "To leave this class: %natslab class leave")
+        raise LabError(
+            "Only the teacher can run this command.", "To leave this class, run: %natslab class leave"
+        )
     return member

@@ -48,9 +48,10 @@ class Admission(Text):
 @NATSLAB_CLINIC.verb("admit", example="%natslab clinic admit 7", records="")
 @click.argument("seed", required=False, type=COUNT)
 def admit(context: Context, seed: int | None) -> Admission:
-    """Start a lab with a hidden fault (a "patient") for you to diagnose, replacing the current one.
+    """Start a troubleshooting exercise: a lab with a hidden fault for you to diagnose.
 
-    The same number always gives the same fault. Without a number, one is chosen at random.
+    The new lab, called a "patient", replaces the current one. A given patient number always has the same
+    fault. If you omit the number, one is chosen at random.
     """
     result = Admission(_patient_class()(random.randint(1, 9999) if seed is None else seed))
     result.notes.append("Fix the fault without losing stored messages, then run `%natslab clinic check`.")
@@ -97,7 +98,10 @@ def logs(context: Context) -> Rows:
     "--rollback", help="deploy the previous release, which removes a bug in the code but keeps the settings"
 )
 def deploy(context: Context, program: str, rollback: bool, **settings: str | None) -> Text:
-    """Restart one of the exercise's programs, optionally with new settings or its previous release."""
+    """Restart a program in the troubleshooting exercise.
+
+    You can change its settings or roll it back to its previous release at the same time.
+    """
     given = {key: value for key, value in settings.items() if value is not None}
     _patient_class().current().deploy(program, given, rollback=rollback)
     return Text(f"Restarted {program}{' with its previous release' if rollback else ''}.", program=program)

@@ -35,7 +35,7 @@ def lesson_folder() -> Path:
 
 @NATSLAB.verb("progress", example="%natslab progress", records="")
 def show(context: Context) -> Rows:
-    """List the predictions and tasks that you should review, and count the others."""
+    """List the predictions and tasks that you should review, and show how many others there are."""
     folder = lesson_folder()
     standings = progress.standings(progress.read_records(folder, context.problems))
     rows, entries = [], []
@@ -75,9 +75,10 @@ def show(context: Context) -> Rows:
 @click.argument("number", required=False)
 @switch("--start-over", help="restore the original lesson; your work is saved in a copy")
 def lesson(context: Context, number: str | None, start_over: bool) -> Text:
-    """Count a lesson's predictions and tasks, or reset the lesson. The default is the open lesson.
+    """Show your progress on a lesson's predictions and tasks, or reset the lesson.
 
-    If two lessons share a number, give more of the file name: `15-silence`.
+    By default, the command applies to the open lesson. If two lessons share a number, give more of the file
+    name, such as `15-silence`.
     """
     path = _find_lesson(number)
     if not start_over:
@@ -101,7 +102,7 @@ def _find_lesson(number: str | None) -> Path:
     if number is None:
         if running is None:
             raise CommandError(
-                "This notebook is not a lesson.", "Specify a lesson by its number: %natslab lesson 01"
+                "This notebook is not a lesson.", "Specify a lesson number, for example: %natslab lesson 01"
             )
         return progress.current_notebook()
     return lesson_folder() / lessons.resolve_lesson(number, lesson_folder())

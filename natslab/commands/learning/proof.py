@@ -76,7 +76,7 @@ def proves(context: Context, sentence: str) -> Proof:
     """
     if not re.search(r"^[ \t]*assert\b", context.body or "", re.MULTILINE):
         raise CommandError(
-            "The cell contains no assert, so it cannot verify the statement.",
-            "Add one to the cell body: assert CONDITION",
+            "The statement cannot be verified because the cell contains no assertions.",
+            "Add at least one `assert` to the cell body.",
         )
     return Proof(sentence)

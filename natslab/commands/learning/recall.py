@@ -165,9 +165,10 @@ def _action_button(action: str, label: str, key: str = "") -> str:
 
 @NATSLAB.verb("recall", example="%natslab recall", records="")
 def recall(context: Context) -> RecallCard | Text | None:
-    """Ask up to three questions that you got wrong in other lessons. Shows nothing if there are none.
+    """Repeat up to three questions that you answered incorrectly in other lessons.
 
-    Most questions return with different numbers, and a separate server provides the answer.
+    If there are none, nothing is shown. Most questions are asked with different numbers, and the correct
+    answer comes from a separate server.
     """
     current = progress.current_lesson()
     if current is None:

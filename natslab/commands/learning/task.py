@@ -133,15 +133,16 @@ class TaskCards(dict[str, TaskCard]):
 @NATSLAB.verb("check", example="%%natslab check everything", records="", takes_body=True)
 @click.argument("name")
 def check(context: Context, name: str) -> TaskCard:
-    """Check a task. The cell body is Python with asserts, whose messages explain what is missing.
+    """Check the learner's solution to a task.
 
-    The check waits for messages in transit, changes nothing, and never stops the notebook. A `# done: …`
-    comment is shown on success, and `# hint: …` comments are revealed one at a time.
+    The cell body is Python code with assertions, whose messages explain what is missing. The check waits for
+    messages in transit, changes nothing, and never stops the notebook. A `# done: …` comment is shown on
+    success, and `# hint: …` comments are revealed one at a time.
     """
     if context.body is None:
         raise CommandError(
-            "`check` needs a cell body that contains asserts.",
-            f"Write the asserts below the line %%natslab check {name}",
+            "`check` needs a cell body that contains assertions.",
+            f"Write the assertions below the line %%natslab check {name}",
         )
     task, cards = tasks.parse_task(name, context.body), context.session.state(TaskCards)
     if (previous := cards.get(name)) is not None:
@@ -221,7 +222,7 @@ def _get_card(name: str) -> TaskCard:
     if name not in cards:
         raise CommandError(
             f"The task {name} has not been checked in this kernel yet.",
-            f"Run the cell with %%natslab check {name} first.",
+            f"First run the cell that starts with %%natslab check {name}",
         )
     return cards[name]
 
@@ -248,7 +249,7 @@ def solution(context: Context, name: str) -> Text:
     if not done and task.tries < tasks.TRIES_BEFORE_SOLUTION:
         remaining = pluralize(tasks.TRIES_BEFORE_SOLUTION - task.tries, "more attempt", "more attempts")
         raise CommandError(
-            f"The solution to task {name} will be available after {remaining}.",
+            f"The solution to task {name} will be available once you have made {remaining}.",
             f"For a hint, run: %natslab hint {name}",
         )
     task.saw_solution = task.saw_solution or not done

@@ -43,7 +43,8 @@ def search(context: Context, pattern: str) -> Names:
     except re.error as e:
         raise CommandError(
             f"{one_line(pattern, 60)!r} is not a valid regular expression: {e}.",
-            "You can also search for part of a name: %nats schema search stream",
+            "You can also search with plain text. For example, to find the types whose name contains "
+            '"stream", run: %nats schema search stream',
         ) from None
     return Names(names, "No message type matches.")
 
@@ -79,11 +80,13 @@ def validate(context: Context, schema: str, file: str) -> Facts:
         instance = load_json(decode_text(content))
     except OSError as e:
         raise CommandError(
-            f"{one_line(file, 200)} cannot be read: {e.strerror}.", "Check the file name."
+            f"Could not read {one_line(file, 200)}: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
         ) from None
     except LimitError as e:
         raise CommandError(
-            f"{one_line(file, 200)} cannot be read: {e}.", "Validate a smaller part of it."
+            f"Could not read {one_line(file, 200)}: {e}.",
+            "Copy the part that you want to validate into a smaller file.",
         ) from None
     except ValueError as e:
         raise CommandError(
@@ -111,7 +114,7 @@ async def request(context: Context, subject: str, body: str, schema: str | None,
         ) from None
     if schema is not None and type != schema:
         raise CommandError(
-            f"The reply is of type {one_line(type, 100)}, not the type given with --schema.",
+            f"The reply has the type {one_line(type, 100)}, which differs from the type given with --schema.",
             "Omit --schema to validate the reply against its own type.",
         )
     result = _validate_json(instance, _find_schema(type), "The reply")

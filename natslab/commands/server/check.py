@@ -51,7 +51,7 @@ def compile_regex(text: str, flag: str) -> re.Pattern[str]:
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
             f"{flag} is not a valid regular expression: {e}.",
-            "Fix the expression, or use plain text, which matches literally.",
+            "Fix the expression, or use plain text without special characters.",
         ) from None
 
 

@@ -165,8 +165,8 @@ async def step_down(
 async def peer_remove(context: Context, name: str, force: bool) -> Text:
     """Permanently remove a server from the meta group, and move its replicas to other servers.
 
-    Anything whose only replica is on that server is lost. If the server is still running, its JetStream is
-    disabled.
+    Any stream or consumer whose only replica is on that server is lost. If the server is still running,
+    JetStream is disabled on it.
     """
     servers = Servers(context)
     lead, group = await _find_meta_leader(servers)
@@ -183,7 +183,7 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     if name == lead.leader or name == group.get("id"):
         raise CommandError(
             f"{lead.leader} is the meta leader, so it cannot be removed.",
-            "Make it step down first: %nats server raft step-down",
+            "To make it step down first, run: %nats server raft step-down",
         )
     if peer is None:
         raise CommandError(f"{one_line(name, 40)} is not in the meta group.", available_hint(lead.peers))
@@ -247,9 +247,10 @@ async def balance(
     context: Context, duration: float, server_name: str | None, cluster: str | None, idle: float | None,
     account: str | None, subject: str | None, kind: tuple[str, ...], force: bool,
 ) -> Text:  # fmt: skip
-    """Balance connections by disconnecting clients from the busiest servers, spread over DURATION.
+    """Balance connections by gradually disconnecting clients from the busiest servers.
 
-    The clients reconnect to other servers. The connections that natslab uses to record events are not moved.
+    The disconnections are spread over DURATION, and the clients reconnect to other servers. The connections
+    that natslab uses to record events are not moved.
     """
     if subject and not account:
         raise CommandError(

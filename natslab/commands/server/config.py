@@ -30,7 +30,7 @@ async def request_server(context: Context, servers: Servers, name: str, endpoint
     state = lab_server_states(context).get(name, "")
     if state in ("down", "frozen"):
         remedy = "restart" if state == "down" else "thaw"
-        raise ServerError(f"{name} is {state}.", f"Bring it back with: %natslab {remedy} {name}")
+        raise ServerError(f"{name} is {state}.", f"To bring it back online, run: %natslab {remedy} {name}")
     replies = await servers.request(endpoint)
     for reply in replies:
         if name in (reply.name, reply.id):
@@ -50,7 +50,7 @@ async def request_server(context: Context, servers: Servers, name: str, endpoint
 @click.argument("id")
 @FORCE
 async def reload(context: Context, id: str, force: bool) -> Text:
-    """Make a server reload its configuration. To supply a new one, use %natslab reload."""
+    """Make a server reload its configuration. To supply a new configuration, use %natslab reload."""
     servers = Servers(context)
     server = await request_server(context, servers, id, "STATSZ")
     require_force(

@@ -281,7 +281,7 @@ def _leader_tables(replies: Sequence[ServerReply]) -> list[ReportTable]:
 @switch("--all", help="also list the streams and consumers that would keep working")
 @ARCHIVE
 async def downgrade(context: Context, api: int, all: bool, archive: Path | None, reverse: bool) -> Report:
-    """Find the streams and consumers that would not work on an older server with the given API level."""
+    """Find the streams and consumers that would stop working after a downgrade to the given API level."""
     servers = Servers(context)
     replies = await servers.request(
         "JSZ", {"accounts": True, "streams": True, "consumer": True, "config": True, "limit": _MAX_ACCOUNTS}

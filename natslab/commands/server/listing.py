@@ -196,7 +196,9 @@ async def info(context: Context, server: str | None, archive: Path | None) -> Fa
         for name, state in states.items():
             if state in ("down", "frozen") and (server == name or (not server and len(states) == 1)):
                 verb = "restart" if state == "down" else "thaw"
-                raise ServerError(f"{name} is {state}.", f"Bring it back with: %natslab {verb} {name}")
+                raise ServerError(
+                    f"{name} is {state}.", f"To bring it back online, run: %natslab {verb} {name}"
+                )
     if server in states:
         # ask it directly, so that a cut link does not matter
         context.common = {**context.common, "on": server}

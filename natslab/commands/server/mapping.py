@@ -49,13 +49,15 @@ class Mapping:
         _check_pattern(".".join("x" if _is_call(token) else token for token in tokens))
         if tokens[-1] == ">" and not self._has_tail:
             raise CommandError(
-                f"{dest} ends in >, but {source} does not.",
-                "End both subjects with the > wildcard, or neither of them.",
+                f"The destination subject {dest} ends with the > wildcard, but the source subject {source} "
+                "does not.",
+                "Use the > wildcard at the end of both subjects, or remove it.",
             )
         if self._has_tail and tokens[-1] != ">":
             raise CommandError(
-                f"{source} ends in >, but {dest} does not.",
-                "End both subjects with the > wildcard, or neither of them.",
+                f"The source subject {source} ends with the > wildcard, but the destination subject {dest} "
+                "does not.",
+                "Use the > wildcard at the end of both subjects, or remove it.",
             )
         self._makers = [self._compile_token(token) for token in tokens if token != ">"]
 
@@ -78,8 +80,10 @@ class Mapping:
         """
         if token == "*":
             raise CommandError(
-                f"{self.dest} contains a *, which is not allowed in a destination.",
-                "Refer to a wildcard in the source by its number, as in {{wildcard(1)}}",
+                f"The destination subject {self.dest} contains a * wildcard, which is allowed only in the "
+                "source subject.",
+                "To insert the token that a source wildcard matched, refer to the wildcard by its number, "
+                "as in {{wildcard(1)}}",
             )
         if token[0] == "$" and _INTEGER.fullmatch(token[1:]) and abs(int(token[1:])) < 2**63:
             return self._compile_call("wildcard", [token[1:]])
@@ -90,8 +94,8 @@ class Mapping:
                 return self._compile_call(name, re.split(r",\s*", call[1], flags=re.ASCII))
         raise CommandError(
             f"{token} is not a valid mapping function.",
-            "The functions are wildcard, partition, random, split, splitFromLeft, splitFromRight, "
-            "sliceFromLeft, sliceFromRight, left and right.",
+            "The available functions are wildcard, partition, random, split, splitFromLeft, "
+            "splitFromRight, sliceFromLeft, sliceFromRight, left and right.",
         )
 
     def _compile_call(self, name: str, arguments: list[str]) -> TokenMaker:
@@ -101,7 +105,10 @@ class Mapping:
         """
         count = {"wildcard": 1, "random": 1, "partition": len(arguments)}.get(name, 2)
         if len(arguments) != count:
-            raise CommandError(f"{name} takes {'one argument' if count == 1 else 'two arguments'}.", _HINT)
+            raise CommandError(
+                f"The mapping function {name} takes {('one argument' if count == 1 else 'two arguments')}.",
+                _HINT,
+            )
         if name in ("partition", "random"):
             return self._compile_bucket(name, arguments)
         index = self._token_index(_parse_int(name, arguments[0]))

@@ -304,7 +304,7 @@ class Servers:
         archived = capture.replies("VARZ" if endpoint == "STATSZ" else endpoint, account)
         self.context.problems += capture.problems
         if capture.problems and not archived:
-            raise CommandError(capture.problems[0], "Create the archive again: %nats audit gather")
+            raise CommandError(capture.problems[0], "To create a new archive, run: %nats audit gather")
         replies = sorted((ServerReply(entry, 0.0) for entry in archived), key=lambda a: (a.name, a.id))
         wanted = {"name" if k == "server_name" else k: v for k, v in self.filter.items()}
         tags = set(wanted.pop("tags", ()))

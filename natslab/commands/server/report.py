@@ -119,7 +119,10 @@ def health_body(
     Raises CommandError for a consumer without a stream.
     """
     if consumer and not stream:
-        raise CommandError("--consumer can only be used with --stream.", "Add --stream NAME")
+        raise CommandError(
+            "--consumer can only be used with --stream.",
+            "Add --stream with the name of the consumer's stream.",
+        )
     body = {
         "js-enabled-only": js_enabled,
         "js-server-only": server_only,
@@ -289,7 +292,7 @@ async def fetch_connections(
             pattern = re.compile(reason, re.IGNORECASE)
         except (re.error, OverflowError, RecursionError) as e:
             raise CommandError(
-                f"--closed-reason is not a valid regular expression: {e}.",
+                f"The value of --closed-reason is not a valid regular expression: {e}.",
                 "For example: --closed-reason kicked",
             ) from None
         conns = [c for c in conns if pattern.search(str(c.details.get("reason", "")))]

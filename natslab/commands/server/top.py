@@ -157,7 +157,7 @@ async def top(
         if len(delimiter) != 1:
             raise CommandError(
                 f"--delimiter must be a single character, not {one_line(delimiter, 20)!r}.",
-                "For example: ','",
+                "For example: --delimiter ','",
             )
         table = io.StringIO()
         csv.writer(table, delimiter=delimiter).writerows(

@@ -300,7 +300,7 @@ async def watch_requests(context: Context, account: str | None, **flags: Any) ->
         pattern = re.compile(account or "")
     except re.error as e:
         raise CommandError(
-            f"--account is not a valid regular expression: {e}.",
-            "To match one account, use its name: --account A",
+            f"The value of --account is not a valid regular expression: {e}.",
+            "To match one account, use its name, for example: --account A",
         ) from None
     return await _ApiRequestWatch(context, flags, pattern).listen()

@@ -50,9 +50,10 @@ _NAME = re.compile(r"[A-Za-z0-9_-]{1,100}")
 async def serve(context: Context, name: str, endpoint: str, header: tuple[str, ...]) -> Replies:
     """Run a service with one endpoint, which echoes each request by default.
 
-    In a notebook, the service runs in the background and returns a handle that collects the requests. It can
-    also reply with the return value of a Python function: use %%nats service serve calc --endpoint add
-    followed by def handle(msg): return sum(msg.json()).
+    In a notebook, the service runs in the background, and the command returns a handle that collects the
+    requests. To reply with the return value of a Python function, start a cell with `%%nats service serve
+    calc --endpoint add` and define the function in the cell body, for example: `def handle(msg): return
+    sum(msg.json())`
     """
     for part in (name, endpoint):
         if not _NAME.fullmatch(part):

@@ -221,8 +221,8 @@ def _check_final_status(stream: str, last: Msg) -> None:
     status = str(headers.get("Status", "204")).strip()
     if status not in ("", "200", "204"):
         raise ClientError(
-            f"The backup of {stream} stopped: {headers.get('Description', status)}.",
-            "Nothing was written. Try again.",
+            f"The backup of stream {stream} failed: {headers.get('Description', status)}.",
+            "No files were written. Run the backup again.",
         )
 
 
@@ -274,7 +274,8 @@ async def restore_stream(
     if await find_stream(api, name) is not None:
         raise CommandError(
             f"Stream {name} already exists, and a backup cannot be restored over an existing stream.",
-            f"Remove the stream first with %js stream rm {quoted(name)} -f. This does not affect the backup.",
+            "Removing the stream does not affect the backup. To remove it, run: %js stream rm "
+            f"{quoted(name)} -f",
         )
     try:
         response = await _upload_snapshot(api, name, {"config": config, "state": meta["state"]}, file / DATA)
@@ -302,24 +303,26 @@ def read_backup_meta(path: Path) -> dict[str, Any]:
             raise CommandError(f"The folder {path} does not exist.", hint)
         meta = read_json(path / META)
         if not (path / DATA).is_file() or not (path / DATA).stat().st_size:
-            raise CommandError(f"{path} is an incomplete backup: {DATA} is missing or empty.", hint)
+            raise CommandError(f"The backup in {path} is incomplete: {DATA} is missing or empty.", hint)
     except FileNotFoundError:
-        raise CommandError(f"{path} is not a backup: it does not contain {META}.", hint) from None
+        raise CommandError(f"{path} is not a stream backup: it does not contain {META}.", hint) from None
     except LimitError as e:
         raise CommandError(
-            f"The backup {path} is damaged, because its {META} cannot be read: {e}.", hint
+            f"The backup in {path} is damaged: its {META} file cannot be read ({e}).", hint
         ) from None
     except (ValueError, OSError):
         raise CommandError(
-            f"The backup {path} is damaged: its {META} is unreadable or is not valid JSON.", hint
+            f"The backup in {path} is damaged: its {META} file is unreadable or is not valid JSON.", hint
         ) from None
     if not isinstance(meta, dict) or not all(isinstance(meta.get(k), dict) for k in ("config", "state")):
         raise CommandError(
-            f"The backup {path} is damaged: its {META} must contain the fields config and state.", hint
+            f"The backup in {path} is damaged: its {META} file does not contain the required `config` and "
+            "`state` fields.",
+            hint,
         )
     if not isinstance(meta["state"].get("messages", 0), int):
         raise CommandError(
-            f"The backup {path} is damaged: the message count in {META} is not a number.", hint
+            f"The backup in {path} is damaged: the message count in {META} is not a number.", hint
         )
     return meta
 

@@ -170,7 +170,7 @@ def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) 
     return JetStreamError(
         f"No server is available to replace {peer} as a replica of stream {name}. The stream already has "
         f"replicas on {join_names(lead.peers)} (error {error.code}).",
-        f"Add a server with %natslab add, or reduce the number of replicas: {fewer}",
+        f"Add a server with %natslab add. Alternatively, to reduce the number of replicas, run: {fewer}",
         error.code,
         error.status,
         error.description,
@@ -183,7 +183,9 @@ def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int,
     `force` permits the last case.
     """
     if peer is None:
-        raise CommandError("Specify the server to remove the replica from.", available_hint(lead.peers))
+        raise CommandError(
+            "You must specify which server to remove the replica from.", available_hint(lead.peers)
+        )
     if peer not in lead.peers:
         raise CommandError(
             f"{one_line(peer, 40)} does not hold a replica of stream {name}.", available_hint(lead.peers)
@@ -194,7 +196,7 @@ def _check_removal(name: str, lead: Leadership, peer: str | None, messages: int,
         raise CommandError(
             f"{peer} has the only replica of stream {name}, so removing it would permanently delete "
             f"{contents}.",
-            f"Nothing was done. Add replicas first with {scale_up}, or add -f to proceed anyway.",
+            f"Nothing was changed. Add replicas first with {scale_up}, or use -f to proceed anyway.",
         )
 
 

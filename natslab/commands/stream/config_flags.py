@@ -205,7 +205,7 @@ def apply_flags(base: Mapping[str, Any], flags: Mapping[str, Any]) -> dict[str, 
         # the CLI splits at spaces too
         subjects = [text.replace(",", " ").split() for text in flags["subjects"]]
         if not all(subjects):
-            raise CommandError("--subjects is empty.", "For example: --subjects 'orders.>'")
+            raise CommandError("--subjects needs at least one subject.", "For example: --subjects 'orders.>'")
         config["subjects"] = [subject for group in subjects for subject in group]
     if flags.get("storage"):
         config["storage"] = {"f": "file", "m": "memory"}.get(flags["storage"], flags["storage"])
@@ -279,7 +279,8 @@ def parse_sources(texts: Iterable[str]) -> list[dict[str, Any]]:
             sources.append(parse_config(text, SOURCE, "source"))
             if not sources[-1].get("name"):
                 raise CommandError(
-                    "The JSON for a source must include a stream name.", 'For example: {"name": "ORDERS", …}'
+                    "The JSON definition of a stream source must include the name of the source stream.",
+                    'For example: {"name": "ORDERS", …}',
                 )
         else:
             sources += [{"name": name} for name in split_commas([text])]
@@ -355,8 +356,8 @@ def build_config(stream: str | None, body: str | None, flags: Mapping[str, Any])
         check_no_conflict(base, config, STREAM)
     if stream is not None and config.get("name", stream) != stream:
         raise CommandError(
-            f"The stream name is {stream} in the command but {config['name']} in the configuration.",
-            "Remove one of the two names.",
+            f"The command names the stream {stream}, but the configuration names it {config['name']}.",
+            "Use the same name in both places, or remove one of the names.",
         )
     if stream is None and not config.get("name"):
         raise CommandError(
@@ -395,7 +396,7 @@ def check_config(config: Mapping[str, Any]) -> None:
     if 0 < age < window:
         raise CommandError(
             "The duplicate window is longer than the maximum message age (max_age).",
-            "Shorten the window, or omit it to have it adjusted automatically.",
+            "Shorten the duplicate window, or leave it unset so that it is adjusted automatically.",
         )
 
 

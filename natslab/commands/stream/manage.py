@@ -156,18 +156,18 @@ async def add(
 ) -> Result:  # fmt: skip
     """Create a stream.
 
-    If a stream of that name exists, the command fails unless the configuration is identical.
+    If a stream with that name already exists, the command fails unless the configuration is identical.
 
-    %%js stream add NAME reads the configuration from the cell body. If the stream exists, this form updates
-    it to match and shows what changed. The whole update is rejected if it changes an immutable field, or if
-    it would remove messages and -f is not given.
+    %%js stream add NAME reads the configuration from the cell body. If the stream already exists, this form
+    updates it to match and shows what changed. The whole update is rejected if it would change an immutable
+    field, or if it would remove messages and -f is not given.
     """
     config = build_config(stream, context.body, flags)
     name = check_name(config["name"], "stream")
     check_config(config)
     if context.body is None and flags["config"] is None and not _has_input(config):
         raise CommandError(
-            f"The stream {name} has no subjects, mirror or sources to get its messages from.",
+            f"The stream {name} would never receive messages, because it has no subjects, mirror or sources.",
             f"Specify subjects, as in --subjects {quoted(name.lower() + '.>')}, or copy from another "
             "stream with --mirror or --source.",
         )
@@ -230,7 +230,7 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
     if not force and (lost := await describe_loss(api, before, wanted)):
         raise CommandError(
             f"This would permanently remove {lost} from stream {name}.",
-            "Nothing was done. To proceed, repeat the command with -f.",
+            "Nothing was changed. To proceed, repeat the command with -f.",
         )
     try:
         after = await api.call(f"STREAM.UPDATE.{name}", wanted)
@@ -482,7 +482,8 @@ async def edit(
         if fields.get("subjects") == [] and before["config"].get("subjects"):
             raise CommandError(
                 "The list of subjects is empty, so the server would use the stream's name as its subject.",
-                "Omit the field, or list at least one subject: subjects: ['orders.>']",
+                "Omit the `subjects` field, or list at least one subject, for example: subjects: "
+                "['orders.>']",
             )
         wanted = apply_flags({**drop_replaced_metadata(before["config"], flags), **fields}, flags)
         if context.body is not None:
@@ -690,7 +691,7 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
         if await find_stream(api, destination) is not None:
             raise CommandError(
                 f"Stream {destination} already exists.",
-                "Choose a different name, or change the existing stream: %js stream edit "
+                "Choose a different name. To change the existing stream instead, run: %js stream edit "
                 f"{quoted(destination)}",
             )
         result = StreamInfo(await create_stream(api, wanted))

@@ -229,7 +229,7 @@ async def _iter_matching(
         regex = re.compile(pattern, re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--match is not a valid regular expression: {e}.",
+            f"The value of --match is not a valid regular expression: {e}.",
             "Fix the expression, or search for a plain word.",
         ) from None
     info = await api.call(f"STREAM.INFO.{stream}")
@@ -278,7 +278,7 @@ def _explain_get(context: Context) -> list[str]:
 async def get(
     context: Context, stream: str | None, id: int | None, last_for: str | None, translate: str | None
 ) -> One:
-    """Show one message from a stream: the one with a given sequence number, or the last one on a subject."""
+    """Show one message from a stream, selected by sequence number or as the last message on a subject."""
     if stream is not None and stream.isdecimal() and id is None and last_for is None:
         id, stream = int(stream), None
     if (id is None) == (last_for is None):

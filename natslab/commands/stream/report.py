@@ -248,7 +248,7 @@ async def find(
     context: Context, names: bool, invert: bool, expression: str | None, api_level: int | None,
     holds: str | None, **flags: Any
 ) -> Listing:  # fmt: skip
-    """Find the streams that match all of the given flags."""
+    """Find the streams that meet all the conditions given as flags."""
     unavailable: list[str] = []
     async with context.jetstream() as api:
         matches, filtered = await find_streams(
@@ -442,7 +442,7 @@ class Bars(Info):
 )
 @click.argument("stream", required=False)
 async def graph(context: Context, stream: str | None) -> Result:
-    """Show a bar chart of a stream's usage and messages per subject.
+    """Show a bar chart of a stream's usage and its message count per subject.
 
     For a live view, use %natslab view stream.
     """
