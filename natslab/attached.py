@@ -145,8 +145,8 @@ class Attached(Recording):
         if self.survey.account is None:
             raise ClientError(
                 "The system account does not receive messages from other accounts.",
-                "Attach with credentials for an application account too: %natslab attach CONTEXT --system "
-                "CONTEXT",
+                "To see those messages, attach with credentials for an application account too: %natslab "
+                "attach CONTEXT --system CONTEXT",
             )
         return run(self.survey.sample(self.survey.account, subjects, count, seconds))
 

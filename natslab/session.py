@@ -81,17 +81,21 @@ class Session:
         if (remote := self.remote) is not None:
             raise LabError(
                 f"This command needs a lab, but the current target is the external system {remote.name}.",
-                "Start a lab alongside it: %natslab up"
+                "To start a lab (local servers managed by natslab) as well, run: %natslab up"
                 if self.lab is None
-                else "Switch to the lab: %natslab use lab",
+                else "To switch to the lab, run: %natslab use lab",
             )
         if self.lab is None:
-            alternative = (
-                command(", or switch to the attached system: %natslab use", self.attached.name)
+            hint = (
+                command(
+                    "Start one with `%natslab up`. To switch to the attached system instead, run: "
+                    "%natslab use",
+                    self.attached.name,
+                )
                 if self.attached
-                else ""
+                else "To start one, run: %natslab up"
             )
-            raise LabError("There is no lab running in this kernel.", f"Start one: %natslab up{alternative}")
+            raise LabError("There is no lab running in this kernel.", hint)
         return self.lab
 
     def target(self) -> Lab | Attached:

@@ -84,12 +84,15 @@ def read(token: str) -> Claims:
         issuer = claims["iss"]
         valid = bool(keys.kind_of(issuer)) and keys.verify(issuer, content.encode(), _b64decode(signature))
     except LimitError as error:
-        raise CommandError(f"The JWT cannot be read: {error}.", "Get a fresh copy of it.") from None
+        raise CommandError(
+            f"The JWT cannot be read: {error}.", "Get a new copy of the JWT from its issuer."
+        ) from None
     except (ValueError, KeyError, TypeError):
         valid = False
     if not valid:
         raise CommandError(
-            "This is not a valid NATS JWT, or it was modified after it was signed.", "Get a fresh copy of it."
+            "This is not a valid NATS JWT, or it was modified after it was signed.",
+            "Get a new copy of the JWT from its issuer.",
         )
     result: Claims = claims
     return result

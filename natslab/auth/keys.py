@@ -66,7 +66,8 @@ def find_key(text: str, source: str) -> str:
         if kind_of(candidate):
             return str(candidate)
     raise CommandError(
-        f"{source} does not contain an nkey.", "Create one: %nats auth nkey gen user --output user.nk"
+        f"{source} does not contain an nkey.",
+        "To generate one, run: %nats auth nkey gen user --output user.nk",
     )
 
 
@@ -107,7 +108,7 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
     """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
     if not data.startswith(_SEALED_PREFIX):
         raise CommandError(
-            "The data was not encrypted with nkeys, or is encoded differently.",
+            "The data was not encrypted with nkeys, or it is not in the expected encoding.",
             "If it was written with --no-b64, pass that flag here too.",
         )
     start = len(_SEALED_PREFIX) + _NONCE_SIZE
@@ -126,7 +127,7 @@ def _make_box(seed: str, peer: str) -> Box:
     if kind != "curve" or kind_of(peer) != "curve" or is_seed(peer):
         raise CommandError(
             "Encryption requires curve keys: your seed (SX…) and the other party's public key (X…).",
-            "Create one: %nats auth nkey gen curve --public",
+            "To generate a curve key pair, run: %nats auth nkey gen curve --public",
         )
     return Box(PrivateKey(raw), PublicKey(_decode(peer)[1:]))
 

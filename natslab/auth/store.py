@@ -47,7 +47,7 @@ def read_seed(public: str, keystore: Path) -> str:
     except (OSError, ValueError, CommandError):
         pass
     raise CommandError(
-        f"{path} is unreadable or does not contain the seed for that key.", "Restore it from a backup."
+        f"{path} cannot be read or does not contain the expected seed.", "Restore it from a backup."
     )
 
 
@@ -232,7 +232,8 @@ class Entity:
         token = claims.sign(self.claims, self._signing_seed(), issued)
         if len(token) > MAX_JWT_SIZE:
             raise CommandError(
-                f"The JWT for {self.name} would be larger than 1 MB.", "Remove some of its claims."
+                f"The JWT for {self.name} would be larger than 1 MB.",
+                "Remove some settings to make the JWT smaller.",
             )
         return token
 
@@ -275,7 +276,7 @@ def check_name(name: str, kind: str) -> str:
     ):
         raise CommandError(
             f"{name[:60]!r} is not a valid name for {kind}.",
-            "Use a short name without slashes or a leading dot.",
+            "Use a short name that contains no slashes and does not start with a dot.",
         )
     return name
 
@@ -379,7 +380,7 @@ class Operator(Entity):
         if key and key not in self.trusted_keys:
             raise CommandError(
                 f"The operator {self.name} has no signing key {key[:60]!r}.",
-                "List its signing keys: %nats auth operator keys ls",
+                "To list its signing keys, run: %nats auth operator keys ls",
             )
         account = Account(path, claims.new_account(name, ""), operator=self)
         account.claims["sub"] = account.new_key("account")
@@ -420,7 +421,7 @@ class Account(Entity):
         if not self.operator.trusted_keys:
             raise CommandError(
                 f"The operator {self.operator.name} requires signing keys but has none.",
-                f"Add one: {command('%nats auth operator keys add', self.operator.name)}",
+                f"To add a signing key, run: {command('%nats auth operator keys add', self.operator.name)}",
             )
         return sorted(self.operator.trusted_keys, key=lambda key: key != self.claims.get("iss"))
 
@@ -473,7 +474,7 @@ class Account(Entity):
             raise CommandError(
                 f"The operator {self.operator.name} requires signing keys, so the account's identity key "
                 "cannot sign users.",
-                "Choose one of the account's signing keys: "
+                "Use one of the account's signing keys instead. To list them, run: "
                 f"{command('%nats auth account keys ls', self.name)}",
             )
         scoped = bool(role) and role not in (self.subject, *self.plain_keys)

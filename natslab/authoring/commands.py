@@ -27,7 +27,7 @@ from natslab.errors import CommandError
     help="Restore a lesson to its original state; the learner's work is saved in a copy.",
 )
 def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: tuple[str, ...]) -> None:
-    """Copy the lessons to a folder for learners, without overwriting anyone's work."""
+    """Copy the lessons to a folder for learners, without overwriting any work they have already done."""
     from natslab.authoring.handout import hand_out
 
     numbers = [number.strip() for value in only for number in value.strip(", ").split(",")]

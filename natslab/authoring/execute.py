@@ -110,7 +110,7 @@ def run_to_html(
         except CellTimeoutError:
             failed = CommandError(
                 f"{path.name}: {progress} took longer than {timeout} s.",
-                "Raise the time limit: --timeout 300",
+                "Increase the time limit, for example with --timeout 300.",
             )
         except DeadKernelError:
             failed = CommandError(
@@ -282,5 +282,6 @@ def _write(path: Path, text: str) -> None:
             out.write(text.encode(errors="replace"))
     except OSError as e:
         raise CommandError(
-            f"{path} cannot be written: {e.strerror}.", "Choose another output file: -o page.html"
+            f"{path} cannot be written: {e.strerror}.",
+            "Choose another output file, for example with -o page.html.",
         ) from None

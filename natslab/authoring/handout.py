@@ -120,7 +120,7 @@ def _read_added(folder: Path, paths: Sequence[Path]) -> dict[str, Any]:
             )
         if "lesson" in notebooks[path.name].metadata.get("natslab", {}):
             raise CommandError(
-                f"{path} is a copy made for learners, so it has no solutions.",
+                f"{path} is a learner's copy of a lesson, so it contains no solutions.",
                 "Add the original notebook instead. If this is the original, run natslab store on it first.",
             )
         rules.check_distinct(path.name, notebooks[path.name], others)

@@ -39,7 +39,8 @@ def run_notebook_tests(
     chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
     if not chosen:
         raise CommandError(
-            f"There are no notebooks in {source}.", "Specify a notebook: natslab test my.ipynb"
+            f"There are no notebooks in {source}.",
+            "Specify the notebook to test, for example: natslab test my.ipynb",
         )
     with tempfile.TemporaryDirectory(prefix="natslab-test-") as folder:
         notebooks_by_name: dict[str, Any] = {}

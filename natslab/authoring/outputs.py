@@ -51,7 +51,8 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
             raise CommandError(f"{location} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
         except CellTimeoutError:
             raise CommandError(
-                f"{location} took longer than {timeout} s.", "Raise the time limit: --timeout 300"
+                f"{location} took longer than {timeout} s.",
+                "Increase the time limit, for example with --timeout 300.",
             ) from None
         except DeadKernelError:
             raise CommandError(f"{location} caused the kernel to exit.", hint) from None

@@ -18,10 +18,12 @@ def check_name(name: str) -> None:
     if not course.LESSON_NAME.fullmatch(name):
         raise CommandError(
             f"{name} is not a valid lesson name.",
-            "Use two digits followed by words, separated by hyphens: 60-parking-garage.ipynb",
+            "Use a two-digit number followed by hyphen-separated words, such as 60-parking-garage.ipynb.",
         )
     if name in lessons.catalogue():
-        raise CommandError(f"natslab already has a lesson called {name}.", "Choose another name for yours.")
+        raise CommandError(
+            f"natslab already has a lesson called {name}.", "Choose another name for your lesson."
+        )
 
 
 def read_lesson(path: Path) -> Any:

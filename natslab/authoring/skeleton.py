@@ -56,7 +56,7 @@ def write_skeleton(name: Path) -> Path:
     path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
     rules.check_name(path.name)
     if path.exists():
-        raise CommandError(f"{path} already exists.", "Continue with that file, or choose another name.")
+        raise CommandError(f"{path} already exists.", "Edit the existing file, or choose another name.")
     number, _, slug = path.stem.partition("-")
     values = {"name": slug, "title": slug.replace("-", " ").capitalize()}
     v4: Any = nbformat.v4

@@ -114,7 +114,7 @@ class Reader:
             reason = message.headers[13:].partition(b"\r\n")[0].decode(errors="replace")
             raise BenchError(
                 f"The consumer stopped delivering messages: {reason}.",
-                "Check its state with %js consumer report.",
+                "To check its state, run: %js consumer report",
             )
 
     def _check_order(self, reply: bytes, number: int) -> None:
@@ -122,7 +122,7 @@ class Reader:
         if int(reply.rsplit(b".", 3)[1]) != number:
             raise BenchError(
                 "A message from the stream was lost during delivery.",
-                "Check the consumer's state with %js consumer report.",
+                "To check the consumer's state, run: %js consumer report",
             )
 
     def _ack(self, reply: bytes) -> None:

@@ -63,6 +63,6 @@ def _wait_for_interest(sender: RawClient, receiver: RawClient, subject: str) -> 
         receiver.set_timeout(_PROBE_TIMEOUT * _MAX_PROBES)
         return
     raise BenchError(
-        "Messages are not getting from one server to the other.",
-        "Check that they are connected with %natslab status.",
+        "Messages published on one server are not reaching the other server.",
+        "To check that the servers are connected, run: %natslab status",
     )

@@ -86,7 +86,7 @@ class Run:
                 return message
         raise ClientError(
             "The benchmark processes were killed.",
-            "Messages that they had already published are not affected.",
+            "Any messages that were already published are not affected.",
         )
 
     def kill(self) -> None:

@@ -140,7 +140,8 @@ class RawClient:
             self._socket.sendall(frames)
         except (BlockingIOError, TimeoutError):
             raise BenchError(
-                "The server has stopped accepting messages.", "It may be frozen. Check with %natslab status."
+                "The server has stopped accepting messages.",
+                "To check whether it is frozen, run: %natslab status",
             ) from None
         except OSError as e:
             self._raise_server_error()
@@ -307,7 +308,8 @@ def _closed_error(error: OSError | None) -> BenchError:
     """Return the BenchError for a connection that the server closed."""
     reason = f": {error.strerror or error}" if error is not None else ""
     return BenchError(
-        f"The server closed the connection{reason}.", "Check that it is running with %natslab status."
+        f"The server closed the connection{reason}.",
+        "To check that the server is still running, run: %natslab status",
     )
 
 

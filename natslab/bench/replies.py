@@ -28,7 +28,8 @@ def check_status(message: Message) -> bytes:
     code = first[9:12]
     if code == b"503":
         raise BenchError(
-            "The request had no responders.", "Check that a stream or a service handles that subject."
+            "The request failed because there are no responders on its subject.",
+            "Check that a stream or a service handles that subject.",
         )
     failed = next((line for line in lines if line.lower().startswith(b"nats-service-error:")), b"")
     if failed:
@@ -61,8 +62,9 @@ def parse_ack(message: Message, meter: Meter) -> int:
             raise KeyError
     except (ValueError, KeyError, TypeError):
         raise BenchError(
-            "The reply to a published message came from an ordinary subscriber, not from a stream.",
-            "Publish to a subject that only the stream receives.",
+            "An ordinary subscriber replied to a published message, but the benchmark expected an "
+            "acknowledgement from a stream.",
+            "Use a subject that the stream captures and that no other subscriber replies on.",
         ) from None
     if error := ack.get("error"):
         reason = str(error.get("description", "no reason given")).rstrip(".")
@@ -86,7 +88,7 @@ def parse_flow_ack(message: Message, meter: Meter) -> tuple[int, int]:
             return ack["seq"], ack["msgs"]
         if ack["type"] == "gap":
             raise BenchError(
-                f"Some messages before message {ack['seq']:,} of the batch did not reach the stream.",
+                f"Part of the batch was lost: the stream detected a gap before message {ack['seq']:,}.",
                 "Use a smaller --batch or --max-outstanding-acks.",
             )
     return parse_ack(message, meter), 0

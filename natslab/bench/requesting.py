@@ -58,7 +58,8 @@ def run_requests(
         at = now()
         if response.subject != reply:
             raise BenchError(
-                "The benchmark received a reply that does not match its last request.", "Try again."
+                "The benchmark received a reply that does not match its last request.",
+                "Run the benchmark again.",
             )
         if not (acks and ACK.fullmatch(response.data)):
             check(first + n, response)
@@ -138,7 +139,7 @@ def kv_get(client: RawClient, job: dict[str, Any], meter: Meter, report: Reporte
         if check_status(reply) == b"404":
             raise BenchError(
                 f"The bucket {job['bucket']} has no key called {n}.",
-                "Write enough keys first, using the same flags: %nats bench kv put",
+                "To create the keys first, run `%nats bench kv put` with the same flags.",
             )
 
     run_requests(

@@ -39,7 +39,8 @@ def publish_async(client: RawClient, job: dict[str, Any], meter: Meter, report: 
         waiting.difference_update(numbers)
         if before - len(waiting) != len(numbers):
             raise BenchError(
-                "The benchmark received two acknowledgements for the same message.", "Try again."
+                "The benchmark received two acknowledgements for the same message.",
+                "Run the benchmark again.",
             )
         for sent_at, count in Counter(map(sent.__getitem__, numbers)).items():
             meter.add_latency(at - sent_at, count)
@@ -112,7 +113,8 @@ def publish_atomic(client: RawClient, job: dict[str, Any], meter: Meter, report:
         client.send(frames)
         if (count := parse_ack(client.read(), meter)) != batch:
             raise BenchError(
-                f"The stream stored only {count} of the {batch} messages in a batch.", "Try again."
+                f"The stream stored only {count} of the {batch} messages in a batch.",
+                "Run the benchmark again.",
             )
         at = now()
         meter.add_latency(at - sent)
@@ -141,7 +143,8 @@ def publish_fast(client: RawClient, job: dict[str, Any], meter: Meter, report: R
         acked, window = parse_flow_ack(message, meter)
         if not window and acked != total:
             raise BenchError(
-                f"The stream ended the batch after {acked:,} of {total:,} messages.", "Try again."
+                f"The stream ended the batch after {acked:,} of {total:,} messages.",
+                "Run the benchmark again.",
             )
         allowed = min(total, acked + window * job["max_outstanding_acks"])
         at, new = now(), acked - meter.count

@@ -97,12 +97,12 @@ class Learner(Member):
         if logged(_REFUSED):
             raise LabError(
                 f"The class at {address} rejected your join code.",
-                "Compare the code with the join command shown in the teacher's notebook.",
+                "Check that your code matches the one in the join command shown in the teacher's notebook.",
             )
         raise LabError(
-            f"Cannot reach a class at {address}.",
-            "Compare the address with the join command shown in the teacher's notebook. If the teacher is "
-            "on another machine, forward the port with ssh first.",
+            f"Cannot connect to the class server at {address}.",
+            "Check that the address matches the one in the join command shown in the teacher's notebook. "
+            "If the teacher is on another machine, forward the port with ssh first.",
         )
 
     def _on_broadcast(self, message: Broadcast) -> None:

@@ -48,8 +48,8 @@ class Teacher(Member):
             await self._connect_client(self.ticket.teacher_port, self.ticket.secret)
         except UNREACHABLE:
             raise LabError(
-                f"The class cannot be opened because port {self.ticket.port} is not available.",
-                "Let natslab choose a free port: %natslab class open",
+                f"The class server cannot be started because port {self.ticket.port} is not available.",
+                "To let natslab choose a free port, run: %natslab class open",
             ) from None
         self._ready_at = time.monotonic() + 3 * HEARTBEAT
         await self._subscribe(FROM_LEARNERS, Report, self.roster.add_report)
@@ -88,7 +88,7 @@ class Teacher(Member):
         if not await wait_until(self._is_ready, 15):
             raise LabError(
                 f"The server that hosts the class did not start on port {self.ticket.port}.",
-                "Start again: run %natslab class close, then %natslab class open",
+                "To try again, run `%natslab class close` and then `%natslab class open`.",
             )
         return self.roster.people()
 

@@ -70,7 +70,9 @@ def _require_module(name: str, label: str, extra: str) -> None:
     import importlib.util
 
     if importlib.util.find_spec(name) is None:
-        raise CommandError(f"{label} is not installed.", f"Run: pip install 'natslab[{extra}]'")
+        raise CommandError(
+            f"{label} is not installed.", f"To install it, run: pip install 'natslab[{extra}]'"
+        )
 
 
 # --- lab -----------------------------------------------------------------------------------------
@@ -196,7 +198,7 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     if not output.parent.is_dir():
         raise CommandError(
             f"{output} cannot be written because its folder does not exist.",
-            "Choose another path: -o page.html",
+            "Create the folder, or choose another path, for example with -o page.html.",
         )
     return path, output
 
@@ -231,7 +233,8 @@ def test(
     """Run notebooks as tests, and compare each cell's output with its stored output.
 
     If no notebook is specified, all lessons are tested. A notebook without any stored output is checked only
-    for errors. Tasks in your own lessons are also run unsolved and with each of their wrong solutions.
+    for errors. In lessons that you wrote, each task is also tested without a solution and with each of the
+    wrong solutions that you provided.
     """
     _require_module("nbval", "nbval", "ci")
     from natslab.authoring.nbval_runner import run_notebook_tests
@@ -245,7 +248,7 @@ def test(
 @main.command()
 @click.argument("folders", nargs=-1, required=True, type=click.Path(path_type=Path, readable=False))
 def progress(folders: tuple[Path, ...]) -> None:
-    """Show each learner's progress on predictions and tasks, and where the class's predictions differed.
+    """Show each learner's progress on predictions and tasks, and the questions on which learners disagreed.
 
     Pass one folder of lessons per learner.
     """
@@ -269,7 +272,7 @@ def progress(folders: tuple[Path, ...]) -> None:
 @click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), default=Path("summary.html"),
               show_default=True, help="File to write (.html or .md).")  # fmt: skip
 def summary(lessons: tuple[Path, ...], output: Path) -> None:
-    """Collect the lessons' tables of terminal commands into one reference sheet.
+    """Build a single reference sheet from the terminal commands listed in the lessons.
 
     Specify lesson numbers, notebooks or a folder. By default, all lessons are included.
     """
@@ -298,7 +301,7 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
 @main.command(context_settings={"ignore_unknown_options": True}, add_help_option=False)
 @click.argument("words", nargs=-1, type=click.UNPROCESSED)
 def doctor(words: tuple[str, ...]) -> None:
-    """Check this machine's setup, or diagnose the NATS system at a URL or context."""
+    """Check this machine's setup, or diagnose a NATS system specified by its URL or context name."""
     if words:
         from natslab.cli import nats_command
 

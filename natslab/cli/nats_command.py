@@ -101,8 +101,9 @@ def run_words(words: list[str]) -> int:
         if isinstance(e, ServerError):
             raise _reword_hint(e) from None
         raise LabError(
-            "This command needs a server, and there is no lab in a terminal.",
-            "Set NATS_URL, or specify a server: natslab nats --server nats://127.0.0.1:4222 rtt",
+            "This command needs a server, but none was specified. Local servers managed by natslab are "
+            "available only in notebooks.",
+            "Set NATS_URL or pass --server, for example: natslab nats --server nats://127.0.0.1:4222 rtt",
         ) from None
     except NatslabError as e:
         raise _reword_hint(e) from None
@@ -185,7 +186,7 @@ def _read_stdin(by_line: bool) -> Iterator[str]:
         except LimitError as e:
             raise CommandError(
                 f"Standard input cannot be sent as one message: {e}.",
-                "Store large data with: %nats object put",
+                "To store large amounts of data, use `%nats object put`.",
             ) from None
 
 

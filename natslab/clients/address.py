@@ -69,7 +69,7 @@ def parse_addresses(urls: str) -> list[Address]:
     if len({scheme in ("ws", "wss") for scheme in schemes}) > 1:
         raise ClientError(
             "WebSocket URLs cannot be mixed with other URLs in one server list.",
-            "Use either only WebSocket URLs or none.",
+            "Use WebSocket URLs for all of the servers or for none of them.",
         )
     secure = next((scheme for scheme in schemes if scheme in ("tls", "wss")), None)
     return [

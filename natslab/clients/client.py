@@ -551,7 +551,7 @@ class Client(LabConnection):
         """Return the error that the connection was lost after `sent` messages."""
         return ClientError(
             f"{self.label} lost its connection after publishing {sent} message{'' if sent == 1 else 's'}.",
-            "Publish the rest once it has reconnected.",
+            "Publish the remaining messages once the client has reconnected.",
         )
 
     def push(self) -> None:

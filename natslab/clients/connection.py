@@ -258,7 +258,7 @@ class LabConnection(BaseClient):
             user = options.get("user") or "(none)"
             return ClientError(
                 f"The server at {addresses} refused the login for user {user}: {reason}.",
-                "Connect with lab.login, or check the user name and password.",
+                "Check the user name and password, or connect with the credentials in `lab.login`.",
             )
         if (
             tls_error := handshake_error(cause, self._server_info.get("server_name", "The server"))
@@ -267,16 +267,16 @@ class LabConnection(BaseClient):
         if isinstance(cause, ConnectionRefusedError):
             return ClientError(
                 f"Cannot connect to a server at {addresses}.",
-                "Check that it is running with %natslab status.",
+                "To check that the server is running, run: %natslab status",
             )
         if isinstance(cause, TimeoutError | asyncio.TimeoutError):
             return ClientError(
                 f"The server at {addresses} is not responding.",
-                "It may be frozen or overloaded. Check with %natslab status.",
+                "It may be frozen or overloaded. To check its state, run: %natslab status",
             )
         return ClientError(
             f"The connection to {addresses} failed: {reason or type(cause).__name__}.",
-            "Check the servers with %natslab status.",
+            "To check the state of the servers, run: %natslab status",
         )
 
     def _connect_command(self) -> bytes:

@@ -213,8 +213,8 @@ class StreamReader:
         if status not in ("204", "404"):
             reason = "no responders" if status == "503" else description or status
             raise ClientError(
-                f"Direct get failed for stream {self.stream}: {reason}.",
-                "Check that the stream exists and allows direct get: "
+                f"The direct get request to stream {self.stream} failed: {reason}.",
+                "To check that the stream exists and allows direct get requests, run: "
                 f"{command('%js stream info', self.stream)}",
             )
 

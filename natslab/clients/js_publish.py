@@ -226,7 +226,8 @@ def _parse_reply(
     except (msgspec.MsgspecError, ValueError, RecursionError):
         raise ClientError(
             f"The reply on {subject} did not come from a stream: {data[:60]!r}.",
-            "A subscriber is replying on that subject. Publish without -J.",
+            "An ordinary subscriber is replying on that subject. To publish without expecting a JetStream "
+            "acknowledgement, omit -J.",
         ) from None
     if reply.error is not None:
         error = make_publish_error(subject, headers, reply.error, reply.stream)

@@ -165,7 +165,7 @@ class Api:
             except ValueError:
                 raise ClientError(
                     f"The reply on {self.prefix}.{subject} did not come from JetStream.",
-                    "Check the API prefix.",
+                    "Check that the JetStream API prefix is correct.",
                 ) from None
             if "error" not in reply:
                 return reply

@@ -88,8 +88,8 @@ def check_key(key: str, *, pattern: bool = False) -> str:
         reason = "a single key cannot contain wildcards" if re.search(r"[*>]", key) and not pattern else ""
         raise CommandError(
             f"{_quote_short(key)} is not a valid key{f': {reason}' if reason else ''}.",
-            "Use only letters, digits, hyphens, underscores, equals signs and slashes, with dots between "
-            "tokens, as in sue.color",
+            "Use tokens separated by dots, as in sue.color. A token may contain only letters, digits, "
+            "hyphens, underscores, equals signs and slashes.",
         )
     return key
 
@@ -128,7 +128,8 @@ class KeyValue:
                 raise
             raise JetStreamError(
                 f"There is no bucket called {name}.",
-                f"Create it with {command('%js kv add', name)}, or list the buckets with %js kv ls",
+                f"To create it, run `{command('%js kv add', name)}`. To list the existing buckets, run "
+                "`%js kv ls`.",
                 e.code,
                 e.status,
                 e.description,
@@ -154,8 +155,8 @@ class KeyValue:
             message = await self.reader.get(revision)
             if message is None or message.subject != self.prefix + key:
                 raise ClientError(
-                    f"{key} has no revision {revision} in bucket {self.name}.",
-                    f"List its revisions: {command('%js kv history', self.name, key)}",
+                    f"The key {key} has no revision {revision} in bucket {self.name}.",
+                    f"To list the key's revisions, run: {command('%js kv history', self.name, key)}",
                 )
             entry = self._make_entry(message)
         else:
@@ -163,14 +164,14 @@ class KeyValue:
             if latest is None:
                 raise ClientError(
                     f"There is no key {key} in bucket {self.name}.",
-                    f"List the keys: {command('%js kv ls', self.name)}",
+                    f"To list the keys, run: {command('%js kv ls', self.name)}",
                 )
             entry = latest
         if not entry.has_value:
             fate = {DEL: "was deleted", PURGE: "was purged", EXPIRED: "has expired"}[entry.operation]
             raise ClientError(
                 f"The key {key} {fate} (revision {entry.revision} of bucket {self.name}).",
-                f"Write it again: {command('%js kv put', self.name, key, 'VALUE')}",
+                f"To give it a new value, run: {command('%js kv put', self.name, key, 'VALUE')}",
             )
         return entry
 
@@ -288,7 +289,7 @@ class KeyValue:
         if not messages:
             raise ClientError(
                 f"There is no key {key} in bucket {self.name}.",
-                f"List the keys: {command('%js kv ls', self.name)}",
+                f"To list the keys, run: {command('%js kv ls', self.name)}",
             )
         return [self._make_entry(message) for message in messages]
 

@@ -100,7 +100,7 @@ class MqttClient:
         """Send a packet whose first header byte is `first`. Raises ClientError if the socket is closed."""
         if self._writer.is_closing():
             raise ClientError(
-                f"{self} is no longer connected.", "Connect again: await lab.mqtt.connect(NAME)"
+                f"{self} is no longer connected.", "To reconnect, run: await lab.mqtt.connect(NAME)"
             )
         header, length = [first], len(body)
         while length > 127:
@@ -161,6 +161,6 @@ def _check_qos(qos: int) -> int:
     if qos not in (0, 1):
         raise ClientError(
             f"This client does not support QoS {qos!r}.",
-            "Use 0 or 1. For QoS 2, use a library such as paho-mqtt.",
+            "Use QoS 0 or 1. For QoS 2, use a library such as paho-mqtt.",
         )
     return qos

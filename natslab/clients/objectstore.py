@@ -99,8 +99,8 @@ class ObjectStore:
                 raise
             raise JetStreamError(
                 f"There is no object store called {name}.",
-                f"Create it with {command('%js object add', name)}, or list the object stores with %js "
-                "object ls",
+                f"To create it, run `{command('%js object add', name)}`. To list the existing object "
+                "stores, run `%js object ls`.",
                 e.code,
                 e.status,
                 e.description,
@@ -145,7 +145,7 @@ class ObjectStore:
             status = "was deleted from" if info is not None else "is not in"
             raise ClientError(
                 f"{name} {status} the object store {self.name}.",
-                f"List the objects: {command('%js object ls', self.name)}",
+                f"To list the objects, run: {command('%js object ls', self.name)}",
             )
         return info
 

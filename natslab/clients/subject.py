@@ -54,7 +54,7 @@ def _check_wildcards(subject: str, parts: list[str]) -> None:
             raise CommandError(
                 f"In {subject!r}, the > wildcard must be the last token, because it matches all remaining "
                 "tokens.",
-                f"End the subject with it ({'.'.join([*parts[:i], '>'])}), or use * to match a single token.",
+                f"Either put > at the end ({'.'.join([*parts[:i], '>'])}), or use * to match a single token.",
             )
         for char in "*>":
             if char in part and part != char:

@@ -24,7 +24,9 @@ def client_context(ca: Path | None, cert: Path | None = None, key: Path | None =
     Also silences asyncio's eof_received warning. Raises ClientError if the files cannot be used.
     """
     if key and not cert:
-        raise ClientError("A private key was given without its certificate.", "Add --tlscert FILE")
+        raise ClientError(
+            "A private key was given without its certificate.", "Specify the certificate with --tlscert FILE."
+        )
     logging.getLogger("asyncio").addFilter(_should_log)
     context = ClientContext(ssl.PROTOCOL_TLS_CLIENT)
     context.files = {name: str(path) for name, path in (("ca", ca), ("cert", cert), ("key", key)) if path}
@@ -51,7 +53,8 @@ def _refuse_encrypted(key: Path) -> NoReturn:
     """Raise ClientError for an encrypted key, whose pass phrase OpenSSL would request on the terminal."""
     raise ClientError(
         f"The private key in {key.name} is encrypted, and natslab does not prompt for a passphrase.",
-        "Create a decrypted copy, and keep it private: openssl pkey -in KEY -out PLAIN",
+        "Use a decrypted copy of the key, and keep that copy private. To create one, run: openssl pkey "
+        "-in KEY -out PLAIN",
     )
 
 

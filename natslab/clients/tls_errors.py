@@ -73,4 +73,4 @@ def handshake_error(error: BaseException, server: str) -> ClientError | None:
     )
     if dialled := getattr(error, "verify_message", "").partition("not valid for ")[2].rstrip("."):
         reason, hint = f"the server's certificate is not valid for {dialled}", _WRONG_SAN_HINT
-    return ClientError(f"{server}: the TLS handshake failed: {reason}.", hint)
+    return ClientError(f"{server} could not be reached because the TLS handshake failed: {reason}.", hint)

@@ -37,7 +37,7 @@ async def handshake(url: str, origin: str | None, tls: ssl.SSLContext | None) ->
             ) from None
         raise ClientError(
             f"The WebSocket could not be opened: {e}.",
-            "Check that the server is running with %natslab status.",
+            "To check that the server is running, run: %natslab status",
         ) from None
 
 
@@ -148,4 +148,6 @@ class WebSocketClient:
 
 
 def _closed_error() -> ClientError:
-    return ClientError("The WebSocket is closed.", "Open another: await lab.websocket.connect(NAME)")
+    return ClientError(
+        "The WebSocket is closed.", "To open a new one, run: await lab.websocket.connect(NAME)"
+    )

@@ -103,7 +103,7 @@ class Shop:
                     )
             except (TimeoutError, nats.errors.Error) as e:
                 raise ServerError(
-                    "The demo shop did not start.", "Run `%natslab doctor` to check this machine."
+                    "The demo shop did not start.", "To check this machine's setup, run `%natslab doctor`."
                 ) from e
             finally:
                 self._cleanup.push_async_callback(self._workload.stop)

@@ -80,14 +80,14 @@ def parse_variants(source: str) -> list[Question]:
     match, parts = _HEADER.fullmatch(head.strip()), _SEPARATOR.split(rest)
     if match is None:
         raise CommandError(
-            "The first line of a review question must give a prediction's name and a for loop, but it is "
-            f"{head!r}.",
-            "Start the cell with a line such as: copies: for n in 3, 4, 7",
+            "The first line of a review question must contain a prediction's name followed by a for loop, "
+            f"but this one reads {head!r}.",
+            "Start the cell with a line such as `copies: for n in 3, 4, 7`.",
         )
     name = match[1]
     if len(parts) not in (2, 3) or not parts[1].strip():
         raise CommandError(
-            f"The review question {name} has no code that computes its answer.",
+            f"The review question {name} is missing the code that computes its answer.",
             "Add a --- line below the options, followed by the code.",
         )
     question, code, answer = [*parts, ""][:3]
@@ -130,7 +130,7 @@ def _interpolate(name: str, text: str, names: dict[str, Any]) -> str:
             return str(eval(match[1].strip(), names))
         except Exception as e:
             raise CommandError(
-                f"{match[0]} in the question {name} cannot be evaluated: {e}.",
+                f"The expression {match[0]} in the review question {name} cannot be evaluated: {e}.",
                 "Use only the variables that the cell's first line defines.",
             ) from None
 
@@ -148,7 +148,8 @@ def _inherit_reasons(variant: Question, original: Question) -> Question:
     old, new = original.bet.options, variant.bet.options
     if len(old) != len(new):
         raise CommandError(
-            f"The review question {variant.bet.id} has {len(new)} options, but the original has {len(old)}.",
+            f"The review question {variant.bet.id} has {len(new)} options, but the prediction it is based "
+            f"on has {len(old)}.",
             "Use the same number of options in the same order, or add new explanations after a second --- "
             "line.",
         )

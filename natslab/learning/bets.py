@@ -175,7 +175,8 @@ def _parse_band(text: str) -> tuple[float, float]:
     match = re.fullmatch(r"(\d+(?:\.\d+)?)(?:-|\.\.|–)(\d+(?:\.\d+)?)", text.strip())
     if match is None or float(match[1]) > float(match[2]):
         raise CommandError(
-            f"{text} is not a valid range of numbers.", "Specify the lower and upper bounds: --band 40-60"
+            f"{text} is not a valid range of numbers.",
+            "Specify a lower and an upper bound, for example --band 40-60.",
         )
     return float(match[1]), float(match[2])
 

@@ -33,7 +33,7 @@ def read_selection(folder: Path) -> list[str] | None:
         if fields["format"] > FORMAT:
             raise CommandError(
                 f"{path} was written by a newer version of natslab (format {fields['format']}).",
-                "Upgrade natslab: pip install --upgrade natslab",
+                "To upgrade natslab, run: pip install --upgrade natslab",
             )
         names: list[str] | None = msgspec.convert(fields["only"], list[str] | None)
         return names
@@ -42,7 +42,7 @@ def read_selection(folder: Path) -> list[str] | None:
     except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError):
         raise DamagedError(
             f"{path}, which lists the lessons selected for this folder, is damaged or unreadable.",
-            "Choose the lessons again: natslab lessons DIR --only 00,01",
+            "Select the lessons again, for example by running: natslab lessons DIR --only 00,01",
         ) from None
 
 

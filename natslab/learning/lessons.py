@@ -33,7 +33,7 @@ def shipped() -> Path:
         if folder.is_dir():
             return folder
     raise CommandError(
-        "The lessons are not installed.", "Reinstall natslab: pip install --force-reinstall natslab"
+        "The lessons are not installed.", "To reinstall natslab, run: pip install --force-reinstall natslab"
     )
 
 
@@ -182,7 +182,7 @@ def lay_out(source: Path, folder: Path, problems: list[str] | None = None) -> li
     except OSError as e:
         raise CommandError(
             f"The lessons cannot be copied to {folder}: {e.strerror}.",
-            "Choose another folder: natslab lab --folder DIR",
+            "To use another folder, run: natslab lab --folder DIR",
         ) from None
 
 
@@ -249,12 +249,13 @@ def reset_lesson(target: Path) -> Path | None:
     lesson = originals.get(course.original_name(target))
     if lesson is None:
         raise CommandError(
-            f"There is no lesson {target.name}.", "Specify a lesson by its number: %natslab lesson 01"
+            f"There is no lesson {target.name}.",
+            "Specify a lesson by its number, for example: %natslab lesson 01",
         )
     if target.resolve() == lesson.resolve():
         raise CommandError(
             f"{target.name} is natslab's original lesson, not your own copy.",
-            "Create and open your own copies with: natslab lab",
+            "To create and open your own copies of the lessons, run: natslab lab",
         )
     fresh = _fresh_copy(lesson.name, selection(target.parent), originals)
     backup = None
@@ -288,7 +289,9 @@ def _read_content(path: Path) -> bytes:
         return read_bytes(path)
     except (OSError, LimitError) as e:
         reason = e.strerror if isinstance(e, OSError) else e
-        raise CommandError(f"{path} cannot be read: {reason}.", "Move it out of the folder.") from None
+        raise CommandError(
+            f"{path} cannot be read: {reason}.", "Move the file out of the lessons folder, then try again."
+        ) from None
 
 
 def _is_damaged(content: bytes) -> bool:
@@ -375,7 +378,7 @@ def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Pat
         reason = e.what if isinstance(e, CommandError) else f"{e}."
         raise CommandError(
             f"{original if isinstance(original, Path) else name} is damaged and was not copied: {reason}",
-            "Add it again: natslab lessons DIR --add FILE",
+            "To add the lesson again, run: natslab lessons DIR --add FILE",
         ) from None
     metadata = notebook.setdefault("metadata", {}).setdefault("natslab", {})
     metadata["lesson"] = name  # identifies the lesson after a rename

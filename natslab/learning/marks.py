@@ -152,7 +152,8 @@ def _lines(source: str, kind: str) -> Iterator[tuple[str, bool]]:
 def _unpaired(mark: str, counterpart: str) -> CommandError:
     """Return the CommandError for a mark that lacks its counterpart."""
     return CommandError(
-        f"A cell has '### {mark}' without '### {counterpart}'.", "Write both markers, each on its own line."
+        f"A cell has '### {mark}' without '### {counterpart}'.",
+        "Add the missing marker on a line of its own.",
     )
 
 

@@ -42,7 +42,7 @@ def check_shape(notebook: Any) -> None:
             and _has_metadata(cell, "jupyter", "nbgrader")
             and _is_text(cell["metadata"].get("tags") or [])
         ):
-            raise ValueError(f"its cell {number} is damaged")
+            raise ValueError(f"cell {number} is damaged")
 
 
 def _has_metadata(owner: dict[str, Any], *sections: str) -> bool:

@@ -111,7 +111,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
             if fields["format"] > FORMAT:
                 raise CommandError(
                     f"{path} was written by a newer version of natslab (format {fields['format']}).",
-                    "Upgrade natslab: pip install --upgrade natslab",
+                    "To upgrade natslab, run: pip install --upgrade natslab",
                 )
         elif (record := _parse_record(fields)) is not None:
             records.append(record)

@@ -106,7 +106,9 @@ def read_roster(folders: Sequence[Path]) -> Roster:
             roster.unread.append(f"{folder} {problem}.")
         all_homes |= {home.resolve() for home in homes}
     if not all_homes:
-        raise CommandError(roster.unread[0], "Specify the learners' folders: natslab progress class/*")
+        raise CommandError(
+            roster.unread[0], "Specify the learners' folders, for example: natslab progress class/*"
+        )
     for home in sorted(all_homes, key=lambda home: natural_key(str(home))):
         roster.learners[_learner_name(home, all_homes)] = _read_work(home, roster.unread, roster.partly_read)
     return roster

@@ -38,7 +38,7 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
     if output.suffix.lower() not in (".html", ".md"):
         raise CommandError(
             f"The output file {output} must be an HTML or Markdown file.",
-            "Choose a name that ends in .html or .md: -o summary.html",
+            "Choose a name that ends in .html or .md, for example with -o summary.html.",
         )
     parts, failures = [], []
     for lesson in lessons:

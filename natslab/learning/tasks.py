@@ -63,7 +63,8 @@ def parse_task(name: str, body: str) -> Task:
         ) from None
     if not any(isinstance(node, ast.Assert) for node in ast.walk(code)):
         raise CommandError(
-            f"The check {name} has no assert statement.", 'Add one: assert CONDITION, "what is missing"'
+            f"The check {name} has no assert statement.",
+            'Add a statement such as `assert CONDITION, "what is missing"`.',
         )
     directives = _DIRECTIVE.findall(body)
     done = " ".join(text for kind, text in directives if kind == "done")

@@ -53,7 +53,7 @@ class Metrics:
         else:
             raise ClientError(
                 "Metrics require a system account user with permission to request VARZ and JSZ.",
-                "Add that user's context to the command: --system CONTEXT",
+                "Specify a NATS context with that user's credentials by adding --system CONTEXT.",
             )
         self._tape = tape
         self._scraper = Scraper(tape, poll, 1 if tape.foreign else LAB_SPEED)
@@ -78,7 +78,9 @@ class Metrics:
                 f"A speed of {speed:g} is out of range.", f"Use a value from 1 to {max_speed}."
             )
         if self._tape.over:
-            raise LabError(f"{self._tape.lab} is no longer available.", "Start a lab, or attach again.")
+            raise LabError(
+                f"{self._tape.lab} is no longer available.", "Start a lab, or attach to a NATS system again."
+            )
         if (previous := self._endpoint) is None or port not in (None, previous.port):
             pages = {
                 "/": ("text/html", self._render_page),
@@ -105,7 +107,7 @@ class Metrics:
     def _require_endpoint(self) -> Endpoint:
         """Return the HTTP endpoint. Raises LabError if the metrics are stopped."""
         if self._endpoint is None:
-            raise LabError("The metrics endpoint is stopped.", "Start it again: %natslab metrics")
+            raise LabError("The metrics endpoint is stopped.", "To start it again, run: %natslab metrics")
         return self._endpoint
 
     @property

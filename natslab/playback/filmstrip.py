@@ -69,7 +69,7 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     usable = [i for i, frame in enumerate(drawn) if frame.row]
     if len(usable) < MIN_FRAMES:
         raise CommandError(
-            "Too little of the latest activity was recorded to make a filmstrip (a sequence of pictures).",
+            "There are not enough recently recorded events to make a filmstrip (a sequence of pictures).",
             "Repeat the steps that you want to show, then try again.",
         )
     moments, states, frames = (

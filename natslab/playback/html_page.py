@@ -324,7 +324,8 @@ def renderer_script() -> str:
         return (STATIC / "page.js").read_text(encoding="utf-8").strip().replace("</", "<\\/")
     except OSError:
         raise LabError(
-            "The JavaScript renderer has not been built.", "In a checkout, build it with: pip install -e ."
+            "The JavaScript renderer has not been built.",
+            "If you are working in a source checkout, build it by running: pip install -e .",
         ) from None
 
 

@@ -156,7 +156,7 @@ class Block(Recording):
         if not self._ended:
             raise LabError(
                 "This recording is still in progress.",
-                "To end it, leave the with block or run: %natslab record off",
+                "To end it, exit the `with` block or run `%natslab record off`.",
             )
         return self._tape
 

@@ -32,7 +32,10 @@ def current_svg(model: str) -> str:
     """
     widget = _widgets.get(model)
     if widget is None:
-        raise CommandError("This live view belongs to an earlier kernel session.", "Run its cell again.")
+        raise CommandError(
+            "This live view belongs to an earlier kernel session.",
+            "Run the cell that created the view again.",
+        )
     return to_svg(widget.player.scene(mode="paused"), patterns=False)
 
 

@@ -202,7 +202,7 @@ class Tape:
             if not self._journal.is_open:
                 raise LabError(
                     "This tape (event log) can no longer be saved because it has been closed.",
-                    "Save a tape before you stop its lab.",
+                    "Next time, save the tape before you stop the lab.",
                 )
             head = _Head(
                 FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign,
@@ -247,7 +247,8 @@ class Tape:
             head, damaged = _Head(FORMAT, 0.0, "lab", natslab="unknown"), [1]
         if head is None:
             raise LabError(
-                f"{source} is not a natslab tape (a saved event log).", "Save one with: %natslab save FILE"
+                f"{source} is not a natslab tape (a saved event log).",
+                "To create a tape file, run: %natslab save FILE",
             )
         if head.format != FORMAT:
             raise LabError(
@@ -272,15 +273,15 @@ class Tape:
                     break
                 if _UNKNOWN.match(str(e)):
                     raise LabError(
-                        f"{source} cannot be read because this version of natslab does not recognise line "
-                        f"{number}.",
+                        f"{source} cannot be read because line {number} is in a format that this version "
+                        "of natslab does not recognise.",
                         "Open it with the version of natslab that saved it.",
                     ) from None
                 damaged.append(number)
                 if len(damaged) > MAX_DAMAGED_LINES:
                     raise LabError(
                         f"{source} cannot be read: more than {MAX_DAMAGED_LINES:,} of its lines are damaged.",
-                        "Copy or save it again.",
+                        "Get a new copy of the file, or save the tape again.",
                     ) from None
                 continue
             count += 1

@@ -141,7 +141,8 @@ class Drill:
                 if time.monotonic() >= deadline:
                     raise ClientError(
                         f"No stream responded on {self.subject} within {self._within:g} s ({e}).",
-                        "Check that a stream captures that subject and has a leader: %js stream report",
+                        "To check that a stream captures that subject and has a leader, run: %js stream "
+                        "report",
                     ) from None
             await asyncio.sleep(0.05)
 
@@ -157,7 +158,7 @@ def compare(*drills: Drill) -> Text:
         if drill.downtime is None:
             raise ClientError(
                 f"The drill {drill.name} has no results yet.",
-                "Simulate an outage first: with drill.outage(): …",
+                "Simulate an outage first by running your code inside a `with drill.outage():` block.",
             )
     figures: dict[str, list[tuple[float, str]]] = {
         "Acknowledged messages that are lost (RPO)": [(d.lost, f"{d.lost} of {d.acked}") for d in drills],

@@ -38,8 +38,7 @@ class Patient:
             self._clinic.patient.lab.down()
         if session.lab is not None:
             raise LabError(
-                "A clinic patient (a troubleshooting exercise) needs its own lab, but another lab is "
-                "already running.",
+                "This troubleshooting exercise needs its own lab, but another lab is already running.",
                 "Stop that lab first with `%natslab down`.",
             )
         self.seed, self.disease = seed, disease_of(seed)
@@ -62,8 +61,8 @@ class Patient:
         """Return the current session's patient. Raises LabError if there is none."""
         if (patient := current_session().state(_Clinic).patient) is None:
             raise LabError(
-                "No patient is running. A patient is a lab with a hidden fault for you to diagnose.",
-                "Start one with `%natslab clinic admit`.",
+                "No troubleshooting exercise is running.",
+                "To start a lab with a hidden fault for you to diagnose, run `%natslab clinic admit`.",
             )
         return patient
 
@@ -98,8 +97,8 @@ class Patient:
         """
         if (program := self.programs.get(name)) is None:
             raise CommandError(
-                f"This clinic exercise has no program named {name[:60]!r}.",
-                "List its programs with `%natslab clinic programs`.",
+                f"This troubleshooting exercise has no client program named {name[:60]!r}.",
+                "To list its programs, run `%natslab clinic programs`.",
             )
         for key, value in settings.items():
             if key not in program.settings and key != "inbox_prefix":

@@ -203,7 +203,7 @@ class Pipeline(Team):
                     if leads and (stream["name"], consumer["name"]) == (self.stream, self.consumer):
                         return stream, consumer
         raise LabError(
-            f"No server reports a consumer called {self.consumer} on stream {self.stream}.",
+            f"None of the servers reports having a consumer called {self.consumer} on stream {self.stream}.",
             "Run `%natslab doctor` to find out why.",
         )
 

@@ -91,7 +91,8 @@ class DockedView:
                 return DEFAULT_SESSION.require_lab()
         if (attached := DEFAULT_SESSION.attached) is None or attached.name != self._attached:
             raise LabError(
-                f"natslab is no longer attached to {self._attached}.", "Attach it again: %natslab attach"
+                f"natslab is no longer attached to {self._attached}.",
+                "To attach to it again, run: %natslab attach",
             )
         return attached
 

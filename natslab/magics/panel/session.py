@@ -412,7 +412,7 @@ def _find_target(started: object) -> Attached | None:
         return None
     raise LabError(
         "This action applies to a lab or attached system that is no longer available.",
-        "Check the current state in the panel.",
+        "Check the panel to see what is currently available.",
     )
 
 

@@ -102,8 +102,8 @@ class Accounts:
                 raise LabError(
                     f"The account {name} cannot be removed because it still has streams: "
                     f"{join_names(streams)}.",
-                    f"Delete them first as a user of that account: %js stream rm {quoted(streams[0])} -f "
-                    "--user NAME",
+                    "Delete the streams first, as a user of that account. For example, run: %js stream rm "
+                    f"{quoted(streams[0])} -f --user NAME",
                 )
             for account in list(accounts.values()):
                 # Drop exports to this account alone: with an empty `to` they would become public.
@@ -140,7 +140,8 @@ class Accounts:
                 raise LabError(
                     f"User {name} already exists in account {current}, and a user can belong to only one "
                     "account.",
-                    f"Choose another name, or remove the user first: %natslab user rm {name}",
+                    "Choose another name, or first remove the existing user by running: %natslab user rm "
+                    f"{name}",
                 )
             user = self.credentials.issue(
                 User(name, register_secret(secrets.token_hex(16)), *rules, allow_responses)
@@ -208,7 +209,9 @@ class Accounts:
                 "Use the same * and > wildcards in both.",
             )
         if account == source:
-            raise LabError("An account cannot import from itself.", "Specify the exporting account.")
+            raise LabError(
+                "An account cannot import from itself.", "Specify a different account to import from."
+            )
         async with self._transaction() as accounts:
             importer = self._get_tenant(account)
             kind = tenancy.find_export(self._get_tenant(source), subject, account).kind
@@ -262,11 +265,13 @@ class Accounts:
     def _get_tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
         if name in (SYS, LAB):
-            raise LabError(f"The account {name} is reserved by the lab.", available_hint(self.tenants))
+            raise LabError(
+                f"The account name {name} is reserved for natslab's own use.", available_hint(self.tenants)
+            )
         if name not in self._accounts:
             raise LabError(
                 f"There is no account called {name[:60]!r}.",
-                f"{available_hint(self.tenants)} Add one: %natslab account add NAME",
+                f"{available_hint(self.tenants)} To add an account, run: %natslab account add NAME",
             )
         return self._accounts[name]
 

@@ -145,8 +145,7 @@ async def _try_reload(server: Server, new: Settings) -> bool:
         await uninterrupted(server.start())
         raise ServerError(
             f"Server {server.name} crashed while reloading this configuration.",
-            "It was restarted with its previous configuration, but streams that it held only in memory "
-            "were lost.",
+            "It was restarted with its previous configuration, but its in-memory streams were lost.",
         ) from None
     return True
 

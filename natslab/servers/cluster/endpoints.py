@@ -54,7 +54,7 @@ class Endpoint:
         if not servers:
             raise LabError(
                 f"This lab has no {self._block} listener.",
-                f"Start a lab that has one: %natslab down, then %natslab up --{self._block}",
+                f"To start a lab that has one, run `%natslab down` and then `%natslab up --{self._block}`.",
             )
         return min(servers, key=lambda server: server.state != "up")
 
@@ -134,7 +134,7 @@ class Mqtt(Endpoint):
         except OSError:
             raise ClientError(
                 "The MQTT listener is not responding.",
-                "Check that the server is running with %natslab status.",
+                "To check that the server is running, run: %natslab status",
             ) from None
         client = MqttClient(name, *streams)
         try:

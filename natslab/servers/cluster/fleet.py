@@ -166,7 +166,7 @@ class Fleet(ServerGroup):
     async def token_server(self) -> TokenServer:
         """Return the token server, starting it if it is not running. Raises LabError if the lab is down."""
         if self._stopped:
-            raise LabError("This lab is down.", "Start one: %natslab up")
+            raise LabError("This lab is not running.", "To start a lab, run: %natslab up")
         self._token_server = self._token_server or TokenServer(
             self._program, self._supervisor, self.folder / ".gate"
         )

@@ -35,8 +35,8 @@ async def find_meta_group(fleet: Fleet) -> RaftGroup:
     names = [name for members in fleet.topology.clusters.values() for name in members]
     if not names:
         raise LabError(
-            "A standalone server has no meta group.",
-            "Start a cluster: %natslab down, then %natslab up --servers 3",
+            "A standalone server has no JetStream meta group.",
+            "To start a cluster, run `%natslab down` and then `%natslab up --servers 3`.",
         )
     reports = await _query_all(fleet, filter_running(fleet, names), "raftz")
     claims = [
@@ -87,8 +87,8 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
         if absent:
             raise LabError(
                 f"No running server has a stream called {stream!r}.",
-                f"{join_names(absent)} {'is' if len(absent) == 1 else 'are'} down or frozen. Check with "
-                "%natslab status.",
+                f"{join_names(absent)} {('is' if len(absent) == 1 else 'are')} down or frozen. To check "
+                "the servers, run: %natslab status",
             )
         hint = (
             available_hint(sorted(stream_names))
@@ -99,7 +99,7 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
     if not claims:
         raise LabError(
             f"{stream} has no consumer called {consumer!r}.",
-            f"List its consumers: {command('%js consumer ls', stream)}",
+            f"To list its consumers, run: {command('%js consumer ls', stream)}",
         )
     if len({domain for *_, domain in claims}) > 1:
         domains = join_names(sorted({domain for *_, domain in claims}))

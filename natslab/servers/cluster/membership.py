@@ -35,10 +35,13 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
     if not old.clusters and not old.hubs:
         raise LabError(
             f"{old.names[0]} is a standalone server, so there is no cluster for another server to join.",
-            "Start a clustered lab instead: %natslab down, then %natslab up --cluster",
+            "To start a clustered lab instead, run `%natslab down` and then `%natslab up --cluster`.",
         )
     if len(old.names) >= MAX_SERVERS:
-        raise LabError(f"This lab already has the maximum of {len(old.names)} servers.", "Remove one first.")
+        raise LabError(
+            f"This lab already has the maximum of {len(old.names)} servers.",
+            "Remove a server before adding another.",
+        )
     if cluster is not None and cluster not in old.clusters:
         raise LabError(f"There is no cluster called {cluster!r}.", available_hint(old.clusters))
     # In a lab with leafnodes, a named server becomes a leafnode unless a cluster is given.
@@ -221,7 +224,7 @@ def _no_leader_error(name: str, action: str = "be removed", task: str = "remove 
     """Return the error that server `name` cannot `action` because no meta leader could do `task`."""
     return LabError(
         f"{name} cannot {action} now because JetStream has no meta leader to {task}.",
-        "A majority of the servers must be up and connected. Check with %natslab status.",
+        "A majority of the servers must be up and connected. To check their state, run: %natslab status",
     )
 
 

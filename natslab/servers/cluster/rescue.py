@@ -25,7 +25,7 @@ def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     if len(fleet.topology.clusters) != 1:
         raise LabError(
             "The rescue command requires a lab with exactly one cluster.",
-            "Start one: %natslab up --servers 3",
+            "To start such a lab, run: %natslab up --servers 3",
         )
     (members,) = fleet.topology.clusters.values()
     dead = [name for name in members if fleet.servers[name].state == "down"]
@@ -33,16 +33,17 @@ def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     if not survivors:
         raise LabError(
             "All servers in the cluster are down, so there is nothing to rescue.",
-            f"Restart one: %natslab restart {dead[0]}",
+            f"Restart one of the servers first, for example: %natslab restart {dead[0]}",
         )
     reachable = reachable_from(survivors[0], server_states(fleet), link_states(fleet))
     if unreachable := [
         name for name in survivors if name not in reachable or fleet.servers[name].state != "up"
     ]:
         raise LabError(
-            f"An unreachable server may still be running, so a rescue without {join_names(unreachable)} "
-            "could result in two leaders.",
-            "Heal the links, or thaw or kill the servers first. Check their state with %natslab status.",
+            f"Rescuing the cluster without {join_names(unreachable)} could result in two leaders, because "
+            "an unreachable server may still be running.",
+            "First restore the network links (heal), resume any frozen servers (thaw), or kill the "
+            "unreachable servers. To check their state, run: %natslab status",
         )
     if len(survivors) > len(dead):
         raise LabError(
@@ -78,7 +79,7 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
         if any(meta_info and "quorum_needed" not in meta_info for meta_info in reports):
             raise LabError(
                 "The rescue command requires nats-server 2.15.",
-                "Restart one of the stopped servers instead: %natslab restart SERVER",
+                "Instead, restart one of the stopped servers by running: %natslab restart SERVER",
             )
         lowered = all(meta_info and meta_info["quorum_needed"] <= len(survivors) for meta_info in reports)
         if lowered and all(meta_info.get("leader") in survivors for meta_info in reports):
@@ -90,5 +91,5 @@ async def _force_election(fleet: Fleet, survivors: list[str]) -> None:
         await asyncio.sleep(_POLL_INTERVAL)
     raise LabError(
         "The surviving servers did not elect a leader, so no server was removed.",
-        f"Check the log for the cause: %natslab log {survivors[0]}",
+        f"To look for the cause in the server log, run: %natslab log {survivors[0]}",
     )

@@ -36,14 +36,14 @@ def check_servers(fleet: ServerGroup, operator: LabOperator | None) -> None:
         if server.state not in ("up", "down") or (operator and not running_servers(fleet)):
             verb = "thaw" if server.state == "frozen" else "restart"
             raise ServerError(
-                f"Server {server.name} is {server.state} and would miss the change.",
-                f"Run this first: %natslab {verb} {server.name}",
+                f"Server {server.name} is {server.state}, so it would not receive this change.",
+                f"Run `%natslab {verb} {server.name}`, then try again.",
             )
         if server.has_custom_text and not operator:
             raise ServerError(
                 f"Server {server.name} is running a configuration that you wrote, and this change would "
                 "replace it.",
-                "Make the change in that configuration with %%natslab reload.",
+                "Edit your configuration instead, and apply it with %%natslab reload.",
             )
 
 

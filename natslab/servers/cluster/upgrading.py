@@ -54,7 +54,7 @@ async def upgrade(
         raise LabError(
             f"nats-server {resolved} requires the leafnode hub to advertise an address, but this lab's hub "
             "does not.",
-            "Start a new lab with --version, which configures the hub to advertise one.",
+            "Start a new lab with the --version flag, so that the hub is configured to advertise an address.",
         )
     result = Upgraded(name, server.version, resolved)
     if resolved != server.version or server.state != "up":
@@ -128,10 +128,10 @@ def _check_safe(plan: Upgraded, absent: list[str]) -> None:
     if plan.unsupported:
         level = API_LEVELS[major_minor(plan.version)]
         raise LabError(
-            f"nats-server {plan.version} has API level {level}, which is too low for "
+            f"nats-server {plan.version} supports JetStream API level {level}, which is too low for "
             f"{join_names(plan.unsupported)}.",
-            f"List what would go offline with `%nats server report downgrade {level}`, or add --force to "
-            "continue anyway.",
+            f"To see what would go offline, run `%nats server report downgrade {level}`. To continue "
+            "anyway, add --force.",
         )
     if plan.lost:
         raise LabError(

@@ -84,7 +84,7 @@ class ConfinedSettings:
                 raise LabError(
                     f"{trust_keys[0]} requires operator mode, but this lab defines its users in the server "
                     "configuration.",
-                    "Start a lab in operator mode: %natslab up --auth jwt",
+                    "To start a lab in operator mode, run: %natslab up --auth jwt",
                 )
             return
         if trust_keys:
@@ -95,7 +95,8 @@ class ConfinedSettings:
             if self.settings.get(name):
                 raise LabError(
                     f"In operator mode, {name} are defined in JWTs and not in the server configuration.",
-                    "Change them with %nats auth account, then push the account.",
+                    "Change them with `%nats auth account`, then push the updated account JWT to the "
+                    "servers.",
                 )
 
     def _fit_accounts(self) -> None:

@@ -46,6 +46,6 @@ def validate_origins(value: str | Iterable[str]) -> tuple[str, ...]:
         if not _ORIGIN.fullmatch(origin):
             raise LabError(
                 f"{origin[:80]!r} is not a valid origin.",
-                "Specify the scheme, host and port, without a path or wildcard: http://localhost:8888",
+                "Specify the scheme, host and port, without a path or wildcard, as in http://localhost:8888",
             )
     return entries

@@ -32,7 +32,7 @@ def _check_encodable(text: str) -> None:
         text.encode("utf-8")
     except UnicodeEncodeError:
         raise LabError(
-            f"{text!r} is not valid Unicode text.", "Remove or replace the incomplete characters."
+            f"{text!r} is not valid Unicode text.", "Remove or replace the invalid characters."
         ) from None
 
 

@@ -177,7 +177,7 @@ class Config:
         if self.trust:
             raise LabError(
                 "In operator mode, accounts are defined in JWTs and not in the server configuration.",
-                "Change the account with %nats auth account, then push it.",
+                "Change the account with `%nats auth account`, then push its updated JWT to the servers.",
             )
         accounts = [account if old.name == account.name else old for old in self.accounts]
         if account not in accounts:

@@ -39,12 +39,13 @@ def check_name(name: str, kind: str) -> None:
     if kind == "user" and name in ALIASABLE:
         raise LabError(
             f"The user name {name} is reserved, because --user {name} logs in as the lab's built-in user.",
-            f"Choose another name, or define your own {name} with a password in %%natslab conf: accounts "
-            f"{{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
+            f"Choose another name, or use %%natslab conf to define your own user called {name} with a "
+            f"password, like this: accounts {{ SHOP {{ users: [{{user: {name}, password: SECRET}}] }} }}",
         )
     if name.upper() in BUILTIN_ACCOUNTS if kind == "account" else _RESERVED_USER.fullmatch(name.lower()):
         raise LabError(
-            f"The {kind} name {name} is reserved by the lab.", f"Choose another name, for example {example}."
+            f"The {kind} name {name} is reserved for natslab's own use.",
+            f"Choose another name, for example {example}.",
         )
 
 
@@ -65,12 +66,13 @@ def find_export(exporter: Account, subject: str, importer: str, kind: str = "") 
         )
         raise LabError(
             f"{exporter.name} exports {export.subject} only to {join_names(export.to)}, not to {importer}.",
-            f"Extend the export first: %natslab account export {exporter.name} '{export.subject}'{flags}",
+            f"To make the export available to {importer} too, run: %natslab account export {exporter.name} "
+            f"'{export.subject}'{flags}",
         )
     only = f" (it exports only {join_names(export.subject for export in offered)})" if offered else ""
     raise LabError(
         f"{exporter.name} does not export {subject}{only}.",
-        f"Export it first: %natslab account export {exporter.name} '{subject}'",
+        f"To export it, run: %natslab account export {exporter.name} '{subject}'",
     )
 
 
@@ -86,8 +88,8 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
             except (KeyError, LabError):
                 raise LabError(
                     f"{account.name} still imports {imp.subject} from {imp.account}.",
-                    f"Remove the import first: %natslab account import {account.name} '{imp.subject}' "
-                    f"--from {imp.account} --rm",
+                    f"Remove the import first by running: %natslab account import {account.name} "
+                    f"'{imp.subject}' --from {imp.account} --rm",
                 ) from None
     for account in accounts.values():
         for imp in account.imports:

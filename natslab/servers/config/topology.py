@@ -98,7 +98,8 @@ class Topology:
             mode = "in operator mode" if self.auth == "jwt" else "with an auth callout"
             raise LabError(
                 f"A lab with leafnodes cannot run {mode}.",
-                f"Omit --auth, or use a cluster instead: %natslab up --servers 3 --auth {self.auth}",
+                "Omit --auth, or start a cluster instead by running: %natslab up --servers 3 --auth "
+                f"{self.auth}",
             )
 
     @property
@@ -243,7 +244,10 @@ class Topology:
 
 def _no_dial_port(type: LinkType, a: str, b: str) -> int:
     """Always raise LabError: the default `dial`, for topologies without links."""
-    raise LabError(f"No port is configured for {a} to connect to {b}.", "Specify the ports.")
+    raise LabError(
+        f"No port is configured for {a} to connect to {b}.",
+        "Specify the ports that the servers use to connect to each other.",
+    )
 
 
 def single(**options: object) -> Topology:
@@ -261,8 +265,8 @@ def cluster(
     if not 1 <= servers <= MAX_SERVERS:
         raise LabError(
             f"A lab cannot run a cluster of {servers} servers.",
-            f"Use between 1 and {MAX_SERVERS} servers. The usual size is 3, or 5 to tolerate two "
-            "simultaneous failures.",
+            f"Use between 1 and {MAX_SERVERS} servers. A typical cluster has 3 servers, or 5 if it must "
+            "tolerate two simultaneous failures.",
         )
     names = tuple(f"n{i}" for i in range(1, servers + 1))
     return _make_topology(names, options, clusters={name: names}, wires=wires)
@@ -274,18 +278,21 @@ def supercluster(sizes: Mapping[str, int], *, wires: bool = True, **options: obj
     `{"EAST": 3, "WEST": 3}` gives the servers EAST-n1, EAST-n2, and so on.
     """
     if len(sizes) < 2:
-        raise LabError("A supercluster needs at least two clusters.", "For example: EAST=3 WEST=3")
+        raise LabError(
+            "A supercluster needs at least two clusters.",
+            "Specify the name and size of each cluster, for example: EAST=3 WEST=3",
+        )
     for name, size in sizes.items():
         _check_name(name, "cluster")
         if size < 1:
             raise LabError(
                 f"A cluster cannot have {size} servers.",
-                f"Give {name} at least one server, for example 1 or 3.",
+                f"Give cluster {name} at least one server.",
             )
     if sum(sizes.values()) > MAX_SERVERS:
         raise LabError(
             f"A lab cannot have {sum(sizes.values())} servers.",
-            f"Use at most {MAX_SERVERS} in total.",
+            f"Use at most {MAX_SERVERS} servers in total.",
         )
     clusters = {name: tuple(f"{name}-n{i}" for i in range(1, size + 1)) for name, size in sizes.items()}
     names = tuple(itertools.chain.from_iterable(clusters.values()))
@@ -306,17 +313,21 @@ def leafnodes(
     """
     names = (hub, *edges)
     if not edges:
-        raise LabError("A hub needs at least one leafnode.", "Add a leafnode name after the hub: hub edge1")
+        raise LabError(
+            "A hub needs at least one leafnode.",
+            "List at least one leafnode name after the hub's name, for example: hub edge1",
+        )
     for name in names:
         _check_name(name, "server")
     hubs = tuple(f"n{i}" for i in range(1, servers + 1)) if servers > 1 else (hub,)
     if len({*names, *hubs}) < len({*hubs, hub}) + len(edges):
         raise LabError(
-            "Two servers cannot have the same name.", "Give each server a unique name: hub edge1 edge2"
+            "Two servers cannot have the same name.",
+            "Give each server a unique name, for example: hub edge1 edge2",
         )
     names = (*hubs, *edges)
     if len(names) > MAX_SERVERS:
-        raise LabError(f"A lab cannot have {len(names)} servers.", f"Use at most {MAX_SERVERS}.")
+        raise LabError(f"A lab cannot have {len(names)} servers.", f"Use at most {MAX_SERVERS} servers.")
     clusters = {hub: hubs} if servers > 1 else {}
     return _make_topology(names, options, clusters=clusters, hubs=dict.fromkeys(edges, hubs), wires=wires)
 

@@ -229,7 +229,7 @@ class Server:
             self.program = old
             await self.restart()
             raise ServerError(
-                e.what, f"The server is running {self.version} again. Choose another version."
+                e.what, f"The server is back on version {self.version}. Choose another version."
             ) from None
 
     async def reload(self, new: Config | str | None = None, *, overlay: Settings | None = None) -> None:
@@ -528,7 +528,7 @@ class Server:
         except TimeoutError:
             raise ServerError(
                 f"Server {self.name} is still {_STATE_PHRASES[self.state]} after {timeout:.0f} s.",
-                f"Stop it immediately with `%natslab kill {self.name}`.",
+                f"To stop it immediately, run `%natslab kill {self.name}`.",
             ) from None
 
     def _on_process_event(self, event: str, code: int) -> None:
@@ -590,8 +590,8 @@ class Server:
                 await self._signal(signal.SIGHUP)
                 if overlay is not None:
                     raise ServerError(
-                        f"{self.name} stopped responding with this configuration, so the change was rolled "
-                        "back.",
+                        f"Server {self.name} stopped responding after this configuration was applied, so "
+                        "the change was rolled back.",
                         "The configuration must not block natslab's own connections to the server. Set "
                         "limits on an account instead.",
                     ) from None

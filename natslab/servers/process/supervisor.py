@@ -109,7 +109,7 @@ class Supervisor:
             owner = "this notebook" if holder == self._owner_pid else f"process {holder or 'unknown'}"
             raise LabError(
                 f"The store folder {store} is in use by another lab, which is running in {owner}.",
-                "Run `%natslab down` there first, or use another folder.",
+                "Stop that lab first with `%natslab down`, or use another folder.",
             )
 
     async def unlock(self, store: Path) -> None:

@@ -142,7 +142,10 @@ class ProxyProcess(asyncio.BufferedProtocol):
                 subject = (
                     "The link" if link is None else f"{link.description[0].upper()}{link.description[1:]}"
                 )
-                raise LabError(f"{subject} no longer exists.", "Check the lab with %natslab status.")
+                raise LabError(
+                    f"{subject} no longer exists.",
+                    "To see the current state of the lab, run: %natslab status",
+                )
             if self._transport is None:
                 await self._start()
         self._last_request_id += 1
@@ -260,7 +263,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
                 reply.set_exception(
                     ServerError(
                         "The proxy process for this lab's server links has died.",
-                        "A new one is starting. Try again.",
+                        "A new proxy process is starting. Try again in a moment.",
                     )
                 )
         for link in tuple(self._link_ids):

@@ -78,7 +78,10 @@ class Wiring:
             return match
         self.links_of()
         if a == b:
-            raise LabError(f"There is no link between {a} and itself.", "Specify two different servers.")
+            raise LabError(
+                f"{a} was specified as both ends of the link.",
+                "A link connects two different servers, so change one of the names.",
+            )
         peers = [link.b if link.a == a else link.a for link in self.links_of(LinkEnd.for_server(a))]
         raise LabError(f"There is no link between {a} and {b}.", f"{a} is linked to {join_names(peers)}.")
 
@@ -89,8 +92,8 @@ class Wiring:
         self.links_of()
         if a == b:
             raise LabError(
-                f"There are no links between {a.name} and itself.",
-                "Specify two different clusters, or a cluster and a server.",
+                f"{a.name} was specified as both ends of the link.",
+                "Use two different clusters, or a cluster and a server.",
             )
         links = [
             link for (x, y), link in self.links.items() if (a.has(x) and b.has(y)) or (a.has(y) and b.has(x))
@@ -98,7 +101,7 @@ class Wiring:
         if not links:
             raise LabError(
                 f"There is no link between {a.name} and {b.name}.",
-                "See the links with %natslab view topology.",
+                "To see which links exist, run: %natslab view topology",
             )
         return links
 
@@ -133,7 +136,7 @@ class Wiring:
         if not faulty:
             raise LabError(
                 f"{_describe_links(links, ends)} is intact, so there is nothing to heal.",
-                "Check the lab with %natslab status.",
+                "To see the current state of the lab, run: %natslab status",
             )
         for link in faulty:
             await link.heal()
@@ -151,7 +154,10 @@ class Wiring:
         if not targets:
             state = links[0].state
             heal = " ".join(["%natslab heal", *(end.name for end in ends)])
-            raise LabError(f"{_describe_links(links, ends)} is already {state}.", f"Heal it first: {heal}")
+            raise LabError(
+                f"{_describe_links(links, ends)} is already {state}.",
+                f"To restore normal traffic first, run: {heal}",
+            )
         for link in targets:
             await action(link)
         return targets

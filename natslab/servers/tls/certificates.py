@@ -203,7 +203,8 @@ class Certificates:
             )
         if not self._folder.parent.is_dir():
             raise LabError(
-                "This lab is down, and its certificates have been deleted.", "Start one: %natslab up --tls"
+                "This lab has been stopped, and its certificates have been deleted.",
+                "To start a new lab with TLS, run: %natslab up --tls",
             )
         disk.make_folder(self._folder / kind)
         return self._folder / kind / f"{name}.pem", self._folder / kind / f"{name}.key"

@@ -87,7 +87,7 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
     if len(without) > _MAX_PERMISSIONS:
         raise LabError(
             f"{client} would need {len(without)} permissions, which is more than natslab can verify.",
-            "Give its subjects a common prefix, and allow that prefix with a wildcard.",
+            "Give the client's subjects a common prefix, and allow that prefix with a wildcard.",
         )
 
     async def works(trial: Trial) -> bool:
@@ -101,8 +101,8 @@ async def derive_needs(client: str, usage: Usage) -> Needs:
             raise LabError(
                 f"The server still rejects some of {client}'s operations, even when every recorded subject "
                 "is allowed.",
-                "Close the client, then run it again from the start under another name so that it is "
-                "recorded afresh.",
+                "Close the client, then rerun it under another name so that natslab records its "
+                "operations from the start.",
             )
         spare = [name for name, trial in zip(without, others, strict=True) if await works(trial)]
     return Needs(client, minimal, without, spare, _notes(client, usage))

@@ -190,7 +190,8 @@ class Authorization:
         ]
         if not lacking:
             raise LabError(
-                f"There is no permissions violation to fix for user {user}.",
+                f"natslab has not recorded a permissions violation for user {user}, so there is nothing to "
+                "fix.",
                 "Run the failing operation first, so that natslab can record the violation.",
             )
         if not lab_user.editable:

@@ -66,17 +66,17 @@ class Observer:
             prefix = self._inbox.rpartition(".")[0]
             raise ClientError(
                 f"This user is not allowed to subscribe to {prefix}.>, so natslab cannot receive replies.",
-                "Pass an allowed prefix with --inbox-prefix, or see the example users in %natslab attach "
-                "--help",
+                "Use --inbox-prefix to specify a prefix that the user can subscribe to. For example user "
+                "configurations, run: %natslab attach --help",
             )
         identifying = asyncio.ensure_future(self._identify())
         try:
             if await self._flush_and_check():
                 raise ClientError(
-                    f"This user is not allowed to publish to {USER_INFO}. natslab needs that request to "
-                    "succeed before it sends any others.",
-                    "Ask your administrator for a read-only user. The configuration is shown in %natslab "
-                    "attach --help",
+                    f"This user is not allowed to publish to {USER_INFO}, which natslab must query before "
+                    "it sends any other request.",
+                    "Ask your administrator for a read-only user. To see the required configuration, run: "
+                    "%natslab attach --help",
                 )
             await identifying
         finally:

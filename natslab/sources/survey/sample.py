@@ -80,7 +80,8 @@ def _validate_patterns(account: Observer, patterns: Sequence[str]) -> list[str]:
             raise CommandError(
                 f"Subscribing to {pattern} would capture other clients' replies or the server's system "
                 "subjects.",
-                "Start the subject with one of your application's prefixes: %natslab sample 'orders.>'",
+                "Use a subject that starts with one of your application's prefixes, for example: %natslab "
+                "sample 'orders.>'",
             )
         if any(overlaps(pattern, earlier) for earlier in patterns[:i]):
             raise CommandError(
@@ -111,7 +112,7 @@ def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) ->
         raise CommandError(
             "natslab cannot choose subjects to sample, because it found no suitable subscriptions or "
             "streams.",
-            "Specify the subjects: %natslab sample 'orders.>'",
+            "Specify the subjects yourself, for example: %natslab sample 'orders.>'",
         )
     allowed = [prefix for prefix in prefixes if account.may(prefix, "subscribe")]
     return _validate_patterns(account, sorted(allowed[:MAX_PREFIXES]) or prefixes)
@@ -128,13 +129,14 @@ async def _fetch_interest(account: Observer, system: Observer | None, poll: Poll
     replies = await connections.request_connz(observer, pager, PollResult(), body)
     if pager.omitted:
         raise ClientError(
-            f"A sample could wrongly report subjects as having no subscriber. {pager.omitted[0]}"
+            "Sampling was not started, because it could wrongly report that some subjects have no "
+            f"subscribers. {pager.omitted[0]}"
         )
     if len(replies) < (1 if system else connections.min_server_count(account)):
         raise ClientError(
-            "Not every server reports its subscriptions to this user, so a sample could wrongly report "
-            "subjects as having no subscriber.",
-            "Attach with system account credentials too: --system CONTEXT",
+            "This user cannot see the subscriptions on every server, so sampling could wrongly report "
+            "that some subjects have no subscribers.",
+            "Attach again, and add --system CONTEXT to provide system account credentials.",
         )
     return {
         sub["subject"]

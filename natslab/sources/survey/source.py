@@ -214,7 +214,7 @@ async def start_lab_survey(fleet: Fleet, tape: Tape) -> Survey:
         await asyncio.wait_for(observer.start(system=True), TIMEOUT)
     except (TimeoutError, nats.errors.Error):
         raise ServerError(
-            "No server in this lab is responding.", "Check the servers with %natslab status."
+            "No server in this lab is responding.", "To check the state of the servers, run: %natslab status"
         ) from None
     survey = Survey(tape, observer, None, every=LAB_POLL_INTERVAL, home=fleet.names.to_key(LEARNER))
     await survey.start()

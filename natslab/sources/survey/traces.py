@@ -95,8 +95,8 @@ class TraceEvents:
         ):
             raise CommandError(
                 f"{subject[:60]!r} is not a valid trace destination.",
-                "Use the dest subject from the account's msg_trace setting, without wildcards: --traces "
-                "ops.trace",
+                "Use the dest subject from the account's msg_trace setting, without wildcards, for "
+                "example: --traces ops.trace",
             )
         if account is None:
             raise ClientError(
