@@ -41,11 +41,12 @@ async def backup(
         streams = await list_streams(api, None, unavailable)
         if unavailable and not force:
             raise ClientError(
-                f"{join_names(unavailable)} cannot be backed up until a leader is elected.",
+                f"{join_names(unavailable)} cannot be backed up until "
+                f"{'it has' if len(unavailable) == 1 else 'each has'} an elected leader.",
                 f"To back up the other streams, run: {command('%nats account backup', target, flags='-f')}",
             )
         if not streams:
-            raise CommandError("This account has no streams.", "Nothing was written.")
+            raise CommandError("This account has no streams to back up.", "No files were written.")
         total = sum(s["state"]["bytes"] for s in streams)
         require_force(
             force,
@@ -92,9 +93,9 @@ async def backup(
 @flag("--cluster", help="place the streams in this cluster")
 @multi_flag("--tag", help="place the streams on servers with this tag")
 async def restore(context: Context, directory: Path, cluster: str | None, tag: tuple[str, ...]) -> Listing:
-    """Restore all streams from an account backup. The streams must not exist yet.
+    """Restore all streams from an account backup. The streams must not already exist.
 
-    If a stream's backup is damaged, that stream is reported and the others are restored.
+    If a stream's backup is damaged, the error is reported and the other streams are still restored.
     """
     failures: list[NatslabError] = []
     folders = _find_backups(directory, failures)
@@ -135,7 +136,7 @@ def _find_backups(directory: Path, failures: list[NatslabError]) -> dict[str, Pa
         raise CommandError(f"The folder {directory} does not exist.", hint)
     folders = sorted(path for path in directory.iterdir() if not path.name.startswith("."))
     if not folders:
-        raise CommandError(f"{directory} is empty.", hint)
+        raise CommandError(f"The folder {directory} is empty.", hint)
     streams: dict[str, Path] = {}
     for path in [path for path in folders if path.is_dir()] or folders:
         try:

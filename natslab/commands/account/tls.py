@@ -39,8 +39,9 @@ async def tls(context: Context, expire_warn: float, ocsp: bool, pem: bool) -> Fa
         connection = writer.get_extra_info("ssl_object") if writer is not None else None
         if connection is None:
             raise ClientError(
-                f"The connection to {context.target_name} does not use TLS.",
-                "Specify the CA to trust with --tlsca ca.pem.",
+                f"The connection to {context.target_name} does not use TLS, so there are no certificates "
+                "to show.",
+                "To connect over TLS, specify the CA certificate to trust, for example --tlsca ca.pem.",
             )
         chain = connection._sslobj.get_verified_chain() or []
     now = datetime.now(UTC)

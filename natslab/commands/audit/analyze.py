@@ -78,7 +78,7 @@ def analyze(
     """Check an audit archive for problems."""
     if (archive is None) == (load is None):
         raise CommandError(
-            "`audit analyze` needs either an archive or a saved analysis (--load).",
+            "`audit analyze` needs either an archive or a saved analysis (--load), but not both.",
             "To create an archive, run: %nats audit gather",
         )
     if save is not None and save.exists() and not force:
@@ -109,12 +109,15 @@ def _load_analysis(path: Path) -> dict[str, Any]:
             Analysis(analysis, sys.maxsize, False).text()  # fails here, not when shown, if a field is missing
             return dict(analysis)
     except OSError as e:
-        raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the file name.") from None
+        raise CommandError(
+            f"{path} cannot be read: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
+        ) from None
     except LimitError as e:
         raise CommandError(f"{path} cannot be read: {e}.", hint) from None
     except (ValueError, KeyError, TypeError, AttributeError):
         pass
-    raise CommandError(f"{path} is not an analysis saved by `audit analyze --save`.", hint)
+    raise CommandError(f"{path} does not contain an analysis saved by `audit analyze --save`.", hint)
 
 
 def _run_checks(archive: AuditArchive, skipped: set[str], problems: list[str]) -> dict[str, Any]:

@@ -157,7 +157,7 @@ def _check_account_limits(archive: AuditArchive, limits: Mapping[str, float]) ->
 
 @_register("CLUSTER_001", units="", memory=1.5)
 def _check_memory_balance(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """Memory usage is similar across the servers of a cluster."""
+    """Memory usage is similar across the servers in a cluster."""
     clusters: dict[_Cluster, dict[str, int]] = {}
     for cluster, server, varz in _server_reports(archive, "VARZ"):
         clusters.setdefault(cluster, {})[server] = int(varz.get("mem") or 0)
@@ -174,7 +174,7 @@ def _check_memory_balance(archive: AuditArchive, limits: Mapping[str, float]) ->
 
 @_register("CLUSTER_002")
 def _check_gateways(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """The servers of a cluster have the same gateways."""
+    """All servers in a cluster have the same gateways."""
     first: dict[_Cluster, tuple[str, set[str]]] = {}
     for cluster, server, gatewayz in _server_reports(archive, "GATEWAYZ"):
         gateways = {
@@ -209,7 +209,7 @@ def _check_cluster_names(archive: AuditArchive, _: Mapping[str, float]) -> Findi
 
 @_register("JETSTREAM_001", last_seq=10)
 def _check_replica_lag(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """No stream replica lags far behind."""
+    """No stream replica lags far behind the others."""
     streams: dict[_Stream, dict[str, int]] = {}
     for key, server, info in _stream_replicas(archive):
         streams.setdefault(key, {})[server] = int(info["state"]["last_seq"])
@@ -303,7 +303,7 @@ def _check_meta_peers(archive: AuditArchive, _: Mapping[str, float]) -> Findings
 
 @_register("META_002")
 def _check_meta_leader(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """All servers follow the same meta leader."""
+    """All servers agree on the meta leader."""
     leaders: dict[_Cluster, dict[str, list[str]]] = {}
     for cluster, server, jsz in _server_reports(archive, "JSZ"):
         if meta := jsz.get("meta_cluster"):
@@ -328,7 +328,7 @@ def _check_server_health(archive: AuditArchive, _: Mapping[str, float]) -> Findi
 
 @_register("SERVER_002")
 def _check_versions(archive: AuditArchive, _: Mapping[str, float]) -> Findings:
-    """All servers have the same version."""
+    """All servers run the same version."""
     versions: dict[str, list[str]] = {}
     for _cluster, server, varz in _server_reports(archive, "VARZ"):
         versions.setdefault(str(varz.get("version")), []).append(server)
@@ -387,7 +387,7 @@ def _check_auth_required(archive: AuditArchive, _: Mapping[str, float]) -> Findi
 
 @_register("SERVER_008", units="", tls_expire_critical=7, tls_expire_warning=30)
 def _check_certificates(archive: AuditArchive, limits: Mapping[str, float]) -> Findings:
-    """No certificate expires soon."""
+    """No certificate is about to expire."""
     has_certs = False
     for _cluster, server, varz in _server_reports(archive, "VARZ"):
         parts = {

@@ -53,7 +53,10 @@ _PROFILES = ("allocs", "heap", "goroutine", "mutex", "threadcreate", "block")
 @switch("--consumers", default=True, help="include the state of each consumer")
 @switch("--details", default=True, help="include subscription and account details")
 async def gather(context: Context, output: Path | None, cluster: str, **flags: Any) -> Facts:
-    """Save monitoring data from all servers to an archive, for `audit analyze` and --archive."""
+    """Save monitoring data from all servers to an archive.
+
+    You can use the archive with `audit analyze` or the --archive flag.
+    """
     now = datetime.datetime.now(datetime.UTC)
     output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
     servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()

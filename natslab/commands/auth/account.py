@@ -91,9 +91,9 @@ _LIMIT_FLAGS = combine_flags(
 def add(
     context: Context, account: str | None, operator: str | None, key: str | None, defaults: bool, **flags: Any
 ) -> ClaimsInfo:
-    """Create an account. Push it afterwards to make it available on the servers."""
+    """Create an account. To make it available on the servers, run `auth account push` afterwards."""
     if account is None:
-        raise CommandError("The account needs a name.", "For example: %nats auth account add TEAM")
+        raise CommandError("An account name is required.", "For example: %nats auth account add TEAM")
     draft = find_operator(operator).draft_account(account, key or "")
     _apply_flags(draft, flags, frozenset(flags))
     _warn_of_unused_flags(draft, context.explicit)
@@ -106,7 +106,7 @@ def add(
 @OPERATOR
 @_LIMIT_FLAGS
 def edit(context: Context, account: str | None, operator: str | None, **flags: Any) -> ClaimsInfo:
-    """Change an account's limits. Push the account afterwards to apply the changes."""
+    """Change an account's limits. To apply the changes on the servers, run `auth account push` afterwards."""
     target = find_account(operator, account)
     had_jetstream = _has_jetstream(target)
     _apply_flags(target, flags, context.explicit)
@@ -189,8 +189,8 @@ def _jetstream_limits(account: Account, tier: str) -> dict[str, Any]:
     tiers = _get_tiers(account)
     if not tier and len(tiers) > 1:
         raise CommandError(
-            f"The account {account.name} has tiered JetStream limits, but no tier was specified.",
-            f"Specify the tier by its replica count, as in --js-tier 3. {available_hint(tiers)}",
+            f"The account {account.name} has tiered JetStream limits, so a tier is required.",
+            f"Specify the tier by its replica count, for example --js-tier 3. {available_hint(tiers)}",
         )
     if not tier:
         return next(iter(tiers.values()), limits)
@@ -222,7 +222,7 @@ def _has_jetstream(account: Account) -> bool:
 @OPERATOR
 @JSON
 def info(context: Context, account: str | None, operator: str | None) -> ClaimsInfo:
-    """Show an account."""
+    """Show an account's details."""
     return _make_result(find_account(operator, account))
 
 
@@ -376,7 +376,7 @@ async def query(context: Context, account: str, output: Path | None, operator: s
     if not token:
         raise CommandError(
             f"The servers have no JWT for the account {local.name}.",
-            f"Push it first: %nats auth account push {quoted(local.name)}",
+            f"To push the account to the servers, run: %nats auth account push {quoted(local.name)}",
         )
     remote = Account(local.path, store.parse(token, "account", "The server's reply"), operator=local.operator)
     if output is not None:

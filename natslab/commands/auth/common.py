@@ -73,7 +73,7 @@ def find_operator(name: str | None) -> Operator:
         name = selected if selected in paths else next(iter(paths)) if len(paths) == 1 else None
         if name is None:
             raise CommandError(
-                "There are several operators, and none is selected.",
+                "There are several operators, but none is selected as the default.",
                 f"{available_hint(paths)} To select one, run: %nats auth operator select NAME",
             )
     if name not in paths:

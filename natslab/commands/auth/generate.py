@@ -30,10 +30,11 @@ _MIN_PASSWORD = 10  # characters, as in the nats CLI
 @flag("--operator", help="trust the accounts of this operator")
 @flag("--port", type=Number(1, 65535), default=4222, show_default=True, help="port for client connections")
 def generate(context: Context, target: Path, source: str | None, operator: str | None, port: int) -> Text:
-    """Generate a configuration for your own server. Run it with nats-server -c TARGET/server.conf.
+    """Generate a configuration for your own server.
 
-    If an operator exists (see nats auth), the server trusts the accounts signed by that operator and accepts
-    pushed account JWTs. Otherwise, the configuration defines a single user.
+    To start the server, run `nats-server -c TARGET/server.conf`. If an operator exists (see `nats auth`), the
+    server trusts the accounts signed by that operator and accepts pushed account JWTs. Otherwise, the
+    configuration defines a single user.
     """
     if source is not None:
         refuse("Configuration bundles are not supported.", "Omit --source.")
@@ -91,11 +92,15 @@ def passwd(context: Context, password_: str | None, cost: int, generate: bool) -
     import bcrypt  # slow to import, and only needed here
 
     if password_ is None and not generate:
-        raise CommandError("No password was given.", "Use --pass TEXT, or --generate for a random password.")
+        raise CommandError(
+            "No password was given.",
+            "Pass a password with --pass TEXT, or use --generate to create a random one.",
+        )
     password = password_ or secrets.token_urlsafe(16)
     if len(password) < _MIN_PASSWORD:
         raise CommandError(
-            f"The password is too short ({len(password)} of the required {_MIN_PASSWORD} characters).",
+            f"The password must be at least {_MIN_PASSWORD} characters long, but it has only "
+            f"{len(password)}.",
             "Choose a longer password.",
         )
     if len(password.encode()) > 72:

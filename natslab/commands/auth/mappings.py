@@ -116,7 +116,8 @@ def _read_mappings(path: Path) -> dict[str, list[dict[str, Any]]]:
         }
     except OSError as e:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check the file name."
+            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
         ) from None
     except LimitError as e:
         raise CommandError(

@@ -39,7 +39,10 @@ class Secret(Text):
 @flag("--entropy", type=FILE, help="ignored: the operating system's random source is always used")
 @flag("--output", type=FILE, help="write the key to this file")
 def gen(context: Context, type: str, public: bool, entropy: Path | None, output: Path | None) -> Text:
-    """Generate an NKey. The seed is secret, so a notebook never shows it; save it with --output."""
+    """Generate an NKey.
+
+    The seed is secret and is never shown in a notebook, so use --output to save it to a file.
+    """
     seed = keys.generate_seed("curve" if type == "x25519" else type)
     text = "\n".join([seed, *([keys.public_key(seed)] if public else [])])
     if output is not None:
@@ -93,7 +96,7 @@ def verify(context: Context, file: Path, signature: Path, key: Path) -> Text:
 @flag("--output", type=FILE, help="write the encrypted data to this file")
 @switch("--b64", default=True, help="encode the output as base64 (the default)")
 def seal(context: Context, file: Path, key: Path, recipient: str, output: Path | None, b64: bool) -> Text:
-    """Encrypt a file for one recipient, using curve keys."""
+    """Encrypt a file for one recipient, using curve (X25519) keys."""
     sealed = keys.seal(_read_key(key), _read_file(file), recipient)
     return _write_or_show(base64.b64encode(sealed) if b64 else sealed, output)
 
@@ -112,7 +115,7 @@ def seal(context: Context, file: Path, key: Path, recipient: str, output: Path |
 @flag("--output", type=FILE, help="write the decrypted data to this file")
 @switch("--b64", default=True, help="decode the input as base64 (the default)")
 def unseal(context: Context, file: Path, key: Path, sender: str, output: Path | None, b64: bool) -> Text:
-    """Decrypt a file that was encrypted for this key."""
+    """Decrypt a file with the recipient's curve key."""
     data = _read_file(file)
     if b64:
         try:
@@ -139,7 +142,8 @@ def _read_file(path: Path) -> bytes:
         return path.read_bytes()
     except OSError as e:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.", "Check the file name."
+            f"{one_line(str(path), 200)} cannot be read: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
         ) from None
 
 

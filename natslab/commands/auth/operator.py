@@ -48,7 +48,7 @@ def add(
 ) -> ClaimsInfo:
     """Create an operator and its system account."""
     if name is None:
-        raise CommandError("The operator needs a name.", "For example: %nats auth operator add LAB")
+        raise CommandError("An operator name is required.", "For example: %nats auth operator add LAB")
     operator = Operator.draft(name, common.nsc_home())
     if signing_key:
         operator.nats["signing_keys"] = [operator.new_key("operator")]
@@ -103,7 +103,7 @@ def _set_urls(operator: Operator, service: tuple[str, ...], account_server: str 
 @_NAME
 @JSON
 def info(context: Context, name: str | None) -> ClaimsInfo:
-    """Show an operator."""
+    """Show an operator's details."""
     return _make_result(find_operator(name))
 
 
@@ -188,11 +188,12 @@ def _read_text(path: Path, max_size: int = MB) -> str:
         return decode_text(read_bytes(path, max_size))
     except LimitError as error:
         raise CommandError(
-            f"{one_line(str(path), 200)} cannot be read: {error}.", "Check the file name."
+            f"{one_line(str(path), 200)} cannot be read: {error}.",
+            "Check that the path is correct and that the file is readable.",
         ) from None
     except (OSError, ValueError):
         raise CommandError(
-            f"{one_line(str(path), 200)} is not a text file.", "Check the file name."
+            f"{one_line(str(path), 200)} is not a text file.", "Check that the path points to the right file."
         ) from None
 
 
@@ -263,9 +264,9 @@ def restore(context: Context, name: str, input: Path, key: Path | None) -> Claim
     except (ValueError, KeyError, TypeError, AttributeError):
         raise CommandError(
             f"{one_line(str(input), 200)} is not an operator backup.",
-            "If it is encrypted, specify the key with --key FILE."
+            "If the backup is encrypted, specify the decryption key with --key FILE."
             if key is None
-            else "Check that this is the right key.",
+            else "Check that --key is the key that the backup was encrypted with.",
         ) from None
     return _make_result(Operator.install(name, document["token"], seeds, files, common.nsc_home()))
 
@@ -337,7 +338,8 @@ def remove_key(context: Context, name: str | None, key: str | None, force: bool)
     if operator.strict and len(public_keys) == 1:
         raise CommandError(
             f"The operator {operator.name} requires a signing key, so its last one cannot be removed.",
-            f"Add another key first: {command('%nats auth operator keys add', operator.name)}",
+            "To add another signing key first, run: "
+            f"{command('%nats auth operator keys add', operator.name)}",
         )
     public_keys.remove(key)
     operator.save()

@@ -80,14 +80,16 @@ def add(
     connection: tuple[str, ...],
     **rules: Any,
 ) -> ClaimsInfo:
-    """Create a role.
+    """Create a role (a scoped signing key).
 
-    In a subject, {{name()}}, {{subject()}} and {{tag(x)}} are replaced with each user's own values.
+    In the role's subject permissions, {{name()}}, {{subject()}} and {{tag(x)}} are replaced with each user's
+    own values.
     """
     owner = find_account(operator, account)
     if role is None:
         raise CommandError(
-            "The role needs a name.", f"For example: %nats auth account keys add {quoted(owner.name)} sensor"
+            "A role name is required.",
+            f"For example: %nats auth account keys add {quoted(owner.name)} sensor",
         )
     perms = claims.new_permissions()
     perms |= {"subs": subscriptions, "payload": -1 if payload is None else payload}
@@ -138,7 +140,7 @@ def _make_result(role: dict[str, Any], account: Account) -> ClaimsInfo:
 @OPERATOR
 @JSON
 def info(context: Context, account: str | None, key: str | None, operator: str | None) -> ClaimsInfo:
-    """Show a role."""
+    """Show a role's details."""
     owner = find_account(operator, account)
     if key is None:
         raise CommandError("Specify a role.", available_hint(_key_names(owner)))
@@ -178,7 +180,10 @@ def list_roles(context: Context, account: str | None, operator: str | None) -> K
 @OPERATOR
 @FORCE
 def rm(context: Context, account: str | None, key: str | None, operator: str | None, force: bool) -> Text:
-    """Remove a role or a plain signing key. Users signed with it are rejected once the account is pushed."""
+    """Remove a role or an unscoped signing key.
+
+    Users signed with that key are rejected once the account is pushed to the servers.
+    """
     owner = find_account(operator, account)
     if key is None:
         raise CommandError("Specify a role.", available_hint(_key_names(owner)))

@@ -67,7 +67,7 @@ def _find_entry(account: Account, part: str, subject: str | None) -> dict[str, A
     if matches:  # a stream and a service, or imports from two accounts
         raise CommandError(
             f"The account {account.name} has {len(matches)} {part} for {one_line(subject or '', 60)}.",
-            "Specify a unique name instead of the subject. "
+            "Identify the one you mean by its name instead of its subject. "
             + available_hint(str(entry.get("name")) for entry in matches),
         )
     problem = (
@@ -184,8 +184,8 @@ def add_import(
         ]
         if len(exporters) != 1:
             raise CommandError(
-                "The account to import from is unclear, because "
-                f"{'more than one' if exporters else 'no other'} account exports this subject.",
+                "Cannot determine which account to import from, because "
+                f"{('more than one' if exporters else 'no other')} account exports this subject.",
                 "Specify the exporting account with --source NAME. "
                 f"{available_hint(peer.name for peer in peers)}",
             )
@@ -324,7 +324,7 @@ def _remove_entry(
 def export_info(
     context: Context, subject: str | None, account: str | None, operator: str | None
 ) -> ClaimsInfo:
-    """Show an export."""
+    """Show an export's details."""
     return _make_result("Export", _find_entry(find_account(operator, account), "exports", subject))
 
 

@@ -91,7 +91,10 @@ def add(
     defaults: bool,
     **flags: Any,
 ) -> ClaimsInfo:
-    """Create a user. No push is needed, because servers accept any user that the account signs."""
+    """Create a user.
+
+    You do not need to push the account, because servers accept any user that the account has signed.
+    """
     _check_overwrite(credential, force)
     owner = find_account(operator, account)
     user = owner.draft_user(name, key or "")
@@ -243,9 +246,10 @@ def list_users(context: Context, account: str | None, operator: str | None, name
 def rm(
     context: Context, name: str | None, account: str | None, operator: str | None, revoke: bool, force: bool
 ) -> Text:
-    """Remove a user's files. Its credentials keep working unless the user is revoked.
+    """Remove a user's files. The user's credentials keep working unless you also revoke the user.
 
-    To revoke a user whose files are already gone, give its public key as the name, with --revoke.
+    To revoke a user whose files are already gone, pass the user's public key instead of the name, and add
+    --revoke.
     """
     owner = find_account(operator, account)
     if revoke and name and keys.is_public(name, "user") and all(u.subject != name for u in owner.users()):
@@ -258,7 +262,8 @@ def rm(
     if (managed := common.lab_operator()) and user.subject in managed.users:
         raise CommandError(
             f"{user.name} cannot be removed because the lab itself connects as this user.",
-            f"Create another user to experiment with: {command('%nats auth user add', 'joe', owner.name)}",
+            "To create another user to experiment with, run: "
+            f"{command('%nats auth user add', 'joe', owner.name)}",
         )
     flags = ("--revoke " if revoke else "") + common.forced_flags(operator)
     retry = command("%nats auth user rm", user.name, owner.name, flags=flags)

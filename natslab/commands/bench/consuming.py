@@ -85,7 +85,7 @@ async def ordered(context: Context, **flags: Any) -> Measured:
 @BENCH_JS.verb("consume", example="%nats bench js consume --clients 2")
 @_CONSUMER_FLAGS
 async def consume(context: Context, **flags: Any) -> Measured:
-    """Benchmark continuous consumption, which requests more messages before the current batch ends."""
+    """Benchmark continuous consumption, in which the next batch is requested before the current one ends."""
     return await _run_consumer_bench(context, "js-consume", flags)
 
 
@@ -189,7 +189,7 @@ def _read_result(
     if not any(meter.count for meter in meters):
         raise ClientError(
             f"The stream {stream} has no messages to read.",
-            f"Publish some messages first: {_PUBLISH_COMMAND}",
+            f"To publish some messages first, run: {_PUBLISH_COMMAND}",
         )
 
     def summarize(count: int) -> str:

@@ -52,7 +52,7 @@ async def pub(context: Context, **flags: Any) -> Measured:
             raise ClientError(
                 f"The benchmark sent {pluralize(count, 'message')}, but {job.server.name} counted "
                 f"{server_count:,}.",
-                "The server may have restarted. Check with %natslab status.",
+                "The server may have restarted during the benchmark. To check, run: %natslab status",
             )
         summary = f"{pluralize(count, 'message')} of {format_size(len(job.payload))} published to "
         summary += f"{one_line(flags['subject'])}{job.by_clients}"
@@ -81,9 +81,9 @@ async def pub(context: Context, **flags: Any) -> Measured:
 async def sub(context: Context, **flags: Any) -> Receiving:
     """Subscribe in the background and measure how fast messages arrive.
 
-    After starting this, publish to the subject with %nats bench pub SUBJECT. Each client receives every
-    message. The time is measured from the first message to the last, and the result is available from the
-    returned handle once all messages have arrived.
+    Once the subscribers are running, publish to the subject with `%nats bench pub SUBJECT`. Each client
+    receives every message. The time is measured from the first message to the last. The command returns a
+    handle, which holds the result once all messages have arrived.
     """
     job = BenchJob(context, "sub", flags, shared=False)
     subject = one_line(flags["subject"]) + (".*" if flags["multisubject"] else "")

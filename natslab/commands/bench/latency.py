@@ -128,8 +128,8 @@ async def latency(
         stopped.set()
     if len(took) < count:
         raise ClientError(
-            f"Only {len(took):,} of the {count:,} messages sent {route} arrived.",
-            "The link between the servers may be cut. Check with %natslab status.",
+            f"Of the {count:,} messages sent {route}, only {len(took):,} arrived.",
+            "The link between the servers may have been cut. To check, run: %natslab status",
         )
     result = Latency(took, size, route)
     meter = Meter()

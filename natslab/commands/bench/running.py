@@ -113,7 +113,8 @@ class BenchJob:
         self.server = BenchServer(context)
         if flags.get("nats_py") and self.server.login.keys() - {"user", "pass", "auth_token", "tls"}:
             raise CommandError(
-                "The nats-py comparison supports only password or token authentication.", "Omit --nats-py."
+                "The comparison with nats-py (--nats-py) supports only password or token authentication.",
+                "Run the benchmark without --nats-py.",
             )
         self.msgs: int = flags["msgs"] if run == "serve" else _planned_messages(flags)  # a service has no end
         self.clients: int = min(flags["clients"], self.msgs) if shared else flags["clients"]
@@ -270,8 +271,9 @@ def _planned_messages(flags: dict[str, Any]) -> int:
     estimate = max(msgs / rate if rate else 0.0, flags.get("sleep", 0.0) * msgs / flags["clients"])
     if estimate > _MAX_SECONDS:
         raise CommandError(
-            f"This run would take {format_ns(int(estimate) * 10**9)}, but the limit is one hour.",
-            "Send fewer messages with --msgs.",
+            f"This benchmark would take {format_ns(int(estimate) * 10**9)}, but a benchmark can run for at "
+            "most one hour.",
+            "Use --msgs to send fewer messages.",
         )
     return msgs
 
@@ -289,5 +291,6 @@ def _load_payload(flags: dict[str, Any]) -> bytes:
         ) from None
     except OSError as e:
         raise ClientError(
-            f"{str(path)!r} cannot be read: {client_errors.error_text(e)}.", "Check the file name."
+            f"{str(path)!r} cannot be read: {client_errors.error_text(e)}.",
+            "Check that the path is correct and that the file is readable.",
         ) from None

@@ -26,7 +26,7 @@ from natslab.commands.core.message import HEADER
 async def request(context: Context, **flags: Any) -> Measured:
     """Benchmark request-reply, waiting for each reply before sending the next request.
 
-    Start a responder first: %nats bench service serve SUBJECT
+    To start a responder first, run: %nats bench service serve SUBJECT
     """
     job = BenchJob(context, "request", flags)
     meters, _ = await job.measure()
@@ -41,7 +41,7 @@ async def request(context: Context, **flags: Any) -> Measured:
 @BENCH_SERVICE.verb("serve", example="%nats bench service serve foo")
 @click.argument("subject")
 async def serve(context: Context, **flags: Any) -> Receiving:
-    """Reply to every request with "ok", in the background, until stopped."""
+    """Run a background responder that replies "ok" to every request until you stop it."""
     subject = one_line(flags["subject"])
     job = BenchJob(context, "serve", flags, shared=False)
     job.total = 0

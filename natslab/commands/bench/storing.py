@@ -49,7 +49,7 @@ _STREAM_FLAGS = combine_flags(
 @PACE_FLAGS
 @NATS_PY
 async def sync(context: Context, **flags: Any) -> Measured:
-    """Benchmark synchronous publishing: each message waits for the previous one's acknowledgement."""
+    """Benchmark synchronous publishing: wait for each acknowledgement before sending the next message."""
     return await _run_publish_bench(context, "js-pub-sync", flags)
 
 
@@ -72,7 +72,10 @@ async def async_(context: Context, **flags: Any) -> Measured:
 @_STREAM_FLAGS
 @PACE_FLAGS
 async def atomic(context: Context, **flags: Any) -> Measured:
-    """Benchmark atomic batches, which are stored completely or not at all and acknowledged once."""
+    """Benchmark publishing atomic batches.
+
+    Each batch is stored completely or not at all, and is acknowledged once.
+    """
     if flags["persistasync"]:
         raise CommandError(
             "A stream with asynchronous persistence does not accept atomic batches.", "Omit --persistasync."
@@ -93,7 +96,8 @@ async def atomic(context: Context, **flags: Any) -> Measured:
 async def fast(context: Context, **flags: Any) -> Measured:
     """Benchmark fast batch publishing with flow control.
 
-    One ack covers --batch messages, or fewer if the server asks the client to slow down.
+    Each ack covers the number of messages set by --batch, or fewer if the server asks the client to slow
+    down.
     """
     return await _run_publish_bench(
         context, "js-pub-fast", {**flags, "batch": min(flags["batch"], _MAX_FLOW)}

@@ -71,7 +71,8 @@ class StreamCounter:
             raise ClientError(
                 f"The stream {self.stream} does not capture the subject {one_line(subject)}. It captures "
                 f"{captured}.",
-                "Use a matching subject, or create another stream with --stream and --create.",
+                "Use a subject that the stream captures, or create another stream with --stream NAME "
+                "--create.",
             )
 
     def require_messages(self, count: int, publish: str) -> None:
@@ -88,9 +89,9 @@ class StreamCounter:
                         f"{pluralize(count, 'message')}."
                     )
                 ),
-                f"Use --msgs {stored}, or publish more messages: {publish}"
+                f"Use --msgs {stored}, or publish more messages by running: {publish}"
                 if stored
-                else f"Publish some messages first: {publish}",
+                else f"To publish some messages first, run: {publish}",
             )
 
     def compare_counts(

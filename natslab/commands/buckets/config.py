@@ -119,8 +119,8 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
     from_body = dict(settings)
     if settings.get("bucket", bucket) != bucket:
         raise CommandError(
-            f"The bucket name is {bucket} in the command but {settings['bucket']} in the configuration.",
-            "Remove one of the two names.",
+            f"The command names the bucket {bucket}, but the configuration names it {settings['bucket']}.",
+            "Specify the bucket name in only one place.",
         )
     for flag_name, field in _FLAG_FIELDS.items():
         value = flags.get(flag_name)
@@ -136,7 +136,8 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
     if flags.get("republish_destination") or flags.get("republish_source"):
         if not flags.get("republish_destination"):
             raise CommandError(
-                "Republishing needs a destination subject.", "Add --republish-destination SUBJECT"
+                "Republishing needs a destination subject.",
+                "Specify one with --republish-destination SUBJECT.",
             )
         settings["republish"] = {
             "src": flags.get("republish_source") or ">",
@@ -149,7 +150,10 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         if flags.get("mirror_domain"):
             settings["mirror"]["external"] = {"api": f"$JS.{flags['mirror_domain']}.API"}
     elif flags.get("mirror_domain"):
-        raise CommandError("--mirror-domain can only be used with --mirror.", "Add --mirror BUCKET")
+        raise CommandError(
+            "--mirror-domain can only be used with --mirror.",
+            "Add --mirror BUCKET to specify the bucket to mirror.",
+        )
     if flags.get("source"):
         settings["sources"] = parse_sources(flags["source"])
     if settings.get("mirror") and settings.get("sources"):
@@ -158,9 +162,9 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         )
     if settings.get("history", 1) > MAX_HISTORY:
         raise CommandError(
-            f"A bucket can keep at most {MAX_HISTORY} revisions per key, but {settings['history']} were "
-            "requested.",
-            f"Use --history {MAX_HISTORY} or less.",
+            f"A bucket can keep at most {MAX_HISTORY} revisions per key, but you requested "
+            f"{settings['history']}.",
+            f"Set --history to {MAX_HISTORY} or less.",
         )
     for subject in (settings.get("republish") or {}).values():
         if isinstance(subject, str) and subject:
@@ -418,7 +422,7 @@ async def create_bucket(
             raise
         raise JetStreamError(
             f"The {kind} {bucket} already exists with a different configuration (error {e.code}).",
-            f"Change it with %js {group} edit {bucket}, or inspect it with %js {group} info {bucket}",
+            f"To change it, run `%js {group} edit {bucket}`. To inspect it, run `%js {group} info {bucket}`.",
             e.code,
             e.status,
             e.description,
@@ -436,5 +440,5 @@ async def refuse_data_loss(
     if lost:
         raise CommandError(
             f"This would permanently remove {lost} from {label}.",
-            "Nothing was done. To proceed, repeat the command with -f.",
+            "Nothing was changed. To proceed, repeat the command with -f.",
         )

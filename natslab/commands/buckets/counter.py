@@ -107,16 +107,16 @@ async def _find_counter_stream(api: Api, subject: str, name: str | None) -> dict
             )
         if len(names) > 1:
             raise CommandError(
-                f"Several streams match {one_line(subject, 60)}.",
-                f"Specify one, for example: --stream {quoted(names[0])}",
+                f"Several streams capture subjects that match {one_line(subject, 60)}.",
+                f"Choose one with --stream, for example: --stream {quoted(names[0])}",
             )
         name = str(names[0])
     config: dict[str, Any] = (await api.call(f"STREAM.INFO.{check_name(name, 'stream')}"))["config"]
     if not config.get("allow_msg_counter"):
         raise ClientError(
             f"The stream {name} does not have counters enabled.",
-            "Counters can only be enabled on a new stream: %js stream add NAME --subjects SUBJECT "
-            "--allow-counter",
+            "Counters can only be enabled when a stream is created. To create such a stream, run: %js "
+            "stream add NAME --subjects SUBJECT --allow-counter",
         )
     return config
 
@@ -127,7 +127,8 @@ def _parse_value(message: StoredMessage, stream: str) -> int:
         return int(load_json(message.data)["val"])
     except (ValueError, TypeError, KeyError):
         raise ClientError(
-            f"The last message on {one_line(message.subject, 60)} in {stream} is not a counter value.",
+            f"The last message on {one_line(message.subject, 60)} in the stream {stream} does not contain "
+            "a counter value.",
             f"To inspect it, run: {command('%js stream get', stream, message.seq)}",
         ) from None
 
@@ -266,9 +267,10 @@ async def _add_to_counter(context: Context, subject: str, amount: str) -> Count:
             raise
         if not ack.val:
             raise ClientError(
-                f"The stream {ack.stream} stored the message, but does not have counters enabled.",
-                "Counters can only be enabled on a new stream: %js stream add NAME --subjects SUBJECT "
-                "--allow-counter",
+                f"The stream {ack.stream} stored the increment as an ordinary message, because it does not "
+                "have counters enabled.",
+                "Counters can only be enabled when a stream is created. To create such a stream, run: %js "
+                "stream add NAME --subjects SUBJECT --allow-counter",
             )
     return Count(ack.val, ack.stream, subject, int(ack.val), ack.seq)
 

@@ -98,7 +98,8 @@ def read_value(context: Context, value: str | None) -> bytes:
     """
     if context.body is not None and value is not None:
         raise CommandError(
-            "A value was given both as an argument and in the cell body.", "Use only one of them."
+            "A value was given both as an argument and in the cell body.",
+            "Provide the value in only one place.",
         )
     empty_pipe = (
         frontend.streams_output() and sys.stdin is not None and not sys.stdin.isatty()
@@ -183,7 +184,7 @@ async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **fl
 @click.argument("key")
 @click.argument("value", required=False)
 async def put(context: Context, bucket: str, key: str, value: str | None) -> Written:
-    """Write a value, given as an argument or in the cell body."""
+    """Set a key's value, which you can provide as an argument or in the cell body."""
     data = read_value(context, value)
     async with open_bucket(context, bucket) as kv:
         return _write_result(bucket, key, await kv.put(key, data))
@@ -240,7 +241,10 @@ async def get(context: Context, bucket: str, key: str, revision: int | None, raw
 @click.argument("value", required=False)
 @flag("--ttl", type=DURATION, help="time to live for the key; the bucket needs --marker-ttl")
 async def create(context: Context, bucket: str, key: str, value: str | None, ttl: float | None) -> Written:
-    """Write a key only if it has no value. If several clients try at once, only one succeeds."""
+    """Write a key only if it does not already have a value.
+
+    If several clients try at once, only one succeeds.
+    """
     data = read_value(context, value)
     _check_ttl(ttl)
     async with open_bucket(context, bucket) as kv:
@@ -258,7 +262,9 @@ async def create(context: Context, bucket: str, key: str, value: str | None, ttl
 def _check_ttl(ttl: float | None) -> None:
     """Raise CommandError unless `ttl` is None or a whole number of seconds, at least 1."""
     if ttl is not None and (ttl < 1 or ttl != int(ttl)):
-        raise CommandError("--ttl must be a whole number of seconds, at least 1.", "For example: --ttl 5s")
+        raise CommandError(
+            "--ttl must be a whole number of seconds, and at least 1 second.", "For example: --ttl 5s"
+        )
 
 
 @KV.verb(
@@ -301,9 +307,9 @@ async def update(context: Context, bucket: str, key: str, value: str, revision: 
 @click.argument("key", required=False)
 @FORCE
 async def delete(context: Context, bucket: str, key: str | None, force: bool) -> Result:
-    """Delete a key, or the whole bucket if no key is given. A deleted key keeps its older revisions.
+    """Delete a key, or the whole bucket if no key is given.
 
-    A pattern such as 'session.*' deletes every matching key.
+    The older revisions of a deleted key are kept. A pattern such as 'session.*' deletes every matching key.
     """
     async with open_bucket(context, bucket) as kv:
         if key is None:
@@ -429,7 +435,7 @@ async def history(context: Context, bucket: str, key: str) -> Entries:
 @click.argument("revision", type=COUNT)
 @switch("--force", help="confirm the operation")
 async def revert(context: Context, bucket: str, key: str, revision: int, force: bool) -> Entries:
-    """Restore the value of an older revision by writing it as a new revision."""
+    """Restore a key's earlier value by writing it again as a new revision."""
     async with open_bucket(context, bucket) as kv:
         revisions = await kv.history(key)
         if kv.config.get("max_msgs_per_subject") == 1:
@@ -513,8 +519,8 @@ async def watch(
 ) -> Watch:
     """Watch a bucket for changes in the background.
 
-    The watch delivers the latest value of each matching key, then every change. On the returned handle h,
-    h.entries holds the entries received and h.stop() ends the watch.
+    The watch delivers the latest value of each matching key, then every change. The command returns a handle:
+    its `entries` attribute holds the entries received, and its `stop()` method ends the watch.
     """
     check_key(key, pattern=True)
     modes = [n for n, v in (("--history", history), ("--updates", updates), ("--revision", revision)) if v]
@@ -602,7 +608,10 @@ def _list_buckets(streams: list[dict[str, Any]], only_names: bool) -> Listing:
 @click.argument("bucket")
 @FORCE
 async def compact(context: Context, bucket: str, force: bool) -> Text:
-    """Remove the old revisions and markers of deleted keys. Markers less than 30 minutes old are kept."""
+    """Remove the old revisions and delete markers of deleted keys.
+
+    Markers that are less than 30 minutes old are kept.
+    """
     async with open_bucket(context, bucket) as kv:
         require_force(
             force,

@@ -175,14 +175,15 @@ async def put(
     from_stdin = file is None and context.body is None and frontend.streams_output() and sys.stdin is not None
     if from_stdin and name is None:
         raise CommandError(
-            "An object read from standard input needs a name.", "Add --name NAME, or specify a file."
+            "An object read from standard input needs a name.",
+            "Add --name NAME, or read the object from a file instead.",
         )
     if (file is None) == (context.body is None) and not from_stdin:
         raise CommandError(
             (
                 "No file was given."
                 if file is None
-                else "The content was given both as a file and in the cell body."
+                else "The object's content was given both as a file and in the cell body."
             ),
             "Either specify a file, or put the content in the cell body and add --name.",
         )
@@ -191,7 +192,10 @@ async def put(
             "An object created from the cell body needs a name.", "Add --name, for example: --name notes.txt"
         )
     if chunk_size is not None and chunk_size < 1:
-        raise CommandError("--chunk-size must be at least one byte.", "Omit it to use the default of 128KB.")
+        raise CommandError(
+            "--chunk-size must be at least one byte.",
+            "Use a larger value, or omit the flag to use the default of 128KB.",
+        )
     name = check_name(name if name is not None else _default_name(file))
     headers = dict(map(parse_header, header))
     async with open_store(context, bucket) as objects:
@@ -249,7 +253,10 @@ def _open_chunked(path: Path) -> Iterator[Any]:
     try:
         file = path.open("rb")
     except OSError as e:
-        raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
+        raise CommandError(
+            f"{str(path)!r} cannot be read: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
+        ) from None
 
     def read_chunks(chunk: int) -> Iterator[bytes]:
         """Yield the file's contents in pieces of `chunk` bytes. Raises ClientError on a read error."""
@@ -258,7 +265,8 @@ def _open_chunked(path: Path) -> Iterator[Any]:
                 piece = file.read(chunk)
             except OSError as e:
                 raise ClientError(
-                    f"{str(path)!r} cannot be read: {e.strerror}.", "Check that it is a regular file."
+                    f"{str(path)!r} cannot be read: {e.strerror}.",
+                    "Check that the path points to a regular file.",
                 ) from None
             if not piece:
                 return
@@ -322,7 +330,7 @@ async def _resolve_link(objects: ObjectStore, link: dict[str, Any]) -> tuple[Obj
     if not link.get("name"):
         raise ClientError(
             f"This entry is a link to the object store {link.get('bucket')}, not to an object.",
-            f"To list that store, run: %js object ls {quoted(link.get('bucket'))}",
+            f"To list the objects in that store, run: %js object ls {quoted(link.get('bucket'))}",
         )
     source = await ObjectStore.open(objects.api, str(link["bucket"]))
     return source, await source.get(str(link["name"]))
@@ -390,7 +398,7 @@ def _explain_delete(context: Context) -> list[str]:
 @click.argument("file", required=False)
 @FORCE
 async def delete(context: Context, bucket: str, file: str | None, force: bool) -> Text:
-    """Delete an object, or the whole store if no object is given."""
+    """Delete an object, or the whole object store if no object is given."""
     async with open_store(context, bucket) as objects:
         if file is None:
             require_force(
@@ -423,7 +431,7 @@ async def delete(context: Context, bucket: str, file: str | None, force: bool) -
 @click.argument("bucket", required=False)
 @click.argument("file", required=False)
 async def info(context: Context, bucket: str | None, file: str | None) -> Result:
-    """Show a store's configuration, or the details of one object."""
+    """Show an object store's configuration, or the details of one object."""
     async with context.jetstream() as api:
         if bucket is None:
             names = [
@@ -519,8 +527,8 @@ async def seal(context: Context, bucket: str, force: bool) -> BucketInfo:
 async def watch(context: Context, bucket: str, count: int | None, wait: float | None) -> ObjectWatch:
     """Watch an object store for changes in the background.
 
-    The watch delivers an entry for every existing object, then every change. On the returned handle h,
-    h.entries holds the entries received and h.stop() ends the watch.
+    The watch delivers an entry for every existing object, then every change. The command returns a handle:
+    its `entries` attribute holds the entries received, and its `stop()` method ends the watch.
     """
     async with open_store(context, bucket, named=False) as objects:
         handle = ObjectWatch(context, objects, count or 0)

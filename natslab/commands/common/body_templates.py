@@ -95,7 +95,7 @@ class Template:
                 raise CommandError(
                     f"The template {{{{Random {args[0][:20]} {args[1][:20]}}}}} would expand to more than "
                     "8 MiB.",
-                    "Use a smaller length.",
+                    "Request a shorter random string.",
                 )
             return lambda _c, _r: _random_text(low, high)
         if name == "printf" and args:
@@ -124,7 +124,10 @@ def _requested_length(name: str, arguments: str) -> int:
 
 def _too_long_error() -> CommandError:
     """Return the error for templates that would expand to more than 8 MiB."""
-    return CommandError("The templates would expand to more than 8 MiB.", "Use fewer or shorter templates.")
+    return CommandError(
+        "The templates in the message body would expand to more than 8 MiB.",
+        "Use fewer or shorter templates.",
+    )
 
 
 def _random_text(low: int, high: int) -> str:

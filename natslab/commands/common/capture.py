@@ -216,7 +216,7 @@ class AuditArchive:
         kind = (ACCOUNT_ARTIFACTS if account else SERVER_ARTIFACTS).get(endpoint)
         if kind is None:
             raise CommandError(
-                f"Audit archives do not contain the servers' {endpoint} data.",
+                f"Audit archives do not include data from the {endpoint} monitoring endpoint.",
                 "Omit --archive to query the servers directly.",
             )
         by_server: dict[tuple[str, str], dict[str, Any]] = {}

@@ -49,18 +49,18 @@ def translate_error(
     if isinstance(error, nats.errors.MaxPayloadError):
         return ClientError(
             f"{action}: the payload is larger than {server} allows.",
-            "Send a smaller message, or increase max_payload.",
+            "Send a smaller message, or increase the server's max_payload setting.",
         )
     if isinstance(error, nats.errors.AuthorizationError) or "authorization violation" in str(error).lower():
         return ClientError(
             f"{server} rejected the credentials (authorization violation).",
-            "Check the user and password, token or credentials.",
+            "Check the user name and password, token or credentials file.",
         )
     if (expired := _EXPIRED_OR_REVOKED.search(str(error))) is not None:
         return ClientError(
             f"{server} no longer accepts these credentials: they have "
             f"{'expired' if expired[1].lower() == 'expired' else 'been revoked'}.",
-            "Create new credentials, for example with: %nats auth user credential FILE USER",
+            "To create new credentials, you can run: %nats auth user credential FILE USER",
         )
     if (denied := _PERMISSION.search(str(error))) is not None:
         operation = "publish to" if denied[1].lower() == "publish" else "subscribe to"
@@ -75,16 +75,17 @@ def translate_error(
             return ClientError(
                 f"{server} closed the connection immediately. It either rejected the credentials or is "
                 "shutting down.",
-                "Check the user, password or credentials; %natslab status shows whether the server is up.",
+                "Check your user name, password or credentials file. To see whether the server is up, "
+                "run: %natslab status",
             )
         return ClientError(
             f"{action}: the connection to {server} was closed.",
-            "Check whether the server is up with %natslab status.",
+            "To check whether the server is up, run: %natslab status",
         )
     if isinstance(error, nats.errors.OutboundBufferLimitError):
         return ClientError(
             f"{action}: the client is disconnected from {server}, and its outgoing buffer is full.",
-            "Check the server with %natslab status.",
+            "To check whether the server is up, run: %natslab status",
         )
     if isinstance(error, (nats.errors.TimeoutError, TimeoutError, asyncio.TimeoutError)):
         waited = f" within {timeout:g} s" if timeout else ""
@@ -106,7 +107,7 @@ def translate_error(
     if isinstance(error, UnicodeEncodeError) and "surrogate" in error.reason:
         return ClientError(
             f"{action}: a string contains an incomplete Unicode character (a lone surrogate).",
-            "Replace it with the complete character.",
+            "Replace the surrogate with the complete character.",
         )
     if isinstance(error, UnicodeError):
         return ClientError(
@@ -114,7 +115,10 @@ def translate_error(
         )
     if isinstance(error, OSError):
         reason = error.strerror or error_text(error)
-        return ClientError(f"{server} cannot be reached: {reason}.", "Check the address.")
+        return ClientError(
+            f"{server} cannot be reached: {reason}.",
+            "Check that the address is correct and that the server is running.",
+        )
     if isinstance(error, nats.errors.Error):
         return ClientError(
             f"{action}: {error_text(error)}.",

@@ -279,7 +279,10 @@ def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:
         with path.open("rb") as file:
             text = decode_text(file.read(_MAX_LENGTH * 4))
     except OSError as e:
-        raise CommandError(f"{str(path)!r} cannot be read: {e.strerror}.", "Check the file name.") from None
+        raise CommandError(
+            f"{str(path)!r} cannot be read: {e.strerror}.",
+            "Check that the path is correct and that the file is readable.",
+        ) from None
     except UnicodeDecodeError:
         raise CommandError(f"{str(path)!r} is not a text file.", "Specify a YAML or JSON file.") from None
     return parse_config(text, schema, noun)
@@ -361,12 +364,14 @@ def _convert_value(value: Any, kind: Any, path: str, noun: str) -> Any:
         value = value.text if kind is TEXT else value.value
     converted = _convert_scalar(value, kind)
     if isinstance(converted, int) and abs(converted) > kind.maximum:
-        raise CommandError(f"{path}: {_short_repr(value)} is too large.", f"The maximum is {kind.maximum}.")
+        raise CommandError(
+            f"The value {_short_repr(value)} is too large for {path}.", f"The maximum is {kind.maximum}."
+        )
     if converted is not None:
         return converted
     if kind is DURATION and isinstance(value, int) and not isinstance(value, bool) and value > 0:
         raise CommandError(
-            f"{path}: {value} has no unit, so it would be interpreted as nanoseconds.",
+            f"The value {value} for {path} has no unit, so it would be interpreted as nanoseconds.",
             f"Add a unit, for example: {value}s",
         )
     if isinstance(kind, Choice) and isinstance(value, str):
@@ -393,7 +398,7 @@ def check_no_conflict(body: Mapping[str, Any], merged: Mapping[str, Any], schema
         raise CommandError(
             f"The cell body sets {field} to {format_config_value(value, kind)}, but a flag sets it to "
             f"{format_config_value(current, kind)}.",
-            "Remove one of the two.",
+            "Set the field in only one place.",
         )
 
 

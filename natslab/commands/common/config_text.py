@@ -66,7 +66,9 @@ def _unique_dict(pairs: list[tuple[str, Any]]) -> dict[str, Any]:
     fields: dict[str, Any] = {}
     for name, value in pairs:
         if name in fields:
-            raise CommandError(f"The field {name} appears twice.", "Remove one of the two.")
+            raise CommandError(
+                f"The field {name} appears twice in the configuration.", "Remove the duplicate."
+            )
         fields[name] = value
     return fields
 

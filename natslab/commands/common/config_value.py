@@ -31,5 +31,5 @@ def join_surrogates(text: str) -> str:
     except UnicodeDecodeError:
         raise CommandError(
             f"{text[:40]!a} contains an incomplete Unicode character.",
-            r"An emoji needs two escape sequences, such as \ud83d\ude80",
+            "An emoji must be written as a pair of escape sequences, such as \\ud83d\\ude80.",
         ) from None

@@ -264,11 +264,14 @@ class Context:
         """
         if attached.tape.over:
             raise LabError(
-                f"natslab is no longer attached to {attached.name}.", "Attach it again: %natslab attach"
+                f"natslab is no longer attached to {attached.name}.",
+                "To attach to it again, run: %natslab attach",
             )
         if self.common.get("on"):
             raise CommandError(
-                f"--on selects a lab server, but {attached.name} is an external system.", "Omit --on."
+                f"--on can only select a lab server, but the current target, {attached.name}, is an "
+                "external system.",
+                "Omit --on.",
             )
         explicit = {
             name
@@ -297,7 +300,7 @@ class Context:
         if not client.is_connected:
             raise ClientError(
                 f"The connection to {self.target_name} was lost.",
-                "Use %natslab status to check whether the connection has been restored.",
+                "To check whether the connection has been restored, run: %natslab status",
             )
         before = client.last_error
         try:
@@ -455,7 +458,8 @@ class Context:
             names, pronoun = join_names(s.name for s in used), "it" if len(used) == 1 else "them"
             restarts = "; ".join(f"%natslab restart {s.name}" for s in used[: len(used) // 2 + 1])
             raise ServerError(
-                f"{names} {'is' if len(used) == 1 else 'are'} down.", f"Start {pronoun} again: {restarts}"
+                f"{names} {'is' if len(used) == 1 else 'are'} down.",
+                f"To start {pronoun} again, run: {restarts}",
             )
 
     def explain_outage(self) -> NatslabError | None:
@@ -491,13 +495,14 @@ class Context:
         for server in used:
             if server.state == "down":
                 return ServerError(
-                    f"{server.name} went down.", f"Start it again: %natslab restart {server.name}"
+                    f"The server {server.name} went down.",
+                    f"To start it again, run: %natslab restart {server.name}",
                 )
             if server.state == "frozen":
                 return ServerError(
-                    f"{server.name} is frozen and is not responding.",
-                    f"Resume it with %natslab thaw {server.name}. Anything that was already sent may be "
-                    "processed once it resumes.",
+                    f"The server {server.name} is frozen and is not responding.",
+                    f"To resume it, run `%natslab thaw {server.name}`. It may then process any requests "
+                    "that were already sent.",
                 )
         return None
 
@@ -539,7 +544,7 @@ class Context:
         if isinstance(error, ImportError):
             return ClientError(
                 f"{server} is a WebSocket address, and WebSocket connections require the aiohttp package.",
-                "Install it with: pip install aiohttp",
+                "To install the package, run: pip install aiohttp",
             )
         if isinstance(error, ssl.SSLError) and not self.common.get("server_url"):
             server = self.target_name

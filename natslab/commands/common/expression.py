@@ -91,7 +91,8 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
         except RecursionError:
             raise CommandError(
                 f"The condition {text[:60]!r} cannot be evaluated: it chains too many operations.",
-                "Shorten the condition. For example, one `x in [...]` can replace many comparisons.",
+                "Simplify the condition. For example, a single `x in [...]` test can replace many "
+                "comparisons.",
             ) from None
         except (TypeError, ValueError, ArithmeticError, re.error) as e:
             raise CommandError(

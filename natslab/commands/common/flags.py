@@ -190,7 +190,9 @@ def require_force(force: bool, message: str, remedy: str) -> None:
     This replaces the CLI's confirmation prompt, which a cell cannot show.
     """
     if not force:
-        raise CommandError(message, f"Nothing was done. To proceed: {remedy}")
+        raise CommandError(
+            message, f"Nothing was done. To proceed, {'run: ' if remedy.startswith('%') else ''}{remedy}"
+        )
 
 
 def split_commas(texts: Iterable[str]) -> list[str]:

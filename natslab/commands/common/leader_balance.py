@@ -94,7 +94,7 @@ async def balance_leaders(
         raise CommandError(
             f"{phrase} only one replica{' each' if len(groups) > 1 else ''}, so no other server can become "
             "leader.",
-            "In a cluster, add replicas with: %js stream edit NAME --replicas 3",
+            "To add replicas (this requires a cluster), run: %js stream edit NAME --replicas 3",
         )
     moves = plan_moves(movable)
     for move in moves:

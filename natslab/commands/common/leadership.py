@@ -180,7 +180,7 @@ def _check_transferable(raft: Leadership, name: str, preferred: str | None, repl
     """
     if len(raft.peers) < 2:
         raise CommandError(
-            f"{name[0].upper()}{name[1:]} has only one replica, on {raft.leader}, so no other server can "
+            f"{name[0].upper()}{name[1:]} has only one replica (on {raft.leader}), so no other server can "
             "become its leader.",
             replicas_hint,
         )

@@ -30,7 +30,9 @@ def file_path(location: Path | str, flag: str) -> Path:
         raise ClientError(f"--{flag} does not accept {scheme}: URIs.", "Specify a file path instead.")
     path = _expand_path(str(location)[len("file://") :] if scheme else str(location), flag)
     if not os.path.isfile(path):
-        raise ClientError(f"The file {path[:300]!r} (--{flag}) does not exist.", "Check the file name.")
+        raise ClientError(
+            f"The file {path[:300]!r}, given for --{flag}, does not exist.", "Check that the path is correct."
+        )
     return Path(path)
 
 
@@ -54,7 +56,7 @@ def _expand_path(path: str, flag: str) -> str:
     unset = [match[0] for match in _VARIABLE.finditer(path) if not os.environ.get(match[1] or match[2])]
     if unset and not os.path.isfile(expanded):
         raise ClientError(
-            f"The file {path[:300]!r} (--{flag}) was not found because the environment variable "
+            f"The file {path[:300]!r}, given for --{flag}, was not found because the environment variable "
             f"{unset[0][:60]} is not set.",
             "Set the variable, or use the full path.",
         )
@@ -98,7 +100,7 @@ def read(location: Path | str, flag: str) -> str:
         except ValueError:
             raise ClientError(
                 f"The data: URI given for --{flag} is invalid.",
-                "Embed the file again: nats context add --embed",
+                "To embed the file in the context again, run: nats context add --embed",
             ) from None
     if scheme == "nsc":
         from natslab.auth import profile  # slow to import

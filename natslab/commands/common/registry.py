@@ -465,7 +465,7 @@ def _add_shell_hint(args: list[str], error: CommandError) -> CommandError:
     if not operator:
         return error
     return CommandError(
-        f"{error.what} The shell operator {operator} has no special meaning here.",
+        f"{error.what} The command is not run by a shell, so {operator} has no special meaning.",
         shell.shell_operator_hint(operator),
         operator,
     )
@@ -589,7 +589,7 @@ def _extra_args_error(command: Verb, ctx: click.Context, rest: list[str]) -> Com
     # word processors turn -- into these
     if dashed := next((text for text in texts if text[:1] in ("–", "—")), ""):
         return CommandError(
-            message, f"A flag starts with two hyphens: --{dashed.lstrip('–—-')[:20]}", rest[0]
+            message, f"Start the flag with two hyphens, as in --{dashed.lstrip('–—-')[:20]}", rest[0]
         )
     has_unit_flag = any(
         p.type.name in ("duration", "size") and _was_given(ctx, p.name or "") for p in command.params
@@ -602,12 +602,20 @@ def _extra_args_error(command: Verb, ctx: click.Context, rest: list[str]) -> Com
         return CommandError(message, LOST_QUOTES_HINT, rest[0])
     if command.name in ("kill", "freeze", "thaw", "restart", "ldm", "remove", "upgrade"):
         return CommandError(
-            message, f"Specify one server at a time: %natslab {command.name} {rest[0]}", rest[0]
+            message,
+            f"Specify one server per command, for example: %natslab {command.name} {rest[0]}",
+            rest[0],
         )
     if command.name == "term":
-        return CommandError(message, f"Pass the reason with a flag: --reason {_short_repr(extra)}", rest[0])
+        return CommandError(
+            message,
+            f"Use the --reason flag to give a reason, for example: --reason {_short_repr(extra)}",
+            rest[0],
+        )
     if payload:
-        return CommandError(message, "Put quotes around text that contains spaces: 'like this'", rest[0])
+        return CommandError(
+            message, "If an argument contains spaces, put it in quotes, 'like this'.", rest[0]
+        )
     return CommandError(message, f"For usage, run: %{ctx.command_path} --help", rest[0])
 
 
@@ -636,15 +644,16 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
         if add_command is not None and any(option in p.opts for p in add_command.params):
             return CommandError(
                 f"{option} can only be set when the resource is created.",
-                f"To use a different value, create a new resource. See: %{path.removesuffix('edit')}add "
-                "--help",
+                "To use a different value, create a new resource. For details, run: "
+                f"%{path.removesuffix('edit')}add --help",
                 option,
             )
         suggestions = _suggest_flag(command, option)
         if root is NATSLAB and option in _CONNECTION_FLAGS:
             return CommandError(
-                f"{name} does not accept {option}, because %natslab manages its own servers.",
-                f"To use another server, pass the flag to a %nats command: %nats {option} … rtt",
+                f"{name} does not accept {option}, because %natslab commands work only with the lab's own "
+                "servers.",
+                f"To use another server, pass the flag to a %nats command, for example: %nats {option} … rtt",
                 option,
             )
         if suggestions:
@@ -658,7 +667,7 @@ def _translate_click_error(root: Group, error: Exception, args: list[str]) -> Co
         if isinstance(command, Verb) and command.example:
             hint = f"For example: {command.example}"
         if isinstance(param, click.Option):
-            return CommandError(f"{name} needs {max(param.opts, key=len)}.", hint)
+            return CommandError(f"{name} requires the {max(param.opts, key=len)} flag.", hint)
         article = "an" if param_name and param_name[0] in "aeiou" else "a"
         return CommandError(f"{name} needs {article} {param_name}.", hint)
     if isinstance(error, click.BadParameter):

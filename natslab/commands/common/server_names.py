@@ -106,7 +106,7 @@ def _resolve_server(spec: str, lab: Lab) -> ServerRef:
         return ServerRef(lab.server(lab.leader()), "the meta leader")
     match = _ROLE.fullmatch(spec.strip())
     if match is None:
-        raise CommandError(f"{spec!r} does not identify a server.", f"Use {SERVER_HELP}.")
+        raise CommandError(f"{spec!r} is not a valid way to specify a server.", f"Use {SERVER_HELP}.")
     role, stream, consumer = match[1].lower(), match[2], match[3]
     group = f"{stream} > {consumer}" if consumer else stream
     if role == "leader":
@@ -138,9 +138,9 @@ def pick_server(spec: str | None, states: tuple[str, ...] = ()) -> ServerRef:
         return ServerRef(lab.server(candidates[0]), f"which was {state}")
     if len(candidates) > 1:
         raise CommandError(
-            f"No server was specified, and there is more than one candidate: {join_names(candidates)} are "
+            f"This command could apply to more than one server: {join_names(candidates)} are "
             f"{format_states(lab, candidates)}.",
-            "Specify one of them.",
+            "Specify the server you mean.",
         )
     raise CommandError("Specify a server.", available_hint(lab.fleet.servers))
 

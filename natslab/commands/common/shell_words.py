@@ -174,8 +174,8 @@ def _unclosed_quote_error(quote: str, rest: str) -> CommandError:
     name = "single" if quote == "'" else "double"
     return CommandError(
         f"The {name} quote before {_excerpt(rest)} is never closed.",
-        f"Add the closing quote ({quote}). If the text contains an apostrophe, wrap the text in double "
-        "quotes, or send it in the cell body of %%nats pub SUBJECT",
+        f"Add the closing quote ({quote}). If the text contains an apostrophe, wrap it in double quotes, "
+        "or put it in the cell body of %%nats pub SUBJECT",
     )
 
 
@@ -217,7 +217,7 @@ def interpolate(word: str, names: Mapping[str, Any] | None = None) -> str:
             raise CommandError(
                 f"{_excerpt(word[start:])} is a Python expression, which can only be evaluated in a "
                 "notebook.",
-                "Use the literal value instead; {=expr} works only in a cell.",
+                "Replace the expression with its value. The {=expr} syntax works only in a notebook cell.",
             )
         names = namespace()
     literals, expressions = _split_expressions(word)
@@ -321,10 +321,10 @@ def _evaluate(code: str, names: Mapping[str, Any]) -> Any:
     except Exception as e:
         missing = isinstance(e, NameError)
         raise CommandError(
-            f"{{={code}}} raised {type(e).__name__}: {e}.",
+            f"The expression {{={code}}} raised {type(e).__name__}: {e}.",
             "First run the cell that defines this variable."
             if missing
-            else "Try the expression in a separate cell first.",
+            else "To debug the expression, run it in a separate cell.",
         ) from None
 
 
@@ -355,5 +355,5 @@ def encode_payload(text: str) -> bytes:
     except UnicodeEncodeError:
         raise CommandError(
             "The text contains an incomplete Unicode character (a lone surrogate), which cannot be encoded.",
-            "To send raw bytes, pass them from Python: {=some_bytes}",
+            "To send raw bytes, pass them from a Python variable, for example: {=some_bytes}",
         ) from None

@@ -105,7 +105,7 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
     for field, expected in types.items():
         if fields.get(field) is not None and not isinstance(fields[field], expected):
             kind = "true or false" if expected is bool else "a string in quotes"
-            raise CommandError(f"In {path}, {field} must be {kind}.", remedy)
+            raise CommandError(f"The {field} field in {path} must be {kind}.", remedy)
     return fields
 
 

@@ -181,8 +181,8 @@ async def _unavailable_error(context: Context, error: NatslabError) -> NatslabEr
         reachable = [n for n in lab_states if n not in unreachable]
         suffix = f"; or use another server: --on {reachable[0]}" if reachable else ""
         return ServerError(
-            f"This client is connected to {used}, which is frozen.",
-            f"Resume it: %natslab thaw {used}{suffix}",
+            f"This client is connected to the server {used}, which is frozen.",
+            f"To resume the server, run: %natslab thaw {used}{suffix}",
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
     domain_of = context.lab.fleet.topology.domain_of

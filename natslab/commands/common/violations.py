@@ -74,7 +74,8 @@ def _subscription_limit_error(context: Context) -> ClientError:
     return ClientError(
         f"{context.target_name} does not allow any more subscriptions on this connection "
         f"({_SUBSCRIPTION_LIMIT}).",
-        "Use a wildcard or a second connection, or raise the limit for the user, account or server.",
+        "Combine subscriptions with a wildcard, open a second connection, or raise the subscription limit "
+        "for the user, account or server.",
     )
 
 

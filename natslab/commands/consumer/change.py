@@ -92,7 +92,10 @@ def _reset_body(sequence: int | None) -> dict[str, Any] | None:
 async def reset(
     context: Context, stream: str | None, consumer: str | None, sequence: int | None, force: bool
 ) -> Result:
-    """Reset a consumer's delivery state so that it resumes from its ack floor or a given sequence number."""
+    """Reset a consumer's delivery state.
+
+    The consumer resumes from its ack floor, or from the sequence number that you specify.
+    """
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
@@ -134,7 +137,10 @@ async def reset(
 async def pause(
     context: Context, stream: str | None, consumer: str | None, until: str | None, force: bool
 ) -> Text:
-    """Pause delivery for a duration or until a given time. Acks are still accepted."""
+    """Pause a consumer's deliveries for a duration or until a given time.
+
+    The consumer still accepts acks while it is paused.
+    """
     if not until:
         raise CommandError(
             "`consumer pause` needs a duration or an end time.",
@@ -197,7 +203,7 @@ async def resume(context: Context, stream: str | None, consumer: str | None, for
 async def unpin(
     context: Context, stream: str | None, consumer: str | None, group: str | None, force: bool
 ) -> Text:
-    """Unpin the current client of a priority group, so that the next client to pull is pinned."""
+    """Unpin a priority group's current client, so that the next client to pull is pinned instead."""
     async with context.jetstream() as api:
         stream, consumer = await pick_consumer(api, stream, consumer, context.all)
         state = await fetch_consumer_info(api, stream, consumer)
@@ -205,8 +211,8 @@ async def unpin(
         if state["config"].get("priority_policy") != "pinned_client" or not groups:
             raise CommandError(
                 f"The consumer {consumer} does not use pinned clients.",
-                "Only consumers created with --pinned-groups pin clients. Check the configuration with "
-                "%js consumer info.",
+                "Pinning applies only to consumers created with --pinned-groups. To check this consumer's "
+                "configuration, use `%js consumer info`.",
             )
         if group is None and len(groups) == 1:
             group = str(groups[0])

@@ -215,8 +215,9 @@ def apply_flags(flags: Mapping[str, Any], base: Mapping[str, Any]) -> dict[str, 
         check_subject(config["deliver_subject"])
     elif config.get("deliver_group"):
         raise CommandError(
-            "Only push consumers can have a queue group. Clients can share a pull consumer without one.",
-            "Remove the queue group, or add a delivery subject with --target SUBJECT.",
+            "Only push consumers can have a queue group. Several clients can share a pull consumer "
+            "without using a queue group.",
+            "Remove the queue group, or make this a push consumer by adding --target SUBJECT.",
         )
     return config
 
@@ -259,8 +260,9 @@ def _apply_deliver(config: dict[str, Any], given: Mapping[str, Any]) -> None:
             at = timestamp_in(-ago) if ago is not None else parse_deadline(text, "--deliver")
         except CommandError:
             raise CommandError(
-                f"--deliver: {one_line(text, 60)!r} is not a valid start position.",
-                "Use all, new, last, subject, a sequence number, a duration such as 1h, or a time.",
+                f"{one_line(text, 60)!r} is not a valid start position for --deliver.",
+                "Use one of the keywords all, new, last or subject, or give a sequence number, a duration "
+                "(such as 1h) or a timestamp.",
             ) from None
         config |= {"deliver_policy": "by_start_time", "opt_start_time": at}
 
@@ -303,7 +305,7 @@ def _apply_backoff(config: dict[str, Any], given: Mapping[str, Any]) -> None:
         steps = given["backoff_steps"]
         if low <= 0 or steps > 1000:
             raise CommandError(
-                "The backoff has too many steps or a delay that is not positive.",
+                "The backoff policy either has too many steps or includes a delay of zero or less.",
                 "Use at most 1000 steps, with delays greater than 0.",
             )
         size = (high - low) / steps
@@ -342,7 +344,8 @@ def _parse_metadata(text: str) -> tuple[str, str]:
     match = re.match(r"([^:=]+)[:=](.*)", text, re.DOTALL)
     if match is None:
         raise CommandError(
-            f"--metadata: {one_line(text, 60)!r} is not a key-value pair.", "Use the format KEY:VALUE."
+            f"The --metadata value {one_line(text, 60)!r} is not a key-value pair.",
+            "Use the format KEY:VALUE.",
         )
     return match[1].strip(), match[2].strip()
 

@@ -124,7 +124,8 @@ async def add(
     base: dict[str, Any] = {}
     if config is not None and context.body is not None:
         raise CommandError(
-            "A configuration was given both in the cell body and with --config.", "Use only one of them."
+            "The consumer's configuration was given both in the cell body and with --config.",
+            "Provide the configuration in only one place.",
         )
     if context.body is not None:
         base = parse_config(context.body, FIELDS, "consumer")
@@ -152,9 +153,9 @@ def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) 
     configured = config.get("name") or config.get("durable_name")
     if name and configured and name != configured:
         raise CommandError(
-            f"The consumer name is {one_line(name, 60)} in the command but {one_line(configured, 60)} in "
-            "the configuration.",
-            "Remove one of the two names.",
+            f"The command names the consumer {one_line(name, 60)}, but the configuration names it "
+            f"{one_line(configured, 60)}.",
+            "Specify the consumer name in only one place.",
         )
     name = name or configured
     if not name and not ephemeral:
@@ -269,7 +270,7 @@ def _update_error(
     return JetStreamError(
         f"Consumer {one_line(name)} was not updated: {reason} (error {error.code}). Requested changes: "
         f"{', '.join(parts) or 'none'}.",
-        "Use a different name, or remove the consumer first: "
+        "Use a different name, or first remove the existing consumer by running: "
         + command("%js consumer rm", stream, one_line(name), flags="-f"),
         error.code,
         error.status,
@@ -395,7 +396,10 @@ _PULL_FIELDS = (
 @click.argument("destination")
 @config_options()
 async def copy(context: Context, stream: str, source: str, destination: str, **flags: Any) -> Result:
-    """Create a consumer by copying another consumer's configuration. Flags override the copied settings."""
+    """Create a consumer by copying another consumer's configuration.
+
+    Any flags that you pass override the copied settings.
+    """
     check_name(stream, "stream")
     check_name(source, "consumer")
     check_name(destination, "consumer")

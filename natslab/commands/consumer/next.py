@@ -218,7 +218,8 @@ async def next_(
         )
     if hold and context.lab_user:
         raise CommandError(
-            "--hold works only with the lab's default user.", "Omit --user, or use --no-ack instead."
+            "--hold works only when you connect as the lab's default user.",
+            "Omit --user, or use --no-ack instead.",
         )
     if hold and context.is_external:
         raise CommandError(
@@ -231,7 +232,7 @@ async def next_(
             raise ClientError(
                 f"{consumer} is a push consumer, so you cannot fetch from it. The server delivers its "
                 f"messages to {one_line(state['config']['deliver_subject'])}.",
-                command("Subscribe instead: %js consumer sub", stream, consumer),
+                command("To subscribe to its messages instead, run: %js consumer sub", stream, consumer),
             )
         if state["config"]["ack_policy"] == "none":
             action = "no acks"
@@ -356,7 +357,7 @@ async def _send_acks(result: Fetched, say: str, timeout: float) -> None:
     if not await send_ack(last, body, timeout):
         raise ClientError(
             f"The server did not confirm the {say} for {result.consumer} within {timeout:g} s.",
-            "The consumer may have been deleted or reset. Check with %js consumer info.",
+            "The consumer may have been deleted or reset. To check, use `%js consumer info`.",
         )
     last.answer = say
     result.answered = len(result)
@@ -381,13 +382,13 @@ async def _record_ending(
     if ending.status == 503:
         await fetch_consumer_info(api, stream, consumer)  # raises an error that names what is missing
         raise ClientError(
-            f"JetStream did not respond to the pull request for {consumer}.",
-            "Check the server with %natslab status.",
+            f"JetStream did not respond to the pull request for the consumer {consumer}.",
+            "To check whether the server is up, run: %natslab status",
         )
     if "deleted" in lowered:
         if not result.messages:
             raise ClientError(
-                f"{consumer} was deleted during the fetch.",
+                f"The consumer {consumer} was deleted while messages were being fetched.",
                 f"To list the remaining consumers, run: {command('%js consumer ls', stream)}",
             )
         result.why = "then the consumer was deleted (409)"
@@ -396,7 +397,7 @@ async def _record_ending(
         raise await _bad_request_error(api, stream, consumer, group, description)
     if ending.status == 409 and "exceeded" in lowered:
         raise ClientError(
-            f"{consumer} rejected the pull request: {description} (409).",
+            f"The consumer {consumer} rejected the pull request: {description} (409).",
             "Make a smaller request, or raise the consumer's limits. To see the limits, run: "
             f"{command('%js consumer info', stream, consumer)}",
         )
@@ -426,11 +427,11 @@ async def _bad_request_error(
         )
         return ClientError(
             f"{consumer} {problem} (400).",
-            f"Specify one of its groups, for example: --group {quoted(groups[0])}",
+            f"Specify one of the consumer's priority groups, for example: --group {quoted(groups[0])}",
         )
     return ClientError(
-        f"{consumer} rejected the pull request: {description} (400).",
-        "Compare the flags with the consumer's configuration: "
+        f"The consumer {consumer} rejected the pull request: {description} (400).",
+        "Check that your flags match the consumer's configuration. To see it, run: "
         f"{command('%js consumer info', stream, consumer)}",
     )
 

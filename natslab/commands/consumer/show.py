@@ -221,7 +221,7 @@ filter_flags = combine_flags(
 @filter_flags
 @flag("--api-level", type=NUMBER, help="match consumers that need at least this API level")
 async def find(context: Context, stream: str | None, **flags: Any) -> Result:
-    """Find a stream's consumers that match all of the given flags."""
+    """Find the consumers on a stream that match all of the given filters."""
     async with context.jetstream() as api:
         stream, matches = await find_consumers(api, stream, flags, context.all)
     return _make_listing(stream, matches, f"No consumer of {one_line(stream)} matches.")
@@ -241,8 +241,8 @@ async def find_consumers(
         leader = re.compile(flags["leader"] or "")
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--leader is not a valid regular expression: {e}.",
-            "To match one server, use its name: --leader n1",
+            f"The --leader value is not a valid regular expression: {e}.",
+            "To match a single server, use its name, for example: --leader n1",
         ) from None
     stream = await pick_stream(api, stream, all)
     now = datetime.datetime.now(datetime.UTC)

@@ -108,12 +108,14 @@ async def _select_reader(
         check_name(durable, "consumer")
         if flags["direct"]:
             raise CommandError(
-                "--direct reads without a consumer, so it cannot be used with --durable.",
+                "--direct cannot be used with --durable, because --direct reads the stream without a "
+                "consumer.",
                 "Use only one of them.",
             )
     elif flags["queue"]:
         raise CommandError(
-            "An ordered consumer cannot be shared, so it cannot be used with a queue group.",
+            "A queue group cannot be used here, because the stream is read through an ordered consumer, "
+            "which cannot be shared.",
             "To share messages between subscribers, give them the same --durable name. Otherwise, omit "
             "--queue.",
         )
@@ -140,15 +142,16 @@ def _parse_start(subjects: tuple[str, ...], flags: dict[str, Any]) -> StartPosit
         text = str(flags[name])
         if not (text.isascii() and text.isdecimal() and 0 < int(text[:20]) < 2**63):
             raise CommandError(
-                f"--start-sequence: {one_line(text, 60)!r} is not a valid sequence number.",
-                "Sequence numbers start at 1.",
+                f"The --start-sequence value {one_line(text, 60)!r} is not a valid sequence number.",
+                "Use a whole number of 1 or more.",
             )
         start.options["opt_start_seq"] = int(text)
     elif name == "since":
         ago = parse_seconds(flags[name])
         if ago is None:
             raise CommandError(
-                f"--since: {one_line(flags[name], 60)!r} is not a duration.", "Use a value such as 10m or 1h."
+                f"The --since value {one_line(flags[name], 60)!r} is not a valid duration.",
+                "Use a value such as 10m or 1h.",
             )
         start.options = start_time_option(ago)
     return start

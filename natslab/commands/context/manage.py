@@ -68,7 +68,8 @@ def copy(
     if name in stored_context.list_names():
         raise CommandError(
             f"The context {one_line(name, 60)} already exists.",
-            f"Choose a different name, or remove it first: {command('%nats context rm', name, flags='-f')}",
+            "Choose a different name, or first remove the existing context by running: "
+            f"{command('%nats context rm', name, flags='-f')}",
         )
     return _save_context(context, name, settings, description, select, embed)
 
@@ -87,7 +88,7 @@ def _save_context(
     if len(given) > 1:
         raise CommandError(
             f"--{given[0][0]} and --{given[1][0]} are different authentication methods.",
-            "A context can store only one, so omit the other.",
+            "A context can store only one authentication method, so omit one of these flags.",
         )
     if given:  # new credentials replace those of any other kind
         settings |= {
@@ -191,7 +192,7 @@ def select(context: Context, name: str | None) -> Facts:
 
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")
 def unselect(context: Context) -> Text:
-    """Clear the selected context."""
+    """Deselect the currently selected context."""
     selected = stored_context.selected()
     stored_context.select("")
     return Text(
@@ -215,7 +216,7 @@ def previous(context: Context) -> Facts:
 @JSON
 @_CONNECT
 async def info(context: Context, name: str | None, connect: bool) -> Facts:
-    """Show a context, by default the selected one, with its secrets masked."""
+    """Show a context's settings, with secrets masked. Defaults to the selected context."""
     result = _make_result(_name_or_selected(name))
     if connect:
         result.sections[""].append(("Connection", await _try_connect(_name_or_selected(name)) or "OK"))
@@ -226,7 +227,11 @@ async def info(context: Context, name: str | None, connect: bool) -> Facts:
 @_OPTIONAL_NAME
 @_CONNECT
 async def validate(context: Context, name: str | None, connect: bool) -> Rows:
-    """Check that the files used by one context, or by all, exist. With --connect, also try to connect."""
+    """Check that the files a context refers to exist.
+
+    If you do not specify a context, all contexts are checked. With --connect, the command also tries to
+    connect.
+    """
     rows = []
     for candidate in [name] if name else stored_context.list_names():
         try:
@@ -250,7 +255,8 @@ def _name_or_selected(name: str | None) -> str:
     if not (resolved := name or stored_context.selected()):
         raise CommandError(
             "No context is selected.",
-            "Specify one with %nats context info NAME, or list them with %nats context ls",
+            "To show a specific context, run `%nats context info NAME`. To list the contexts, run `%nats "
+            "context ls`.",
         )
     return resolved
 

@@ -41,7 +41,7 @@ def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing
     except re.error as e:
         raise CommandError(
             f"{match!r} is not a valid regular expression: {e}.",
-            "You can also search for a plain word: %nats errors ls consumer",
+            "You can also search for a plain word, for example: %nats errors ls consumer",
         ) from None
     entries = [(code, *(look_up(code) or ("", ""))) for code in sorted(MEANINGS)]
     entries = [row for row in entries if pattern.search(" ".join(map(str, row)))]

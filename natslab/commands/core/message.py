@@ -37,15 +37,16 @@ class Outgoing:
     ) -> None:
         if context.body is not None and body is not None:
             raise CommandError(
-                "A payload was given both as an argument and in the cell body.", "Use only one of them."
+                "A payload was given both as an argument and in the cell body.",
+                "Provide the payload in only one place.",
             )
         self.notes: list[str] = []
         text = context.body if context.body is not None else (body or "")
         if send_on == "newline":
             if context.body is None and body is None:
                 raise CommandError(
-                    "--send-on newline reads messages from the cell body, but there is no input.",
-                    "Use %%nats … with one message per line.",
+                    "--send-on newline reads messages from the cell body, but no input was provided.",
+                    "Use the cell magic (%%nats) and write one message per line.",
                 )
             texts = [t for t in re.split(r"\r?\n", text.removeprefix("\ufeff")) if t] or [""]
         else:
@@ -155,13 +156,13 @@ def parse_header(text: str) -> tuple[str, str]:
     key = key.strip()
     if not colon or not key:
         raise CommandError(
-            f"The header {one_line(text, 60)!r} needs a name, a colon and a value.",
+            f"The header {one_line(text, 60)!r} must consist of a name, a colon and a value.",
             "Use the format -H Name:value.",
         )
     if not _HEADER_NAME.fullmatch(key):
         raise CommandError(
             f"{one_line(key, 60)!r} is not a valid header name.",
-            "Use only letters, digits and hyphens in the name, as in -H Order-Id:7",
+            "Use only letters, digits and hyphens in the name, for example: -H Order-Id:7",
         )
     if "\r" in value or "\n" in value or "\0" in value:
         raise CommandError(

@@ -117,8 +117,8 @@ def _subscribe_wire(context: Context) -> list[str]:
 async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -> Handle:
     """Subscribe to one or more subjects.
 
-    In a notebook, the subscription runs in the background. h = %nats sub orders.new immediately returns a
-    handle with h.messages, h.count, h.wait() and h.stop().
+    In a notebook, the subscription runs in the background. For example, `h = %nats sub orders.new`
+    immediately returns a handle that provides h.messages, h.count, h.wait() and h.stop().
     """
     reads_stream = streams.has_stream_flags(flags)
     if not subjects and not flags["inbox"] and not reads_stream:
@@ -133,7 +133,7 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     extra = [s for i, s in enumerate(subjects[1:], 2) if s != ">" or i < len(subjects)]
     if operator := shell_words.find_shell_operator(extra):
         raise CommandError(
-            f"The shell operator {operator} would be treated as another subject.",
+            f"This command is not run by a shell, so {operator} would be treated as another subject.",
             shell_words.shell_operator_hint(operator),
             operator,
         )
@@ -352,7 +352,7 @@ async def request_replies(
                     raise ClientError(
                         f"The first reply on {subject} was empty, so --wait-for-empty stopped without "
                         "collecting any replies.",
-                        "Omit --wait-for-empty.",
+                        "To accept empty replies, omit --wait-for-empty.",
                     )
                 break
             count += 1
@@ -419,9 +419,9 @@ async def reply(
     The reply can be the text given as an argument, an echo of the request, or a program's output. In the
     text, {{Request}} is replaced by the request's payload.
 
-    In a notebook, the responder runs in the background and returns a handle that collects the requests. It
-    can also reply with the return value of a Python function: use %%nats reply SUBJECT followed by def
-    handle(msg): return 'an answer'.
+    In a notebook, the responder runs in the background, and the command returns a handle that collects the
+    requests. To reply with the return value of a Python function, start a cell with `%%nats reply SUBJECT`
+    and define the function below it, for example `def handle(msg): return 'an answer'`.
     """
     check_subject(subject, wildcards=True)
     _check_queue_group(queue)
@@ -561,9 +561,10 @@ async def trace(
     timestamp: bool,
     header: tuple[str, ...],
 ) -> Traced:
-    """Show the path that a message takes through the servers, as they report it.
+    """Show the path that a message takes through the servers.
 
-    Without --deliver, the message is only routed: no subscriber receives it and no stream stores it.
+    Each server on the path reports what it does with the message. Without --deliver, the message is only
+    routed: no subscriber receives it and no stream stores it.
     """
     outgoing = Outgoing(context, subject, payload, header, templates=False, send_on="eof")
     async with context.client() as client:
@@ -664,7 +665,8 @@ async def events(context: Context, wait: float | None, **flags: Any) -> Events:
         pattern = re.compile(flags["filter"], re.IGNORECASE)
     except (re.error, OverflowError, RecursionError) as e:
         raise CommandError(
-            f"--filter: {one_line(flags['filter'], 60)!r} is not a valid regular expression: {e}.", ""
+            f"The --filter value {one_line(flags['filter'], 60)!r} is not a valid regular expression: {e}.",
+            "",
         ) from None
     for subject in flags["subjects"]:
         check_subject(subject, wildcards=True)

@@ -153,13 +153,14 @@ async def publish(
 ) -> Published:
     """Publish messages.
 
-    The payload is the argument or the cell body (%%nats pub SUBJECT), sent byte for byte. The subject,
-    payload and headers can contain these templates: {{Count}} {{Time}} {{TimeStamp}} {{Unix}} {{UnixNano}}
-    {{ID}} {{Random 10 100}}.
+    The payload is taken from the argument or the cell body (%%nats pub SUBJECT) and is sent byte for byte.
+    The subject, payload and headers can contain these templates: {{Count}} {{Time}} {{TimeStamp}} {{Unix}}
+    {{UnixNano}} {{ID}} {{Random 10 100}}.
 
-    With -J, a stream must store and acknowledge the message. The stream honours the headers Nats-Msg-Id (a
-    repeated ID is treated as a duplicate), Nats-Expected-Last-Sequence, Nats-Expected-Last-Subject-Sequence,
-    Nats-Expected-Last-Msg-Id and Nats-Expected-Stream.
+    With -J, the command waits for a stream to store and acknowledge the message, and fails if none does. The
+    stream honours the headers Nats-Msg-Id (a repeated ID is treated as a duplicate),
+    Nats-Expected-Last-Sequence, Nats-Expected-Last-Subject-Sequence, Nats-Expected-Last-Msg-Id and
+    Nats-Expected-Stream.
     """
     planned = Schedule.from_flags(subject, schedule)
     if atomic and planned is not None:
@@ -167,7 +168,7 @@ async def publish(
             "An atomic batch cannot be scheduled.", "Use --atomic or a --schedule flag, not both."
         )
     if atomic and sleep:
-        raise CommandError("An atomic batch cannot pause between messages.", "Omit --sleep.")
+        raise CommandError("--sleep cannot be used when publishing an atomic batch.", "Omit --sleep.")
     check_force_stdin(context, force_stdin, body)
     extra = () if planned is None else planned.header
     outgoing = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
@@ -182,7 +183,7 @@ async def publish(
     total = count * outgoing.body_count
     if atomic and total > _MAX_BATCH:
         raise CommandError(
-            f"An atomic batch cannot contain {total:,} messages.",
+            f"{total:,} messages are too many for one atomic batch.",
             f"Send at most {_MAX_BATCH:,} messages, or omit --atomic.",
         )
     async with context.client() as client:

@@ -50,13 +50,13 @@ class Schedule:
         if not dest:
             raise CommandError(
                 "A schedule needs a destination subject.",
-                "Add --schedule-dest SUBJECT, with a different subject in the same stream.",
+                "Add --schedule-dest SUBJECT, where SUBJECT is another subject captured by the same stream.",
             )
         check_subject(dest)
         if dest == subject:
             raise CommandError(
-                f"The schedule is stored on {one_line(subject, 60)}, so it cannot also publish to that "
-                "subject.",
+                f"The schedule cannot publish to {one_line(subject, 60)}, because the schedule itself is "
+                "stored on that subject.",
                 "Set --schedule-dest to a different subject in the same stream.",
             )
         if source:
@@ -76,8 +76,8 @@ def _parse_rule(name: str, text: str) -> tuple[str, str]:
         fields = text.split()
         if not text.startswith("@") and len(fields) != 6:
             raise CommandError(
-                f"{flag}: {one_line(text, 60)!r} must have six fields, starting with seconds, but it has "
-                f"{len(fields)}.",
+                f"The {flag} value {one_line(text, 60)!r} must have six fields, starting with seconds, but "
+                f"it has {len(fields)}.",
                 "For example, '0 30 9 * * *' means every day at 09:30.",
             )
         return text.strip(), f"on the schedule {' '.join(fields)}"
@@ -85,18 +85,20 @@ def _parse_rule(name: str, text: str) -> tuple[str, str]:
         at = _parse_time(text)
         if at is None:
             raise CommandError(
-                f"{flag}: {one_line(text, 60)!r} is not a valid time.", "Use the format 2026-12-31T23:59:59Z."
+                f"The {flag} value {one_line(text, 60)!r} is not a valid time.",
+                "Use the format 2026-12-31T23:59:59Z.",
             )
         return f"@at {_format_time(at)}", f"at {text.strip()}"
     secs = parse_seconds(text)
     if secs is None:
         raise CommandError(
-            f"{flag}: {one_line(text, 60)!r} is not a duration.", "Use a value such as 30s, 5m or 1h30m."
+            f"The {flag} value {one_line(text, 60)!r} is not a valid duration.",
+            "Use a value such as 30s, 5m or 1h30m.",
         )
     if name == "schedule_every":
         if secs < 1:
             raise CommandError(
-                f"{flag}: the interval must be at least 1s.", "For example: --schedule-every 1s"
+                f"The interval given for {flag} must be at least 1s.", "For example: --schedule-every 1s"
             )
         return f"@every {_go_duration(secs)}", f"every {text.strip()}"
     return f"@at {_format_time(datetime.datetime.now(datetime.UTC) + datetime.timedelta(seconds=secs))}", (
@@ -111,8 +113,8 @@ def _parse_ttl(text: str) -> str:
         return "never"
     if secs is None or secs < 1:
         raise CommandError(
-            f"--schedule-ttl: {one_line(text, 60)!r} is not a valid TTL.",
-            "Use a duration of at least 1s, or the value never.",
+            f"The --schedule-ttl value {one_line(text, 60)!r} is not a valid TTL.",
+            "Use a duration of at least 1s, or the keyword `never`.",
         )
     return _go_duration(secs)
 

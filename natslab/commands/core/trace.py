@@ -37,9 +37,9 @@ async def trace_message(
     version = str(client._server_info.get("version", ""))
     if major_minor(version) < (2, 11):  # it would ignore the headers, and deliver the message for real
         raise ClientError(
-            f"{context.target_name} runs version {one_line(version, 20)}, but tracing needs 2.11 or later, "
-            "so nothing was sent.",
-            "To find the subject's subscribers, use %nats account report connections",
+            f"Tracing requires nats-server 2.11 or later, but {context.target_name} runs version "
+            f"{one_line(version, 20)}. The message was not sent.",
+            "To find the subject's subscribers instead, run: %nats account report connections",
         )
     if not deliver:
         headers[_TRACE_ONLY] = "true"

@@ -81,10 +81,11 @@ class Traffic(Rate):
 @NATS.verb("traffic", example="%nats traffic 'orders.>'")
 @click.argument("subjects", default=">")
 async def traffic(context: Context, subjects: str) -> Traffic:
-    """Show live message counts by kind: requests, replies, JetStream and (in the system account) RAFT.
+    """Show live counts of requests, replies and JetStream messages.
 
-    This creates a subscription. While it is active, a request on these subjects that has no responder times
-    out instead of failing immediately.
+    In the system account, RAFT messages are counted too. The command subscribes to the subjects that it
+    counts. While it is running, a request on one of those subjects that has no responder times out instead of
+    failing immediately.
     """
     check_subject(subjects, wildcards=True)
     counter = _TrafficCounter(context, subjects)
