@@ -446,7 +446,7 @@ class Lab:
         if self.fleet.callout is None:
             raise LabError(
                 "This lab has no auth callout.",
-                "Start a lab that has one: %natslab down, then %natslab up --auth callout",
+                "To start a lab that has one, run: %natslab down, then %natslab up --auth callout",
             )
         return self.fleet.callout
 
@@ -496,7 +496,8 @@ class Lab:
         """The lab's TLS certificates. Raises LabError without `tls`, `mutual` or `tls_first`."""
         if self.fleet.certificates is None:
             raise LabError(
-                "This lab does not use TLS.", "Start a lab that does: %natslab down, then %natslab up --tls"
+                "This lab does not use TLS.",
+                "To start a lab that does, run: %natslab down, then %natslab up --tls",
             )
         return self.fleet.certificates
 

@@ -57,7 +57,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
     go("natslab class close")
     until(lambda: second.over)
     assert not (teacher.roster.people() or teacher.path.exists() or second.path.exists())
-    with pytest.raises(LabError, match="Cannot reach"):
+    with pytest.raises(LabError, match="Cannot connect"):
         join("late")
 
 

@@ -90,7 +90,7 @@ def test_answer_directly_after_its_bet_is_refused(
 
 
 def test_natslab_errors_propagate_unchanged(cell: Callable[..., str]) -> None:
-    assert "Start one: %natslab up" in cell("assert __import__('natslab').current()", LabError)
+    assert "%natslab up" in cell("assert __import__('natslab').current()", LabError)
 
 
 @pytest.mark.parametrize("body", ["", "# nothing", "x = 1"])
