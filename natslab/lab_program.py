@@ -25,14 +25,17 @@ STOP_GRACE = 5.0  # seconds between SIGTERM and SIGKILL
 
 # Runs a cell's code as a script in which `await` may be used at the top level, as in a notebook.
 _RUN_SOURCE = """\
-import ast, asyncio, sys
+import ast, asyncio, sys, types
 path = sys.argv[0] = sys.argv.pop(1)
 with open(path, encoding="utf-8") as file:
     code = compile(file.read(), path, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
 async def run(coroutine):
     await coroutine
-    await asyncio.gather(*asyncio.all_tasks() - {asyncio.current_task()}, return_exceptions=True)
-if coroutine := eval(code, {"__name__": "__main__", "__file__": path}):
+    while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)  # asyncio logs a task's error
+main = types.ModuleType("__main__")
+sys.modules["__main__"], main.__file__ = main, path  # pickle and type hints look classes up there
+if coroutine := eval(code, vars(main)):
     asyncio.run(run(coroutine))
 """
 

@@ -65,3 +65,15 @@ def test_plugin_loads_nothing_slow_unless_it_is_used(tmp_path):
     test = "import sys\ndef test(): assert not {'nats', 'natslab.lab', 'msgspec'} & set(sys.modules)"
     (tmp_path / "test_mine.py").write_text(test)
     assert "1 passed" in run_pytest(tmp_path)
+
+
+@pytest.mark.parametrize(
+    ("marker", "action"),
+    [("", "down()"), ("", "server('n1').kill()"), ("", "server('n1').freeze()"), ("watch=False", "url")],
+)
+def test_failure_is_reported_whatever_state_the_lab_is_in(tmp_path, marker, action):
+    test = f"import pytest\n@pytest.mark.natslab({marker})\ndef test(nats_lab): nats_lab.{action}; 1 / 0"
+    (tmp_path / "test_mine.py").write_text(test)
+    output = run_pytest(tmp_path, "--natslab-artifacts", "kept")
+    assert "1 failed" in output and "ZeroDivisionError" in output and "The lab's " in output, output
+    assert action == "down()" or list(tmp_path.glob("kept/*/lab.html"))

@@ -215,3 +215,44 @@ def test_program_gets_the_users_umask_and_a_password_that_starts_with_a_letter(n
     for n in range(8):
         nats_lab.add_user(f"user{n}")
         assert nats_lab.login_of(f"user{n}")["password"][0].isalpha()
+
+
+def test_cell_body_is_the_main_module(nats_lab):
+    body = (
+        "import pickle, typing\n"
+        "class Item: pass\n"
+        "class Order:\n"
+        "    item: 'Item'\n"
+        "print(typing.get_type_hints(Order), pickle.loads(pickle.dumps(Order())))\n"
+    )
+    program = nats_lab.program("models", source=body, wait=False)
+    assert program.wait() == 0, program.log()
+
+
+def test_error_in_a_task_of_a_cell_body_is_logged(nats_lab):
+    body = "import asyncio\nasync def work():\n    await asyncio.sleep(0.05)\n    1 / 0\n"
+    body += "task = asyncio.create_task(work())\nawait asyncio.sleep(0)\n"
+    program = nats_lab.program("tasks", source=body, wait=False)
+    program.wait()
+    assert "ZeroDivisionError" in program.log()
+
+
+def test_program_that_disconnects_is_not_said_to_have_never_connected(nats_lab):
+    leaving = command("await nc.subscribe('work'); await nc.close()")
+    with pytest.raises(LabError, match="closed its connection"):
+        nats_lab.program("billing", leaving, timeout=3)
+
+
+def test_failed_restart_does_not_quote_an_error_of_the_previous_process(nats_lab, tmp_path):
+    code = "import os, sys\nif os.path.exists('ran'): sys.exit('no database')\nopen('ran', 'w')\n"
+    program = nats_lab.program("billing", source=code + "print('old error')", cwd=tmp_path, wait=False)
+    program.wait()
+    with pytest.raises(LabError, match="no database"):
+        program.restart()
+
+
+def test_cell_body_keeps_running_for_a_task_that_starts_later(nats_lab):
+    body = "import asyncio\nasync def work(n):\n    await asyncio.sleep(0.02)\n    print(n)\n"
+    body += "    if n: asyncio.create_task(work(n - 1))\nawait work(2)\n"
+    program = nats_lab.program("tasks", source=body, wait=False)
+    assert program.wait() == 0 and program.log().split() == ["2", "1", "0"]

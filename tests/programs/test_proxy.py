@@ -1,5 +1,6 @@
 """What the client proxy shows of a program, and what it changes on its connection."""
 
+import asyncio
 import os
 import signal
 import socket
@@ -7,11 +8,14 @@ import subprocess
 import sys
 from urllib.parse import urlsplit
 
+import psutil
 import pytest
 
 from natslab import Lab, events
 from natslab.clients.meter import MAX_REPORTED_RATE
+from natslab.loop import run
 from natslab.servers.programs import login
+from natslab.servers.programs.messages import Identity
 from tests.kit.waiting import wait_until
 from tests.programs.samples import ECHO, RawClient, command
 
@@ -193,3 +197,69 @@ def test_restart_recovers_from_a_killed_proxy(nats_lab):
     wait_until(lambda: recorded(nats_lab, events.Conn, client="billing", state="closed"))
     program.restart()
     assert nats_lab.run("request work hi").data == b"HI"
+
+
+@pytest.mark.parametrize("verbose", [False, True])
+def test_handshake_ends_with_the_pong_before_any_further_info(nats_lab, verbose):
+    # nats.go refuses a connection on which anything else precedes the first PONG.
+    with RawClient(nats_lab.program("raw").url) as client:
+        client.socket.sendall(
+            b'CONNECT {"protocol":1,"verbose":%b}\r\nPING\r\n' % str(verbose).lower().encode()
+        )
+        expected = [b"+OK\r\n"] * verbose + [b"PONG\r\n", b"INFO "]
+        assert [client.file.readline()[: len(line)] for line in expected] == expected
+
+
+def test_subscriptions_with_words_as_sids_stay_distinct(nats_lab):
+    with RawClient(nats_lab.program("raw").url) as client:
+        client.connect()
+        client.send(b"SUB a x\r\nSUB b y\r\nUNSUB x\r\nSUB c z\r\n")
+        assert len({e.sid for e in recorded(nats_lab, events.Sub, client="raw")}) == 3
+
+
+def test_unsubscribe_limit_includes_messages_that_were_only_counted(nats_lab):
+    count = MAX_REPORTED_RATE
+    with RawClient(nats_lab.program("raw").url) as client:
+        client.connect()
+        client.send(b"SUB a 1\r\n" + b"PUB a 0\r\n\r\n" * count)
+        assert client.send(b"UNSUB 1 %d\r\n" % (count + 1) + b"PUB a 0\r\n\r\n" * 2).count(b"MSG") == 1
+        assert recorded(nats_lab, events.Sub, client="raw")[-1].state == "closed"
+
+
+def test_inbox_with_a_custom_prefix_does_not_make_a_program_ready(nats_lab):
+    worker = command("""
+        other = await nats.connect(os.environ["NATS_URL"], inbox_prefix="replies.billing")
+        await other.jetstream().account_info()
+        await asyncio.sleep(0.5)
+        await other.subscribe("work")
+    """)
+    nats_lab.program("billing", worker)
+    assert recorded(nats_lab, events.Sub, subject="work")
+
+
+def test_sync_does_not_wait_for_a_program_that_has_stopped_reading(nats_lab):
+    with RawClient(nats_lab.program("slow").url) as slow, RawClient(nats_lab.program("fast").url) as fast:
+        slow.connect()
+        slow.send(b"SUB a 1\r\n")
+        fast.connect()
+        fast.send(b"PUB a 1000000\r\n%b\r\n" % (b"x" * 1_000_000) * 20)
+        run(nats_lab.program_manager.proxy.sync(60), timeout=5)
+        assert slow.send(b"").count(b"MSG a 1 1000000") == 20
+
+
+def test_address_is_closed_if_adding_it_is_interrupted(nats_lab):
+    nats_lab.program("first")
+    proxy = nats_lab.program_manager.proxy
+    process = psutil.Process(proxy.pid)
+    descriptors = process.num_fds()
+
+    async def interrupt():
+        process.suspend()  # so that it reads both requests at once
+        proxy.post("open", label="second", identity=Identity("APP", False, -1), server="n1", port=0)
+        proxy.post("close", label="second")
+        process.resume()
+        await asyncio.sleep(0.2)
+        await proxy.sync(1)
+
+    run(interrupt())
+    wait_until(lambda: process.num_fds() == descriptors, timeout=5)

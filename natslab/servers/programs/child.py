@@ -9,6 +9,7 @@ import asyncio
 import contextlib
 import errno
 import os
+import time
 from typing import Any, cast
 
 import msgspec
@@ -18,6 +19,8 @@ from natslab.servers.programs import faults
 from natslab.servers.programs.endpoint import Endpoint, Shared
 from natslab.servers.programs.messages import Decoder, Fault, Identity, Notification, Reply, Request, encode
 from natslab.servers.programs.relay import Relay
+
+_STALL_CHECK = 0.05  # seconds between checks whether a program that `sync` waits for has stopped reading
 
 
 class Control(asyncio.Protocol):
@@ -30,6 +33,7 @@ class Control(asyncio.Protocol):
         self._decoder: Decoder[Request] = Decoder(Request)
         self._outgoing: list[bytes] = []
         self._tasks: set[asyncio.Task[None]] = set()
+        self._in_order = asyncio.Lock()  # or `close` could overtake `open`, and leave its ports open
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Store the transport, and start reporting counted messages."""
@@ -50,7 +54,8 @@ class Control(asyncio.Protocol):
     async def _handle(self, request: Request) -> None:
         """Carry out a request, and reply if it has an ID."""
         try:
-            reply = Reply(request.id, await getattr(self, request.op)(**request.arguments) or 0)
+            async with contextlib.nullcontext() if request.op == "sync" else self._in_order:
+                reply = Reply(request.id, await getattr(self, request.op)(**request.arguments) or 0)
         except OSError as e:
             reply = Reply(request.id, errno=e.errno or errno.EIO)
         except KeyError:  # the program was removed meanwhile
@@ -136,8 +141,11 @@ class Control(asyncio.Protocol):
     async def sync(self, timeout: float) -> None:
         """Wait up to `timeout` seconds until the running servers have processed all frames; report counts."""
         relays = [r for r in self._relays() if r.logged_in and r.observer.server in self._shared.running]
-        if relays:
-            await asyncio.wait([relay.ping() for relay in relays], timeout=timeout)
+        pings, deadline = {relay: relay.ping() for relay in relays}, time.monotonic() + timeout
+        while (remaining := deadline - time.monotonic()) > 0 and (
+            pending := [ping for relay, ping in pings.items() if not (ping.done() or relay.stalled)]
+        ):
+            await asyncio.wait(pending, timeout=min(remaining, _STALL_CHECK))
         for relay in self._relays():
             relay.observer.report_counts(force=True)
 

@@ -128,6 +128,7 @@ class Copy:
         await self.open()
         await self._proxy.request("reset", label=self.label)
         self._note("started")
+        self.output.mark_start()
         self._exited.clear()
         self.state, self.exit_code, self._stopping = "running", None, False
         argv, env = self.launch.argv, {**self.variables, **self.launch.env}
@@ -260,7 +261,12 @@ class Copy:
         )
 
     def explain_silence(self, timeout: float) -> LabError:
-        """Return the error that its process has not connected within `timeout` seconds."""
+        """Return the error that its process has not connected within `timeout` seconds, or has left."""
+        if self.status.connected:
+            return LabError(
+                f"{self.label} closed its connection to the lab, but did not exit.{self._quote_output()}",
+                "The program must stay connected, or exit with the code 0 when it is done.",
+            )
         return LabError(
             f"{self.label} did not connect to the lab within {timeout:g} s.{self._quote_output()}",
             "The program must connect, without TLS, to the address in the environment variable NATS_URL. "

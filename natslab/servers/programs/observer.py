@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab.clients import records
 from natslab.clients.header_block import TRACE, TRACE_PREFIX, parse_header_lines, strip_trace
-from natslab.clients.meter import Meter, StoreMeter
+from natslab.clients.meter import Meter, StoreMeter, Tally
 from natslab.servers.programs.conversation import Awaited, Meaning, load_object, parse_pub_ack, text
 from natslab.servers.programs.frames import Frame, FrameSplitter
 from natslab.servers.programs.messages import Step, StreamSubjects
@@ -24,6 +24,8 @@ MAX_CAPTURED, MAX_CAPTURED_SIZE = 200, 4000  # frames per direction for the wire
 MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
 
 _EMPTY_BLOCK = b"NATS/1.0\r\n\r\n"
+# With a custom prefix, an inbox is recognised by its NUID, and the wildcard or token for each request.
+_INBOX = re.compile(r"_INBOX|.+\.(?=[a-z]*[A-Z0-9])[A-Za-z0-9]{22}(?:\.\*|\.\w+)?$")
 _STREAM_CHANGE = re.compile(r"\.API\.STREAM\.(?:CREATE|UPDATE)\.")
 _SERVICE_ERROR = ("Nats-Service-Error-Code", "Nats-Service-Error")  # ADR-32
 
@@ -36,7 +38,14 @@ class _Subscription:
     subject: str
     queue: str
     limit: int = 0
-    received: int = 0
+    parsed: int = 0  # its messages that the observer has seen
+    tallied: int = 0  # those among them that were added to `tally`
+    tally: Tally | None = None  # also has the messages that the splitter has counted
+
+    @property
+    def received(self) -> int:
+        """The number of messages that it has received."""
+        return self.parsed + (self.tally.count - self.tallied if self.tally else 0)
 
 
 class Observer:
@@ -56,6 +65,7 @@ class Observer:
         self._subscriptions: dict[bytes, _Subscription] = {}
         self._push_subjects: set[str] = set()  # the delivery subjects of push consumers that it looked up
         self._message_ids = itertools.count(1)
+        self._substitute_sids = itertools.count(10**9)  # for those that are not small numbers
         self._recent: deque[tuple[int, bytes]] = deque(maxlen=MAX_RECENT)
         self._captured = {True: 0, False: 0}
         self._published, self._received = Meter(label, "pub"), Meter(label, "recv")
@@ -103,11 +113,11 @@ class Observer:
         if len(args) not in (2, 3):
             return
         sid = args[-1]
-        number = int(sid) if sid.isdigit() and len(sid) < 10 else 10**9 + len(self._subscriptions)
+        number = int(sid) if sid.isdigit() and len(sid) < 10 else next(self._substitute_sids)
         subscription = _Subscription(number, text(args[0]), text(args[1]) if len(args) == 3 else "")
         self._subscriptions[sid] = subscription
         self._report_subscription(subscription, "open")
-        if not subscription.subject.startswith("_INBOX") or subscription.subject in self._push_subjects:
+        if not _INBOX.match(subscription.subject) or subscription.subject in self._push_subjects:
             self._endpoint.mark_listening()
 
     def unsubscribe(self, args: list[bytes]) -> None:
@@ -215,7 +225,7 @@ class Observer:
             if awaited is not None and (not awaited.responses or "*" not in subscription.subject):
                 self._report_outcome(frame, awaited)  # a shared inbox accepts only the first reply
         if subscription is not None:
-            subscription.received += 1
+            subscription.parsed += 1
             if subscription.received == subscription.limit:
                 self._report_subscription(self._subscriptions.pop(frame.sid), "closed")
         if block is frame.headers:
@@ -231,6 +241,8 @@ class Observer:
             self._send(records.Delivered(**self._common(), **fields, id=message_id))
             return
         self._received.add(sid, subject, size, **fields)
+        subscription.tallied += 1
+        subscription.tally = self._received.fast.get(sid, subscription.tally)
         if not subscription.limit:
             self._count_from_now_on(self.received_frames, frame, self._received, sid)
 

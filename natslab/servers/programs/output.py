@@ -27,6 +27,7 @@ class Output:
         self.path = path
         self.dropped = 0
         self._data = bytearray()
+        self._process_start = 0  # bytes that earlier processes have written
         os.mkfifo(path, 0o600)
         # Opened for writing too, so that it does not end between two processes.
         self._descriptor = os.open(path, os.O_RDWR | os.O_NONBLOCK)
@@ -64,16 +65,21 @@ class Output:
             self._descriptor = -1
             self.path.unlink(missing_ok=True)
 
-    def text(self) -> str:
-        """Return the output that is kept, without colour codes and with the lab's secrets masked."""
+    def mark_start(self) -> None:
+        """Record that a new process writes from here on."""
         self.read()
-        text = self._data.decode(errors="replace")
-        if self.dropped:
+        self._process_start = self.dropped + len(self._data)
+
+    def text(self, start: int = 0) -> str:
+        """Return the kept output from byte `start` on, without colour codes and with secrets masked."""
+        self.read()
+        text = self._data[max(0, start - self.dropped) :].decode(errors="replace")
+        if self.dropped > start:
             text = text.partition("\n")[2] or text  # the first line is incomplete
         return redact(_COLOUR.sub("", text))
 
     def find_error(self) -> str:
-        """Return the line that most likely explains a failure: the last error, or else the last line."""
-        lines = [line.strip() for line in self.text().splitlines()[-60:] if line.strip()]
+        """Return the line that most likely explains the latest process's failure: its last error or line."""
+        lines = [line.strip() for line in self.text(self._process_start).splitlines()[-60:] if line.strip()]
         errors = [line for line in lines if _ERROR.search(line) and not line.startswith(("at ", "File "))]
         return (errors or lines or [""])[-1][:300]

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from natslab.servers.programs.endpoint import Endpoint
 
 _LINGER = 1.0  # seconds for which the server may keep its side open after the program's has closed
+_MAX_BEHIND = 0.1  # seconds for which a program may read nothing before it counts as stalled
 _REFUSED_TRACE = re.compile(rb'(?i)publish to "_natslab\.\d+\.(\d{1,18})"')
 
 
@@ -73,7 +74,9 @@ class Relay(asyncio.Protocol):
         self._to_program: list[bytes] = []
         self._held: Iterator[Frame | bytes] | None = None
         self._info: dict[str, Any] = {}
-        self._trusted = self._announced = False
+        self._deferred_info: Frame | None = None  # the latest update that awaits the program's first PONG
+        self._trusted = self._announced = self._handshake_done = False
+        self._behind_since = 0.0  # time.monotonic(); 0 while the program keeps up
         self._error = ""
         # One entry per PING that awaits its PONG: the proxy's future, or None if the program sent it.
         self._pings: deque[asyncio.Future[None] | None] = deque()
@@ -139,13 +142,20 @@ class Relay(asyncio.Protocol):
 
     def pause_writing(self) -> None:
         """Stop reading from the server while the program is behind, so that it sees a slow consumer."""
+        self._behind_since = time.monotonic()
         if self._server is not None:
             self._server.pause_reading()
 
     def resume_writing(self) -> None:
         """Read from the server again."""
+        self._behind_since = 0.0
         if self._server is not None:
             self._server.resume_reading()
+
+    @property
+    def stalled(self) -> bool:
+        """Whether the program has stopped reading, so that the proxy's pings get no PONG either."""
+        return bool(self._behind_since) and time.monotonic() - self._behind_since > _MAX_BEHIND
 
     def write(self) -> None:
         """Write the queued reports to the kernel, then the queued frames in both directions."""
@@ -290,7 +300,11 @@ class Relay(asyncio.Protocol):
         if self.closed:
             return
         if frame.op == b"INFO":
-            frame = self._rewrite_info(frame)
+            is_update, frame = bool(self._info), self._rewrite_info(frame)
+            # The proxy's first PING makes the server send updates, but nats.go fails on one before its PONG.
+            if is_update and not self._handshake_done:
+                self._deferred_info = frame
+                return
         elif frame.op == b"PONG" and self._pings and (future := self._pings.popleft()):
             self._handle_own_pong(future)
             return
@@ -305,6 +319,11 @@ class Relay(asyncio.Protocol):
                 self._error = self.endpoint.status.error = reason
         self.observer.capture(frame, sent=False)
         self._to_program.append(frame.raw)
+        if frame.op == b"PONG" and not self._handshake_done:
+            self._handshake_done = True
+            if self._deferred_info is not None:
+                self.observer.capture(self._deferred_info, sent=False)
+                self._to_program.append(self._deferred_info.raw)
 
     def _handle_own_pong(self, future: asyncio.Future[None]) -> None:
         """Complete one of the proxy's pings. The first one confirms the login."""
