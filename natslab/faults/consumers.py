@@ -51,7 +51,7 @@ class Consumers:
         work = ""
         for (stream, name), is_pull in tuple(self._tracker.consumers.items()):
             info = await self._fetch_info(stream, name)
-            if info is None or _is_abandoned(info):
+            if info is None or _is_abandoned(info, orphaned=(stream, name) in self._tracker.orphaned):
                 continue
             if "config" not in info:
                 work = f"the consumer {name} was unavailable"
@@ -112,7 +112,11 @@ class Consumers:
         return self._guess and is_silent and (holding.pulled_since or not is_pull)
 
 
-def _is_abandoned(info: dict[str, Any]) -> bool:
-    """Return whether a consumer is ephemeral and has no reader, so that it only waits to be deleted."""
+def _is_abandoned(info: dict[str, Any], *, orphaned: bool) -> bool:
+    """Return whether a consumer is ephemeral and has no reader, so that it only waits to be deleted.
+
+    Unacknowledged messages count as a reader, unless it is `orphaned`: its last reader's process has ended.
+    """
     is_ephemeral = "config" in info and not info["config"].get("durable_name")
-    return is_ephemeral and not (info.get("num_waiting") or info.get("push_bound") or info["num_ack_pending"])
+    is_held = info.get("num_ack_pending") and not orphaned
+    return is_ephemeral and not (info.get("num_waiting") or info.get("push_bound") or is_held)

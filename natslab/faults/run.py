@@ -36,6 +36,8 @@ RETRY = 0.5  # seconds for which a failing invariant is checked again
 FIRST_RETRY = 3.0  # the same without faults, where the program's speed is not known yet
 MAX_BUSY = 5.0  # further seconds for a program that is still computing
 MAX_CRASHES = 5
+_STILL_ACTIVE = "the program was still sending or receiving messages"
+_IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
 _FILE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # state, which every run must begin without
 
 
@@ -62,6 +64,7 @@ class Outcome:
     skipped, guessed: whether an ack wait was skipped, and whether its holder was still alive.
     handling: the longest time between a delivery and its ack, in seconds.
     settling: the seconds between becoming quiet and the invariant holding.
+    finished: whether a copy had exited with the code 0 at the end, as a batch job does.
     tape, output: the recording and the program's output, unless it held under faults.
     """
 
@@ -74,6 +77,7 @@ class Outcome:
     guessed: bool = False
     handling: float = 0.0
     settling: float = 0.0
+    finished: bool = False
     tape: Tape | None = None
     output: str = ""
 
@@ -154,6 +158,7 @@ class _Run:
         except _Ended as ended:
             outcome.status, outcome.reason = ended.status, ended.reason
         outcome.points, outcome.handling = tracker.points, tracker.handling
+        outcome.finished = any(copy.finished for copy in self._copies)
         outcome.skipped, outcome.guessed = consumers.skipped, consumers.guessed
         if outcome.status in ("broken", "undecided") or self._baseline is None or self._plan.keep:
             await lab.catch_up(0.3)
@@ -242,10 +247,13 @@ class _Run:
                     raise _Ended(
                         "undecided", f"the program keeps exiting. {copy.explain_exit().what}".rstrip(".")
                     )
+                self._tracker.end_process(copy.label)
                 await copy.start()
 
     def _was_struck(self, copy: Copy) -> bool:
         """Return whether a service has exited with the code 0 after a fault, as many do on a disconnect."""
+        if self._baseline is not None and self._baseline.finished:  # it also exits without faults
+            return False
         since = copy.status.listening
         return bool(since) and any(struck.step.at >= since for struck in self._tracker.struck)
 
@@ -264,7 +272,8 @@ class _Run:
             allowed = self._plan.timeout + len(schedule) * (settings.pause + self._consumers.ack_wait)
             allowed += cluster_faults.MAX_ELECTION * len(self._server_faults)
             if time.monotonic() - self._started > allowed:
-                raise _Ended("undecided", f"{waiting_for} after {allowed:g} s")
+                hint = f". {_IGNORE_HINT}" if waiting_for.startswith(_STILL_ACTIVE) else ""
+                raise _Ended("undecided", f"{waiting_for} after {allowed:g} s{hint}")
             await asyncio.sleep(POLL_INTERVAL)
 
     async def _describe_unready(self) -> str:
@@ -291,9 +300,7 @@ class _Run:
         active = tracker.active
         if time.time() - active < (PUBLISHER_QUIET if publishers else QUIET):
             subject = tracker.points[-1].subject if tracker.points else ""
-            return "the program was still sending or receiving messages" + (
-                f" on {subject}" if subject else ""
-            )
+            return _STILL_ACTIVE + (f" on {subject}" if subject else "")
         if any(fault.action in ("kill leader", "partition") for fault in tracker.running):
             return "the cluster had not recovered"
         if work := await self._consumers.describe_work():
@@ -319,7 +326,8 @@ class _Run:
             failure, now = future.exception(), time.monotonic()
             if isinstance(failure, ScenarioError):
                 self._outcome.settling = now - first + 5 * POLL_INTERVAL
-                if now - quiet_since > retry + (MAX_BUSY if self._is_computing() else 0):
+                is_overdue = now - quiet_since > retry + (MAX_BUSY if self._is_computing() else 0)
+                if is_overdue and not self._tracker.may_retry:
                     reason = self._plan.scenario.describe_error(failure.error)
                     if isinstance(failure.error, AssertionError):
                         raise _Ended("broken", reason)

@@ -188,6 +188,96 @@ await nc.jetstream().subscribe("jobs", durable="w", stream="JOBS", cb=handle)
     explore(slow_when_late, more, only="late answer service 2").check()
 
 
+RETRIES = """
+async def store(payload, timeout, headers=None):
+    while True:
+        try:
+            return await nc.jetstream().publish("jobs", payload, timeout=timeout, headers=headers)
+        except TimeoutError:
+            pass
+"""
+STORED_ONCE = """
+    IGNORE = ["beat"]
+    async def workload(nc, folder):
+        await nc.publish("go")
+    async def invariant(nc, folder):
+        assert (await nc.jetstream().stream_info("JOBS")).state.messages == 1, "not stored once"
+"""
+
+
+def test_program_has_time_to_retry_a_dropped_request(explore):
+    careful = f"""{RETRIES}
+async def handle(msg):
+    await store(b"1", 2, {{"Nats-Msg-Id": "1"}})
+await nc.subscribe("go", cb=handle)
+"""
+    explore(careful, STORED_ONCE, only="drop publish jobs 1").check()
+
+
+@pytest.mark.parametrize("subject", ["beat", "log"])
+def test_unrelated_publish_does_not_end_the_wait_for_a_lost_reply(explore, subject):
+    careless = f"""{RETRIES}
+async def chatter():
+    for _ in range(1000 if "{subject}" == "beat" else 3):
+        await asyncio.sleep(0.03)
+        await nc.publish("{subject}")
+async def handle(msg):
+    await asyncio.gather(store(b"1", 1.5), chatter())
+await nc.subscribe("go", cb=handle)
+"""
+    assert explore(careless, STORED_ONCE, only="lose answer jobs 1").verdict == "broken"
+
+
+def test_batch_job_that_has_finished_is_not_run_again(explore):
+    job = """
+await (await nc.subscribe("go")).next_msg(30)
+await nc.jetstream().publish("jobs", b"1")
+return
+"""
+    counts_starts = f'print(1, file=open("done", "a"), flush=True){job}'
+    more = """
+        async def workload(nc, folder):
+            await nc.publish("go")
+        async def invariant(nc, folder):
+            await __import__("asyncio").sleep(0.5)
+            assert (folder / "done").read_text().split() == ["1"], "it ran twice"
+    """
+    explore(counts_starts, more, only="late answer jobs 1").check()
+
+
+def test_ephemeral_consumer_of_a_killed_process_is_not_waited_for(explore):
+    reader = """
+async def handle(msg):
+    open(f"job{msg.data.decode()}", "w").close()
+await nc.jetstream().subscribe("jobs", cb=handle, inactive_threshold=300)
+"""
+    more = """
+        async def invariant(nc, folder):
+            assert len(list(folder.glob("job*"))) == 2
+    """
+    explore(reader, more, only="kill before ack 1", timeout=5).check()
+
+
+def test_invariant_that_keeps_the_program_busy_points_to_ignore(explore):
+    service = 'async def reply(msg):\n    await msg.respond(b"")\nawait nc.subscribe("total", cb=reply)'
+    more = "async def invariant(nc, folder): await nc.request('total')"
+    assert mentions(explore(service, more, timeout=3).text(), "total", "IGNORE")
+
+
+def test_diff_refuses_what_it_cannot_compare(explore, nats_lab, tmp_path):
+    tape = explore(only="kill before ack 1").save("kept") / "run.tape"
+    with pytest.raises(CommandError, match="wroker"):
+        nats_lab.run(f"natslab diff {tape} {tape} wroker")
+    edits = {'"verb":': '"verbs":', '"count":1': '"count":null', '"sent"': '"up"', '"seq":1': '"seq":[]'}
+    for old, new in edits.items():
+        lines = tape.read_text().splitlines(keepends=True)
+        edited = [line.replace(old, new) if '"what":' in line else line for line in lines]
+        assert edited != lines
+        (tmp_path / "edited.tape").write_text("".join(edited))
+        with pytest.raises(CommandError, match="damaged"):
+            nats_lab.run(f"natslab diff {tape} edited.tape")
+
+
 @pytest.mark.parametrize("fault", ["kill leader", "partition"])
 def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault):
     careful = (

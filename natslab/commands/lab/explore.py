@@ -93,7 +93,7 @@ def diff(context: Context, first: Path, second: Path, of: tuple[str, ...]) -> Co
     tapes = [open_tape(path).tape for path in (first, second)]
     states = [diagram.fold_steps(tape, of) for tape in tapes]
     for path, tape, state in zip((first, second), tapes, states, strict=True):
-        if tape.foreign or tape.torn or tape.damaged_lines:
+        if tape.foreign or tape.torn or tape.damaged_lines or state.unreadable:
             problem = "is of an attached system, so it has no messages" if tape.foreign else "is damaged"
             raise CommandError(f"The recording {path} {problem}.", "Compare complete recordings of a lab.")
         if state.forgotten:
@@ -101,6 +101,11 @@ def diff(context: Context, first: Path, second: Path, of: tuple[str, ...]) -> Co
                 f"The recording {path} has more than {MAX_STEPS:,} steps, which is too many to compare.",
                 "Add the name of a client or a subject as a filter, or record a shorter run.",
             )
+    if of and not any(state.messages for state in states):
+        raise CommandError(
+            f"Neither recording has a message that matches {' or '.join(of)}.",
+            "Specify the name of a client or a subject, or omit the filter.",
+        )
     view = diagram.compare(tapes[1], states[0], first.name).view("sequence", *of)
     return Comparison(view.state, view.svg(patterns=False))
 

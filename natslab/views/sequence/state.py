@@ -56,6 +56,7 @@ class State(ViewState, kw_only=True):
 
     steps: list[Step] = []
     forgotten: int = 0  # older steps that are no longer kept
+    unreadable: int = 0  # reports that were ignored because their data is damaged
     faults: list[str] = []
     programs: dict[str, str] = {}  # label -> its last state
     direct: bool = False  # a client has connected directly, so its messages are not seen
@@ -147,7 +148,10 @@ def _make_steps(state: State, event: events.Event) -> list[Step]:
                 state.programs[event.client] = "started"
                 return [Step(event.client, "note", "reconnected", tone="ink3")]
         case events.Snap() if "client" in event.data or event.what == "comparison":
-            return _on_snap(state, event.what, event.data)
+            try:
+                return _on_snap(state, event.what, event.data)
+            except (LookupError, TypeError, ValueError, OverflowError, msgspec.ValidationError):
+                state.unreadable += 1  # the tape does not check a Snap's data
     return []
 
 
@@ -248,12 +252,12 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
     if kind == "ack sent":
         return [_ack_step(state, client, data["verb"], state.deliveries.get(data["reply"], ""))]
     if kind == "wait skipped":
-        message = _message_name(data["stream"], data["seq"])
+        message = _message_name(str(data["stream"]), int(data["seq"]))
         return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
     if kind == "kv get":
         return [Step(client, "sent", f"get {_name(subject[4:])}", subject=subject)]
     if kind == "kv value":
-        label = f"revision {short_name(data['revision'])}" if data["revision"] else "not found"
+        label = f"revision {short_name(str(data['revision']))}" if data["revision"] else "not found"
         return [Step(client, "received", label, subject=subject)]
     if kind == "program":
         return _on_program(state, client, data)
