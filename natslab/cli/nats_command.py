@@ -46,8 +46,8 @@ _TERMINAL_WORDING = [
         (r"%natslab log", "the server's log"),
         (r"in the cell body of", "on the standard input of"),
         (r"the cell body", "standard input"),
-        (r"leave out --server to use the lab of this notebook", "specify another one with --server"),
-        (r"on the lab of this notebook", "in a terminal"),
+        (r"omit --server to use this notebook's lab", "specify another one with --server"),
+        (r"on this notebook's lab", "in a terminal"),
     )
 ]
 

@@ -28,7 +28,7 @@ _TICK_MS = 200
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """Run a `nats` CLI command on the lab of this notebook.
+    """Run a `nats` CLI command on this notebook's lab.
 
     %nats pub orders.new hello          publish a message
     h = %nats sub 'orders.>'            subscribe; messages are collected in h.messages
@@ -69,7 +69,7 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
 
 
 def natslab(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """Start, stop and inspect the lab of this notebook.
+    """Start, stop and inspect this notebook's lab.
 
     %natslab up                         start a real nats-server
     %natslab view routing               show a live view; %natslab view --help lists them all

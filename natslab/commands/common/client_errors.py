@@ -96,7 +96,7 @@ def translate_error(
     if isinstance(error, ConnectionRefusedError) or "connect call failed" in str(error).lower():
         return ClientError(
             f"No server is listening at {server}: connection refused.",
-            "Start that server, or leave out --server to use the lab of this notebook.",
+            "Start that server, or omit --server to use this notebook's lab.",
         )
     if isinstance(error, nats.errors.NoServersError):
         return ClientError(

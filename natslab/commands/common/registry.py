@@ -366,10 +366,10 @@ class Group(click.Command):
 
 NATS = Group(
     "nats",
-    help="Run nats CLI commands on the lab of this notebook.",
+    help="Run nats CLI commands on this notebook's lab.",
     example='%nats pub orders.new "hello"',
 )
-NATSLAB = Group("natslab", help="Manage the lab of this notebook.", flags=False, example="%natslab up")
+NATSLAB = Group("natslab", help="Manage this notebook's lab.", flags=False, example="%natslab up")
 JS = Group(
     "js",
     help="Run JetStream commands. %js is a shorthand: %js stream ls is the same as %nats stream ls.",
