@@ -6,6 +6,7 @@ import shlex
 import signal
 import tempfile
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Any
 
 import click
@@ -47,12 +48,13 @@ def _print_progress(text: str) -> None:
     click.echo(escape_line(text), err=True)
 
 
-def _print_exploration(result: Exploration, folder: object) -> None:
+def _print_exploration(result: Exploration, folder: Path | None) -> None:
     """Print the report. Unless it was saved in `folder` already, save its run in a new temporary folder."""
     click.echo(result.report())
     if (finding := result.finding) is None:
         return
     if finding.skipped and result.failures:
         click.echo("\nAn ack wait was skipped in this run. To wait for it instead, add --real-time.")
-    folder = folder or result.save(tempfile.mkdtemp(prefix="explore-"))
+    if folder is None or not (folder / "run.html").is_file():
+        folder = result.save(tempfile.mkdtemp(prefix="explore-"))
     click.echo(escape_line(f"The recording, the diagram and the program's output are in {folder}"))

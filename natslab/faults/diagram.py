@@ -37,6 +37,8 @@ def compare(tape: Tape, other: sequence.State | None, other_name: str, verdict: 
     events = _playback_events(tape)
     for event in events:
         result.append(copy.copy(event))
+    if other is not None and other.forgotten:  # only its end is known
+        other = None
     steps = msgspec.to_builtins(other.messages if other else [])
     data = {"name": other_name if other else "", "steps": steps, "verdict": verdict}
     result.append(Snap(t=max((e.t for e in events), default=0.0), source="lab", what="comparison", data=data))

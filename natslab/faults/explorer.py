@@ -212,6 +212,12 @@ class _Search:
                 task.cancel()
             await asyncio.gather(*running, return_exceptions=True)
         result.untried = result.total - done
+        if result.untried and not result.failures:
+            stuck = self._undecided_in_a_row >= _MAX_UNDECIDED
+            cause = (
+                f"{_MAX_UNDECIDED} schedules in a row were undecided" if stuck else "the budget was used up"
+            )
+            result.notes.append(f"The search stopped because {cause}.")
         result.failures.sort(key=lambda failure: -failure.repeated)
         if not exhaustive:
             del result.failures[1:]

@@ -196,8 +196,11 @@ class _Run:
         for copy in self._copies:
             await copy.start()
         if self._baseline is None:
-            for copy in self._copies:
-                await copy.wait_ready(plan.timeout)
+            try:
+                for copy in self._copies:
+                    await copy.wait_ready(plan.timeout)
+            except LabError as e:
+                raise LabError(e.what, f"{e.hint} Note that explore starts it in an empty folder.") from None
         await self._wait(self._describe_unready)
         await proxy.sync(1.0)
         self._started = time.monotonic()

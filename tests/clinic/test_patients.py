@@ -141,5 +141,5 @@ def test_invalid_commands_change_nothing():
     assert repr(go("natslab clinic programs")) == before
     until(lambda: "no responders" in repr(go("natslab clinic logs")))
     go("natslab down")
-    with pytest.raises(NatslabError, match="No patient"):
+    with pytest.raises(NatslabError, match="clinic admit"):
         symptoms()

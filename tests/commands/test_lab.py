@@ -194,7 +194,7 @@ def test_jobs_and_stop(lab: Lab, snapshot) -> None:
     ]
     assert mentions(repr(go("natslab stop 2")), "1 job")
     assert handles[1].ended and not handles[0].ended
-    refused("natslab stop 2", CommandError, "job 2")
+    refused("natslab stop 2", CommandError, "ID 2")
     assert mentions(repr(go("natslab stop")), "3 jobs")
     assert all(h.ended for h in handles)
     assert not lab.jobs

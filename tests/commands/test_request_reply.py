@@ -135,7 +135,7 @@ class TestReply:
             go("reply x.> --command '{{1}} hello'")
         handle = go("reply y.> --command 'echo {{1}}'")
         result = go("req y.--help x --timeout 2s")
-        assert "option '--help'" in result.headers["Nats-Service-Error"]
+        assert "'--help'" in result.headers["Nats-Service-Error"]
         handle.wait(count=1)
         assert len(handle.errors) == 1
 

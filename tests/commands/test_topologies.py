@@ -33,7 +33,7 @@ def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Pa
             assert Path(said["jetstream"]["config"]["store_dir"]).is_relative_to(tmp_path / "kept" / name)
         assert not lab.fleet.links
         go(f"natslab {shape} {flags}")
-        refused(f"natslab {shape}", LabError, "%natslab down")
+        refused(f"natslab {shape}", LabError, "Lab.start")
         assert natslab.current() is lab
         go("pub a b")
         assert not [e for e in lab.tape.between(0, lab.tape.head) if type(e).__name__ != "Mark"]

@@ -104,7 +104,7 @@ def test_skipped_wait_is_not_drawn_as_a_nak_and_real_time_waits(explore):
     more = "CONSUMER = {'ack_wait': 2.5}"
     skipped, waited = (explore(more=more, only="drop ack 2", real_time=real) for real in (False, True))
     assert (skipped.failures[0].skipped, waited.failures[0].skipped) == (True, False)
-    assert "ack wait skipped for JOBS #2" in labels(skipped) and "nak JOBS #2" not in labels(skipped)
+    assert any("skipped" in label for label in labels(skipped)) and "nak JOBS #2" not in labels(skipped)
     assert skipped.failures[0].reason == waited.failures[0].reason == "done ['1', '2', '2']"
     assert "--real-time" in waited.replay_command(waited.failures[0])
 

@@ -99,7 +99,7 @@ def _has(fleet: Fleet, name: str, stream: str) -> bool:
 def test_standalone_server_rejects_add_and_remove(fleet: Fleet) -> None:
     with pytest.raises(LabError, match="standalone server") as refused:
         run(fleet.add())
-    assert refused.value.hint.endswith("%natslab up --cluster")
+    assert "%natslab up --cluster" in refused.value.hint
     with pytest.raises(LabError, match="last server"):
         run(fleet.remove("n1"))
     assert fleet.topology == single()

@@ -605,7 +605,7 @@ PATTERNS = st.builds(
     st.lists(TOKENS, min_size=1, max_size=6),
     st.booleans(),
 )
-NAMES = st.sampled_from([*(f"client-{i}" for i in range(9)), "a", "a very long name of a client", "w"])
+NAMES = st.sampled_from([*(f"client-{i}" for i in range(9)), "a", "an extremely lengthy client label", "w"])
 
 
 @seeded(25)

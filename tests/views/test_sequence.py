@@ -131,3 +131,14 @@ def test_many_clients_share_a_lane_and_filters_select_steps():
         run.add(Pub(id="0", client="ann", subject="other.x")).deliver(1)
     assert len([key for key in everyone.check() if key.endswith("/box")]) == 5
     assert {step.client for step in filtered.state.steps} == {"client3", "ann"}
+
+
+def test_reply_from_the_server_has_no_payload_and_conditional_writes_are_named():
+    condition = [("Nats-Expected-Last-Subject-Sequence", "3")]
+    run = Run().add(
+        Pub(id="1", client="shop", subject="jobs", reply="_INBOX.1", payload=b"tea", size=3, timeout=1),
+        Recv(id="", client="shop", sid=1, subject="_INBOX.1"),
+        Pub(id="2", client="shop", subject="$KV.B.k"),
+        Pub(id="3", client="shop", subject="$KV.B.k", headers=condition),
+    )
+    assert run.column(2)[1:] == ["reply from jobs", "put B.k", "update B.k"]

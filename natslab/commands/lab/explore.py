@@ -12,7 +12,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, split_commas, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.lab.programs import parse_variables
-from natslab.errors import CommandError
+from natslab.errors import CommandError, LabError
 from natslab.faults import diagram
 from natslab.lab import open as open_tape
 from natslab.playback.view import Picture
@@ -50,8 +50,11 @@ def explore(
     """Find your program's bugs by injecting a fault at each point of its conversation with NATS.
 
     The scenario is a Python file, or the cell body. It lists the FAULTS to try (kill, drop, freeze, lose,
-    late, leader, partition) and defines the async functions setup, workload and invariant. Each run gets new
-    servers and an empty working directory. In a terminal, the exit status is 0 if the invariant held, 1 if it
+    late, leader, partition) and may set COPIES, PAUSE, SERVERS and IGNORE. It defines three async functions,
+    setup, workload and invariant, each of which takes (nc, folder): a nats-py client and the program's
+    working directory. Each run gets new servers and an empty working directory.
+
+    In a terminal, the exit status is 0 if the invariant held, 1 if it
     was broken, and 2 if that is undecided.
     """
     from natslab.faults import explorer, scenario
@@ -76,7 +79,10 @@ def explore(
     elif context.session.namespace is not None:
         result.prefix = "%natslab"
     if out is not None and result.finding is not None:
-        result.save(out)
+        try:
+            result.save(out)
+        except LabError as e:  # the report is worth more than the files
+            result.notes.append(f"The run was not saved. {e.what}")
     return result
 
 

@@ -14,6 +14,7 @@ import signal
 import time
 from typing import TYPE_CHECKING
 
+from natslab.clients.header_block import parse_header_lines
 from natslab.servers.programs.conversation import Meaning, parse_pub_ack
 from natslab.servers.programs.frames import Frame
 from natslab.servers.programs.messages import Fault, Step, Struck
@@ -132,7 +133,7 @@ def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: St
         reply=meaning.reference,
         payload=frame.payload[:_MAX_PAYLOAD].decode(errors="replace"),
         request=awaited == "request",
-        deletes=b"KV-Operation:" in frame.headers,
+        headers=list(parse_header_lines(frame.headers)),
         ack=parse_pub_ack(frame.payload) if is_pub_ack else None,
         seconds=fault.delay or relay.shared.injector.pause,
     )

@@ -15,6 +15,7 @@ _READ_SIZE = 64 * 1024  # bytes; what a pipe holds
 _PAUSE = 0.01  # seconds after a large read, which slows a flood down to 6 MB a second
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 _ERROR = re.compile(r"(?i)error|exception|fatal|panic|not found")
+_BOILERPLATE = re.compile(r"^at |^File |complete log of this run|^npm error( enoent)?$")
 
 
 class Output:
@@ -81,5 +82,5 @@ class Output:
     def find_error(self) -> str:
         """Return the line that most likely explains the latest process's failure: its last error or line."""
         lines = [line.strip() for line in self.text(self._process_start).splitlines()[-60:] if line.strip()]
-        errors = [line for line in lines if _ERROR.search(line) and not line.startswith(("at ", "File "))]
+        errors = [line for line in lines if _ERROR.search(line) and not _BOILERPLATE.search(line)]
         return (errors or lines or [""])[-1][:300]

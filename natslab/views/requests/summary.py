@@ -120,7 +120,7 @@ def _note(state: State) -> str:
         replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
         return f"Only the first reply is used, so {replies} discarded."
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
-    if len(queues) == 1:
+    if len(queues) == 1 and all(leg.queue for r in requests for leg in r.legs.values()):
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
     return "The reply goes to an inbox, a subject that only the requester subscribes to."
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import bisect
+from collections.abc import Container
 from typing import Any, Literal, TypeAlias
 
 import msgspec
@@ -155,21 +156,21 @@ def _make_steps(state: State, event: events.Event) -> list[Step]:
     return []
 
 
-def _publish_label(state: State, subject: str, *, is_request: bool, deletes: bool = False) -> str:
+def _publish_label(state: State, subject: str, *, is_request: bool, headers: Container[str]) -> str:
     """Return the label of a publish: a reply, a key-value write, a request or a plain publish."""
     if subject in state.requests or subject.startswith("_INBOX."):
         return "reply"
     if subject.startswith("$KV."):
-        return f"{'delete' if deletes else 'put'} {_name(subject[4:])}"
+        write = "update" if "Nats-Expected-Last-Subject-Sequence" in headers else "put"
+        return f"{'delete' if 'KV-Operation' in headers else write} {_name(subject[4:])}"
     return f"{'request' if is_request else 'publish'} {_name(subject)}"
 
 
 def _on_publish(state: State, event: events.Pub) -> Step:
     """Return the step of a publish, and remember its payload for the deliveries."""
     detail = preview_payload(event.payload, event.size)
-    deletes = any(name == "KV-Operation" for name, _ in event.headers)
-    label = _publish_label(state, event.subject, is_request=bool(event.timeout), deletes=deletes)
-    for key in (event.id, event.subject if label == "reply" else event.reply):
+    label = _publish_label(state, event.subject, is_request=bool(event.timeout), headers=dict(event.headers))
+    for key in (event.id, f"reply {event.subject}" if label == "reply" else event.reply):
         _remember(state.payloads, key, detail)
     if event.reply and event.timeout:
         _remember(state.requests, event.reply, event.subject)
@@ -182,7 +183,7 @@ def _on_receive(state: State, event: events.Recv) -> Step:
     if event.status:
         return Step(event.client, "received", "no responders", tone="dead", subject=request)
     is_reply = bool(request) or event.subject.startswith("_INBOX.")
-    key = event.id or (event.subject if is_reply else event.reply)
+    key = event.id or (f"reply {event.subject}" if is_reply else event.reply)
     label = (
         f"reply from {_name(request)}"
         if request
@@ -318,8 +319,7 @@ def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
     if kind in _ACKS:
         return _ack_step(state, client, kind, state.deliveries.get(data["reply"], ""))
     if kind in ("publish", "reply"):
-        is_request, deletes = bool(data.get("request")), bool(data.get("deletes"))
-        label = _publish_label(state, subject, is_request=is_request, deletes=deletes)
+        label = _publish_label(state, subject, is_request=bool(data["request"]), headers=data["headers"])
         return Step(client, "sent", "reply" if kind == "reply" else label, detail, subject=subject)
     if ack := data.get("ack"):
         label, tone = _pub_ack(ack["stream"], ack["seq"], duplicate=ack["duplicate"], error=ack["error"])
