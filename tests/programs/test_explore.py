@@ -1,5 +1,6 @@
 """The explorer's faults, verdicts and bad input, in Python and in a terminal."""
 
+import dataclasses
 import shlex
 import signal
 import subprocess
@@ -97,7 +98,10 @@ def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tm
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux can stop a program at a write")
 def test_kill_strikes_before_the_programs_next_statement(explore):
     acks_first = f'{PULL}    nc._transport.write(b"PUB %b 0\\r\\n\\r\\n" % msg.reply.encode())\n    {RECORD}'
-    assert explore(acks_first, only="kill after ack 2").failures[0].reason == "done ['1']"
+    # On an idle machine the proxy often wins the race anyway, so also check that the program was stopped.
+    noticing = 'signal.signal(signal.SIGCONT, lambda *_: os.write(1, b"continued"))'
+    (failure,) = explore(noticing + acks_first, only="kill after ack 2").failures
+    assert failure.reason == "done ['1']" and "continued" in failure.output
 
 
 def test_skipped_wait_is_not_drawn_as_a_nak_and_real_time_waits(explore):
@@ -314,7 +318,7 @@ def test_unreached_untried_and_empty_explorations_are_not_a_pass(explore):
     nothing = explore(faults=["lose"])
     assert unreached.not_reached == ["drop ack 9"] and cut_short.untried == cut_short.total > 0
     assert nothing.total == 0
-    for result in (unreached, cut_short, nothing):
+    for result in (unreached, cut_short, dataclasses.replace(cut_short, held=1), nothing):
         assert result.exit_code == 2
         with pytest.raises(AssertionError, match="Undecided"):
             result.check()
@@ -385,6 +389,7 @@ def test_cell_body_is_the_scenario(explore, nats_lab):
         result.replay_command(result.failures[0])
         == "%%natslab explore --only 'drop ack 1' -- python worker.py"
     )
+    assert result.failures[0].reason == "done ['1', '2', '1']"  # new messages come before a skipped wait
     assert not nats_lab.run("stream ls").json()  # it had servers of its own
 
 
