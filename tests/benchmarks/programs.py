@@ -81,7 +81,10 @@ def _explore(pair: str, twin: str, **options: object) -> tuple[Exploration, floa
 def _explorer() -> list[Row]:
     found, first = _explore("effect-twice", "buggy")
     held, whole = _explore("effect-twice", "correct")
-    assert found.failures and held
+    with tempfile.TemporaryDirectory() as folder:  # nats-py imports aiohttp wherever it is installed
+        Path(folder, "aiohttp.py").write_text("raise ImportError")
+        plain, lean = _explore("effect-twice", "correct", env={"PYTHONPATH": folder})
+    assert found.failures and held and plain
     replays = [
         _explore(pair, "buggy", only=only)[0] for pair, only in FAILING.items() for _ in range(REPLAYS)
     ]
@@ -90,6 +93,7 @@ def _explorer() -> list[Row]:
         at_most(
             "explore: one schedule", whole / (held.total + 1), 1, "s", note=f"mean of {held.total + 1} runs"
         ),
+        at_most("explore: one schedule, without aiohttp", lean / (plain.total + 1), 1, "s"),
         at_least("explore: replays that fail again", sum(bool(r.failures) for r in replays), 95, "of 100"),
     ]
 
@@ -113,7 +117,7 @@ def _pytest() -> list[Row]:
         idle = interleaved(
             15, on=lambda: measure("test_none.py"), off=lambda: measure("test_none.py", "-p", "no:natslab")
         )
-    overhead = middle([on - off for on, off in zip(idle["on"], idle["off"], strict=True)])
+    overhead = min(idle["on"]) - min(idle["off"])  # a whole pytest run varies by more than the target
     return [
         at_most(
             "nats_lab, after the first test", (middle(used["many"]) - middle(used["one"])) / 50, 100, "ms"

@@ -383,7 +383,7 @@ def test_attached_system_is_refused(explore, nats_lab):
 
 
 def test_cell_body_is_the_scenario(explore, nats_lab):
-    explore(write_only=True)
+    explore(f"{REPEATS_WORK}\n    await asyncio.sleep(0.5)", write_only=True)
     result = nats_lab.run("natslab explore --only 'drop ack 1' -- python worker.py", SCENARIO)
     assert (
         result.replay_command(result.failures[0])
