@@ -11,6 +11,7 @@ from pathlib import Path
 from natslab import frontend
 from natslab.errors import CommandError, LabError
 from natslab.faults import diagram
+from natslab.faults.labs import LabSupply
 from natslab.faults.result import Exploration, Finding
 from natslab.faults.run import Outcome, Plan, run_schedule
 from natslab.faults.scenario import (
@@ -128,10 +129,17 @@ def explore(
         result.notes.append(
             'No server was made to fail. To try that, add "leader" and "partition" to FAULTS.'
         )
-    progress = frontend.Progress()
-    plan = Plan(source, settings, label, launch, real_time, timeout, keep=chosen is not None)
+    progress, labs = frontend.Progress(), LabSupply(settings.servers)
+    plan = Plan(source, settings, label, launch, real_time, timeout, keep=chosen is not None, labs=labs)
     search = _Search(plan, result, on_progress or progress.update)
-    progress.run(search.run(chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all))
+
+    async def run_search() -> None:
+        try:
+            await search.run(chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all)
+        finally:
+            await labs.close()
+
+    progress.run(run_search())
     return result
 
 

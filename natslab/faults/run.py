@@ -18,6 +18,7 @@ from natslab.clients.client import Client
 from natslab.errors import LabError
 from natslab.faults import cluster_faults
 from natslab.faults.consumers import Consumers
+from natslab.faults.labs import LabSupply
 from natslab.faults.scenario import Scenario, ScenarioError, ScenarioThread, Settings
 from natslab.faults.schedules import Schedule
 from natslab.faults.tracker import Tracker
@@ -52,6 +53,7 @@ class Plan:
     real_time: bool
     timeout: float
     keep: bool
+    labs: LabSupply
 
 
 @dataclass
@@ -98,7 +100,7 @@ async def run_schedule(
     With `guess`, an ack wait may be skipped for a living holder. Raises LabError if the program cannot be
     started in the fault-free run.
     """
-    async with Lab.temporary(plan.settings.servers, "explore") as lab:
+    async with plan.labs.take() as lab:
         run = _Run(plan, schedule, baseline, lab)
         try:
             return await run.execute(guess)
@@ -180,14 +182,10 @@ class _Run:
         lab, plan, proxy = self._lab, self._plan, self._lab.program_manager.proxy
         lab.hub.trace = False  # the header would change what the program receives
         self._folder.mkdir()
-        starting = asyncio.ensure_future(proxy.start())
-        try:
-            functions = await self._call("loading the scenario", plan.scenario.load)
-            self._client = await self._call("connecting", lab.connect, "workload")
-            await self._call("setup", functions["setup"], self._client, self._folder)
-            await self._call("setup", self._client.sync)
-        finally:
-            await starting
+        functions = await self._call("loading the scenario", plan.scenario.load)
+        self._client = await self._call("connecting", lab.connect, "workload")
+        await self._call("setup", functions["setup"], self._client, self._folder)
+        await self._call("setup", self._client.sync)
         proxy.steps.add(self._on_step)
         faults = msgspec.to_builtins(self._outcome.schedule)
         await proxy.request("arm", schedule=faults, pause=plan.settings.pause, ignored=plan.settings.ignore)
