@@ -12,6 +12,7 @@ import natslab
 from tests.manual import ROOT, blocks
 
 PAIRS = Path(__file__).parents[1] / "data" / "programs"
+PAIR_NAMES = sorted(path.name for path in PAIRS.iterdir() if path.is_dir())
 
 # Without aiohttp, which nats-py would import, a program starts three times faster.
 PRELUDE = """\
@@ -80,3 +81,11 @@ def documented_exploration(folder):
     (folder / "scenario.py").write_text(scenario)
     (folder / "worker.py").write_text(worker)
     return natslab.explore(folder / "scenario.py", [sys.executable, folder / "worker.py"])
+
+
+def explore_pair(pair, twin, jobs, folder):
+    """Explore the buggy or correct twin of a sample program, using `folder` for a stand-in module."""
+    # Without aiohttp, which nats-py would import, each of several hundred starts takes a third of the time.
+    (folder / "aiohttp.py").write_text("raise ImportError")
+    argv, env = [sys.executable, PAIRS / pair / f"{twin}.py"], {"PYTHONPATH": str(folder)}
+    return natslab.explore(PAIRS / pair / "scenario.py", argv, env=env, jobs=jobs, timeout=60)

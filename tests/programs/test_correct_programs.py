@@ -1,0 +1,11 @@
+"""The explorer raises no alarm on the correct twin of a sample program."""
+
+import pytest
+
+from tests.programs.samples import PAIR_NAMES, explore_pair
+
+
+@pytest.mark.timeout(600)
+@pytest.mark.parametrize("pair", PAIR_NAMES)
+def test_every_schedule_holds(pair, tmp_path):
+    explore_pair(pair, "correct", 6, tmp_path).check()
