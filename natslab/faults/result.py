@@ -64,7 +64,7 @@ class Finding:
 
 @dataclass(repr=False)
 class Exploration:
-    """What `natslab.explore` found. A cell displays it with the diagram of its first failure.
+    """The result of `natslab.explore`. A cell displays it with the diagram of its first failure.
 
     Attributes
     ----------

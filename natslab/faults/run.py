@@ -44,7 +44,7 @@ _FILE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # state, which every ru
 
 @dataclass(frozen=True)
 class Plan:
-    """What all runs of one exploration share. `timeout` is in seconds; `keep` keeps every run's tape."""
+    """The settings of all runs of an exploration. `timeout` is in seconds; `keep` keeps every tape."""
 
     scenario: Scenario
     settings: Settings

@@ -27,7 +27,7 @@ class Holding:
 
 
 class Tracker:
-    """What the client proxy has reported in one run. Times are `time.time()`.
+    """The client proxy's reports from one run. Times are `time.time()`.
 
     Attributes
     ----------

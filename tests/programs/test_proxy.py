@@ -1,4 +1,4 @@
-"""What the client proxy shows of a program, and what it changes on its connection."""
+"""The client proxy's reports, and its changes to a program's connection."""
 
 import asyncio
 import os

@@ -38,7 +38,7 @@ class Awaited:
 
 @dataclass(slots=True)
 class Meaning:
-    """What a message is. `subject` is that of the request if this is a response to one.
+    """The kind of a message. `subject` is that of the request if this is a response to one.
 
     Outgoing kinds: publish, reply, ack, nak, term, progress, pull, api. Incoming kinds: delivery, answer (a
     reply or a PubAck), read (the result of a key-value get), api, status. `reference` is the ack subject of a

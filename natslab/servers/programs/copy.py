@@ -76,7 +76,7 @@ class Copy:
 
     @property
     def status(self) -> Status:
-        """What its current process has done so far."""
+        """The connection status of its current process."""
         return self._proxy.statuses.get(self.label) or Status(self.label)
 
     @property

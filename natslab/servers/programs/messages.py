@@ -55,7 +55,7 @@ class Reply(msgspec.Struct, tag=True):
 
 
 class Status(msgspec.Struct, tag=True):
-    """What the current process of a copy has done so far. Times are `time.time()`, or 0 for not yet."""
+    """The connection status of a copy's current process. Times are `time.time()`, or 0 for not yet."""
 
     label: str
     connections: int = 0  # those open now
