@@ -29,7 +29,14 @@ from natslab._util.subjects import matches
 from natslab.clients import js_publish, records
 from natslab.clients.batch import encode_chunks
 from natslab.clients.connection import LabConnection
-from natslab.clients.header_block import TRACE, TRACE_PREFIX, strip_trace
+from natslab.clients.header_block import (
+    MAX_RECENT,
+    MAX_RECENT_SIZE,
+    TRACE,
+    TRACE_PREFIX,
+    find_refused_trace,
+    strip_trace,
+)
 from natslab.clients.headers import (
     EMPTY_BLOCK_SIZE,
     TooLarge,
@@ -51,13 +58,9 @@ __all__ = ["TRACE", "TRACE_PREFIX", "Client", "TooLarge", "untraced"]
 
 MAX_REPORTED_PAYLOAD = 256  # bytes of a payload that are reported
 MAX_API_BODY = 4_000  # bytes of a JetStream API request that are remembered
-MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
 MAX_MUTED = 8192  # remembered reply subjects of JetStream requests, whose replies are not reported
 MAX_EXPLAINED = 20  # permissions violations explained per second
 STALL_TIMEOUT = 5.0  # seconds without progress after which publish_many gives up
-
-_REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d+)"', re.IGNORECASE)
-
 
 # An ack subject as the server generates it, which needs no further validation.
 _ACK = re.compile(r"\$JS\.ACK\.[!-~]+")
@@ -170,9 +173,9 @@ class Client(LabConnection):
 
     async def _on_server_error(self, reason: str) -> None:
         """Handle a non-fatal error: resend messages whose trace header was refused, or else report it."""
-        refused = _REFUSED_TRACE.search(reason)
+        refused = find_refused_trace(reason)
         if refused is not None:
-            await self._resend_untraced(int(refused[1]))
+            await self._resend_untraced(refused)
         else:
             self._report_state("open", reason)
 

@@ -1,10 +1,23 @@
-"""Parse a raw header block, and remove natslab's trace header. The client proxy uses this without nats-py."""
+"""Parse a raw header block, and handle natslab's trace header. The client proxy uses this without nats-py."""
 
 from __future__ import annotations
+
+import re
 
 TRACE = "Nats-Trace-Dest"  # names the subject for a message's traces (ADR-41)
 TRACE_PREFIX = "_NATSLAB."
 TRACE_DISABLED = "trace disabled"  # the server's replacement value in a stored or imported message
+#: How many traced messages a connection keeps, and the largest in bytes. A server that may not publish a
+#: trace drops the message with it (ADR-41), so they may have to be sent again without the header.
+MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024
+
+_REFUSED_TRACE = re.compile(r'publish to "_natslab\.\d+\.(\d{1,18})"', re.IGNORECASE)
+
+
+def find_refused_trace(error: str) -> int | None:
+    """Return the number of the message whose trace a server's error refuses; None for any other error."""
+    refused = _REFUSED_TRACE.search(error)
+    return int(refused[1]) if refused else None
 
 
 def parse_header_lines(raw: bytes) -> dict[str, str]:

@@ -41,11 +41,10 @@ def pytest_configure():
     if "COVERAGE_PROCESS_START" not in os.environ:
         return
     from natslab.bench import processes
-    from natslab.servers.process import supervisor
-    from natslab.servers.proxy import process
+    from natslab.servers.process import helper, supervisor
 
     supervisor._CHILD_CODE = START + IMPORT_FROM_PACKAGE + supervisor._CHILD_CODE
-    process._CHILD_CODE = START + SAVE_PERIODICALLY + process._CHILD_CODE
+    helper._CODE = START + SAVE_PERIODICALLY + helper._CODE
     processes._LEADER_CODE = START + SAVE_BEFORE_REPORTING + processes._LEADER_CODE
 
 

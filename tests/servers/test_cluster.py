@@ -371,7 +371,7 @@ def test_start_fails_cleanly_if_the_proxy_cannot_start(
 ) -> None:
     supervisor()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("natslab.servers.proxy.process._CHILD_CODE", "raise SystemExit('no wires today')")
+    monkeypatch.setattr("natslab.servers.process.helper._CODE", "raise SystemExit('no wires today')")
     with pytest.raises(ServerError, match="no wires today"):
         run(Fleet.start(cluster(3)))
     long = tmp_path / ("a" * 99)

@@ -157,7 +157,7 @@ async def serve(path: str, first_number: int) -> None:
     await control.disconnected.wait()
 
 
-def main(path: str, first_number: int) -> None:
+def main(path: str, first_number: str) -> None:
     """Run the proxy, numbering connections from `first_number`; then exit the process without cleanup."""
-    asyncio.run(serve(path, first_number))
+    asyncio.run(serve(path, int(first_number)))
     os._exit(0)

@@ -10,7 +10,14 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from natslab.clients import records
-from natslab.clients.header_block import TRACE, TRACE_PREFIX, parse_header_lines, strip_trace
+from natslab.clients.header_block import (
+    MAX_RECENT,
+    MAX_RECENT_SIZE,
+    TRACE,
+    TRACE_PREFIX,
+    parse_header_lines,
+    strip_trace,
+)
 from natslab.clients.meter import Meter, StoreMeter, Tally
 from natslab.servers.programs.conversation import Awaited, Meaning, load_object, parse_pub_ack, text
 from natslab.servers.programs.frames import Frame, FrameSplitter
@@ -21,7 +28,6 @@ if TYPE_CHECKING:
 
 MAX_PAYLOAD = 256  # bytes of a payload that are reported
 MAX_CAPTURED, MAX_CAPTURED_SIZE = 200, 4000  # frames per direction for the wire view, and bytes of each
-MAX_RECENT, MAX_RECENT_SIZE = 64, 16 * 1024  # traced messages kept for resending, and bytes of each
 
 _EMPTY_BLOCK = b"NATS/1.0\r\n\r\n"
 # With a custom prefix, an inbox is recognised by its NUID, and the wildcard or token for each request.

@@ -6,25 +6,20 @@ import asyncio
 import contextlib
 import dataclasses
 import itertools
-import json
 import os
-import secrets
-import signal
 import socket
-import sys
 import time
-from pathlib import Path
 from typing import Any
 
 import msgspec
 
-import natslab
 from natslab._util.listeners import Listeners
 from natslab.clients import records
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import ServerError
 from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.process.helper import HelperProcess
 from natslab.servers.programs.messages import (
     Decoder,
     Notification,
@@ -37,13 +32,8 @@ from natslab.servers.programs.messages import (
     encode,
 )
 
-_CHILD_CODE = """\
-import json, sys
-sys.path[:] = json.loads(sys.argv[1])
-from natslab.servers.programs import child
-child.main(sys.argv[2], int(sys.argv[3]))
-"""
-_TIMEOUT = 10.0  # seconds; starting takes 0.1 s, and a reply 0.2 ms
+_CHILD_MODULE = "natslab.servers.programs.child"
+_TIMEOUT = 10.0  # seconds; a reply takes 0.2 ms
 _READ_SIZE = 256 * 1024  # bytes
 _NUMBERS_PER_START = 1_000_000  # client numbers; the lab's own clients count from 1
 
@@ -52,8 +42,7 @@ _NUMBERS_PER_START = 1_000_000  # client numbers; the lab's own clients count fr
 class _Process:
     """One run of the proxy process."""
 
-    pid: int
-    socket: socket.socket
+    helper: HelperProcess
     decoder: Decoder[Notification]
     settings: dict[str, object] = dataclasses.field(default_factory=dict)  # the last ones sent, by request
 
@@ -85,7 +74,7 @@ class ClientProxy:
     @property
     def pid(self) -> int:
         """The process ID; 0 when there is no process."""
-        return self._process.pid if self._process else 0
+        return self._process.helper.pid if self._process else 0
 
     async def start(self) -> None:
         """Start the process unless it is running, and wait for it to connect. Raises ServerError."""
@@ -93,48 +82,21 @@ class ClientProxy:
             if self._process is not None:
                 return
             self.starts += 1
-            path = self._fleet.folder / f"clients-{secrets.token_hex(4)}"
-            search_path = json.dumps([str(Path(natslab.__file__).parents[1]), *filter(None, sys.path)])
+            helper, log = HelperProcess(self._fleet.supervisor), self._fleet.folder / "clients.log"
             first_number = str(self.starts * _NUMBERS_PER_START)
-            # -I -S: ignore the user's environment
-            argv = [sys.executable, "-I", "-S", "-c", _CHILD_CODE, search_path, str(path), first_number]
-            pid = 0
-            try:
-                with socket.socket(socket.AF_UNIX) as listener:
-                    listener.bind(str(path))
-                    listener.listen()
-                    listener.setblocking(False)
-                    log = self._fleet.folder / "clients.log"
-                    pid = await self._fleet.supervisor.start(argv, log, None, lambda event, code: None)
-                    async with asyncio.timeout(_TIMEOUT):
-                        connection, _ = await asyncio.get_running_loop().sock_accept(listener)
-            except BaseException as e:
-                await self._kill(pid)
-                if not isinstance(e, OSError):
-                    raise
-                raise ServerError(
-                    f"The proxy for your programs did not start: {e.strerror or 'it is not responding'}.",
-                    "Close some other programs, or set TMPDIR to a folder with a shorter path.",
-                ) from None
-            finally:
-                path.unlink(missing_ok=True)
-            connection.setblocking(True)  # requests are small; reads do not wait
-            self._process = _Process(pid, connection, Decoder(Notification))
-            asyncio.get_running_loop().add_reader(connection, self._read)
+            await helper.start(_CHILD_MODULE, log, "The proxy for your programs", first_number)
+            helper.connection.setblocking(True)  # requests are small; reads do not wait
+            self._process = _Process(helper, Decoder(Notification))
+            asyncio.get_running_loop().add_reader(helper.connection, self._read)
             self._send_settings()
 
     async def close(self) -> None:
         """Kill the process, which closes all its addresses and connections."""
         self._read()
-        pid = self.pid
+        process = self._process
         self._forget_process("the lab was stopped")
-        await self._kill(pid)
-
-    async def _kill(self, pid: int) -> None:
-        """Kill the process `pid`, if it is not 0."""
-        if pid:
-            with contextlib.suppress(ServerError):  # the supervisor has died, and the proxy with it
-                await self._fleet.supervisor.signal(pid, signal.SIGKILL)
+        if process is not None:
+            await process.helper.kill()
 
     async def request(self, op: str, **arguments: Any) -> int:
         """Call a method of `child.Control`, and return its result. Raises its OSError, or ServerError."""
@@ -159,7 +121,7 @@ class ClientProxy:
         if self._process is None:
             return False
         with contextlib.suppress(OSError):  # reading notices that it has died
-            self._process.socket.sendall(encode(Request(request_id, op, arguments)))
+            self._process.helper.connection.sendall(encode(Request(request_id, op, arguments)))
         return True
 
     async def sync(self, timeout: float) -> None:
@@ -199,7 +161,7 @@ class ClientProxy:
         """Handle all messages that the process has sent so far, without waiting."""
         while (process := self._process) is not None:
             try:
-                data = process.socket.recv(_READ_SIZE, socket.MSG_DONTWAIT)
+                data = process.helper.connection.recv(_READ_SIZE, socket.MSG_DONTWAIT)
             except BlockingIOError:
                 return
             except OSError:
@@ -236,8 +198,8 @@ class ClientProxy:
         process, self._process = self._process, None
         if process is None:
             return
-        asyncio.get_running_loop().remove_reader(process.socket)
-        process.socket.close()
+        asyncio.get_running_loop().remove_reader(process.helper.connection)
+        process.helper.connection.close()
         for future in self._pending.values():
             if not future.done():
                 future.set_exception(_lost_error())

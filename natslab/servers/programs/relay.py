@@ -6,13 +6,13 @@ import asyncio
 import contextlib
 import itertools
 import json
-import re
 import select
 import time
 from collections import deque
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any, cast
 
+from natslab.clients.header_block import find_refused_trace
 from natslab.servers.programs import faults, login
 from natslab.servers.programs.conversation import Meaning, load_object, text
 from natslab.servers.programs.frames import Frame
@@ -24,7 +24,6 @@ if TYPE_CHECKING:
 
 _LINGER = 1.0  # seconds for which the server may keep its side open after the program's has closed
 _MAX_BEHIND = 0.1  # seconds for which a program may read nothing before it counts as stalled
-_REFUSED_TRACE = re.compile(rb'(?i)publish to "_natslab\.\d+\.(\d{1,18})"')
 
 
 class _ServerSide(asyncio.Protocol):
@@ -309,8 +308,8 @@ class Relay(asyncio.Protocol):
             self._handle_own_pong(future)
             return
         elif frame.op == b"-ERR":
-            if refused := _REFUSED_TRACE.search(frame.line):
-                self._to_server.append(self.observer.stop_tracing(int(refused[1])))
+            if (refused := find_refused_trace(frame.line.decode(errors="replace"))) is not None:
+                self._to_server.append(self.observer.stop_tracing(refused))
                 return
             reason = text(frame.line[4:]).strip(" '\r\n")[:300]
             if "Permissions Violation" in reason:  # the connection stays open

@@ -12,16 +12,13 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import secrets
-import signal
-import sys
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, TypeAlias, cast
 
-import natslab
 from natslab.errors import LabError, ServerError
 from natslab.servers.config.topology import LinkType
+from natslab.servers.process.helper import HelperProcess
 from natslab.servers.process.supervisor import Supervisor
 from natslab.servers.proxy.ipc import AB, CONTROL, FrameDecoder, encode_control
 from natslab.servers.proxy.relay import Counts, State
@@ -31,13 +28,8 @@ if TYPE_CHECKING:
 
 PortFinder: TypeAlias = Callable[[str, LinkType], Awaitable[int | None]]
 
-_CHILD_CODE = """\
-import sys
-sys.path.append(sys.argv[1])
-from natslab.servers.proxy import child
-child.main(sys.argv[2])
-"""
-_REPLY_TIMEOUT = 5.0  # seconds; a reply takes 0.2 ms, or 80 ms while the process is starting
+_CHILD_MODULE = "natslab.servers.proxy.child"
+_REPLY_TIMEOUT = 5.0  # seconds; a reply takes 0.2 ms
 _RESTART_DELAY = 0.5  # seconds
 _READ_SIZE = 256 * 1024  # bytes
 
@@ -56,10 +48,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
         self._links: dict[int, Link] = {}
         self._link_ids: dict[Link, int] = {}
         self._last_link_id = 0
-        #: The process id; 0 when there is none.
-        self.pid = 0
-        self._exited: asyncio.Future[None] | None = None  # done when the process has exited
-        self._connected: asyncio.Future[None] | None = None  # done when it has connected
+        self._process: HelperProcess | None = None
         self._transport: asyncio.Transport | None = None
         self._decoder = FrameDecoder(self._handle_frame)
         self._buffer = memoryview(bytearray(_READ_SIZE))
@@ -68,6 +57,11 @@ class ProxyProcess(asyncio.BufferedProtocol):
         self._start_lock = asyncio.Lock()
         self._closed = False
         self._tasks: set[asyncio.Task[None]] = set()
+
+    @property
+    def pid(self) -> int:
+        """The process ID; 0 when there is no process."""
+        return self._process.pid if self._process else 0
 
     # links
 
@@ -171,44 +165,10 @@ class ProxyProcess(asyncio.BufferedProtocol):
 
     async def _start(self) -> None:
         """Start the proxy process, wait for it to connect, and send it all links. Raises ServerError."""
-        loop = asyncio.get_running_loop()
-        connected = self._connected = loop.create_future()
-        exited: asyncio.Future[None] = loop.create_future()
-
-        def on_event(event: str, code: int) -> None:
-            if event in ("exited", "lost") and not exited.done():
-                exited.set_result(None)
-
-        # A unique socket name per start, so that a late process cannot replace a newer one.
-        path = self._folder / f"wires-{secrets.token_hex(4)}"
-        root = str(Path(natslab.__file__).parents[1])
-        try:
-            server = await loop.create_unix_server(lambda: self, str(path))
-        except OSError as e:
-            raise ServerError(
-                f"The socket for this lab's link proxy cannot be created in {self._folder}: {e}.",
-                "Set TMPDIR to a folder with a shorter path, and try again.",
-            ) from None
-        self._decoder = FrameDecoder(self._handle_frame)
-        try:
-            # -I -S: ignore the user's environment
-            argv = [sys.executable, "-I", "-S", "-c", _CHILD_CODE, root, str(path)]
-            self.pid = await self._supervisor.start(argv, self._folder / "wires", None, on_event)
-            self._exited = exited
-            await asyncio.wait(
-                {connected, exited}, timeout=_REPLY_TIMEOUT, return_when=asyncio.FIRST_COMPLETED
-            )
-            if not connected.done():
-                await self._stop()
-                output = (self._folder / "wires").read_text(errors="replace").strip().split("\n")[-1]
-                raise ServerError(
-                    "The proxy process for the server links did not start: "
-                    f"{output or 'it is not responding'}.",
-                    "Close some other programs and try again.",
-                )
-        finally:
-            server.close()
-            path.unlink(missing_ok=True)
+        process = HelperProcess(self._supervisor)
+        await process.start(_CHILD_MODULE, self._folder / "wires", "The proxy process for the server links")
+        self._process, self._decoder = process, FrameDecoder(self._handle_frame)
+        await asyncio.get_running_loop().create_unix_connection(lambda: self, sock=process.connection)
         for link in self._link_ids:
             self._send_link(link)
             self.update_filter(link)
@@ -223,23 +183,15 @@ class ProxyProcess(asyncio.BufferedProtocol):
         transport, self._transport = self._transport, None
         if transport is not None:
             transport.abort()
-        pid, exited, self.pid, self._exited = self.pid, self._exited, 0, None
-        await self._kill(pid, exited)
-
-    async def _kill(self, pid: int, exited: asyncio.Future[None] | None) -> None:
-        """Kill the process `pid` and wait for `exited`; do nothing if that is None."""
-        if exited is not None:
-            with contextlib.suppress(ServerError):  # the supervisor has died, and the proxy with it
-                await self._supervisor.signal(pid, signal.SIGKILL)
-                await exited
+        process, self._process = self._process, None
+        if process is not None:
+            await process.kill()
 
     # asyncio callbacks
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        """Store the transport, and signal that the proxy has connected."""
+        """Store the transport."""
         self._transport = cast(asyncio.Transport, transport)
-        if self._connected is not None and not self._connected.done():
-            self._connected.set_result(None)
 
     def get_buffer(self, sizehint: int) -> memoryview:
         """Return the reusable read buffer."""
@@ -257,7 +209,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
         if self._closed or self._transport is None:
             return
         self._transport = None
-        pid, exited, self.pid, self._exited = self.pid, self._exited, 0, None
+        process, self._process = self._process, None
         for reply in self._pending.values():
             if not reply.done():
                 reply.set_exception(
@@ -269,11 +221,12 @@ class ProxyProcess(asyncio.BufferedProtocol):
         for link in tuple(self._link_ids):
             if link.connected:
                 link.update_state(link.state, link.delay, False)
-        self._spawn(self._restart(pid, exited))
+        self._spawn(self._restart(process))
 
-    async def _restart(self, pid: int, exited: asyncio.Future[None] | None) -> None:
+    async def _restart(self, process: HelperProcess | None) -> None:
         """Kill the old proxy process, wait 0.5 s, and restore every link's state in a new one."""
-        await self._kill(pid, exited)
+        if process is not None:
+            await process.kill()
         await asyncio.sleep(_RESTART_DELAY)
         for link in tuple(self._link_ids):
             with contextlib.suppress(LabError):

@@ -1,0 +1,103 @@
+"""Start one of natslab's own modules as a supervised process, connected to natslab by a Unix socket."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import json
+import secrets
+import signal
+import socket
+import sys
+from pathlib import Path
+
+import natslab
+from natslab.errors import ServerError
+from natslab.servers.process.supervisor import Supervisor
+
+_CODE = """\
+import importlib, json, sys
+sys.path[:] = json.loads(sys.argv[1])
+importlib.import_module(sys.argv[2]).main(*sys.argv[3:])
+"""
+_START_TIMEOUT = 10.0  # seconds; starting takes 0.1 s
+
+
+def _last_line(log: Path) -> str:
+    """Return the last line of a process's output; "" if it has printed nothing."""
+    return log.read_text(errors="replace").strip().split("\n")[-1]
+
+
+class HelperProcess:
+    """A process that runs `main(socket path, *arguments)` of a natslab module. Use it on natslab's loop.
+
+    Attributes
+    ----------
+    pid: its process ID.
+    connection: the socket over which it has connected to natslab.
+    """
+
+    pid: int
+    connection: socket.socket
+
+    def __init__(self, supervisor: Supervisor) -> None:
+        self._supervisor = supervisor
+        self._exited = asyncio.Event()
+
+    async def start(self, module: str, log: Path, description: str, *arguments: str) -> None:
+        """Start the process with its output in `log`, whose folder must be private; wait until it connects.
+
+        Raises ServerError, whose message begins with `description`.
+        """
+        # A unique socket name per start, so that a late process cannot replace a newer one.
+        path = log.with_name(f"{log.stem}-{secrets.token_hex(4)}")
+        search_path = json.dumps([str(Path(natslab.__file__).parents[1]), *filter(None, sys.path)])
+        # -I -S: ignore the user's environment
+        argv = [sys.executable, "-I", "-S", "-c", _CODE, search_path, module, str(path), *arguments]
+        try:
+            with socket.socket(socket.AF_UNIX) as listener:
+                listener.bind(str(path))
+                listener.listen()
+                listener.setblocking(False)
+                self.pid = await self._supervisor.start(argv, log, None, self._on_event)
+                await self._accept(listener, log, description)
+        except OSError as e:
+            raise ServerError(
+                f"{description} cannot create its socket in {log.parent}: {e}.",
+                "Set TMPDIR to a folder with a shorter path, and try again.",
+            ) from None
+        finally:
+            path.unlink(missing_ok=True)
+
+    async def _accept(self, listener: socket.socket, log: Path, description: str) -> None:
+        """Set `connection` once the process connects. Otherwise kill it, and raise ServerError."""
+        accepting = asyncio.ensure_future(asyncio.get_running_loop().sock_accept(listener))
+        exiting = asyncio.ensure_future(self._exited.wait())
+        try:
+            await asyncio.wait(
+                {accepting, exiting}, timeout=_START_TIMEOUT, return_when=asyncio.FIRST_COMPLETED
+            )
+            if not accepting.done():
+                raise ServerError(
+                    f"{description} did not start: {_last_line(log) or 'it is not responding'}.",
+                    "Close some other programs and try again.",
+                )
+            self.connection, _ = accepting.result()
+        except BaseException:
+            accepting.cancel()
+            await self.kill()
+            raise
+        finally:
+            exiting.cancel()
+
+    def _on_event(self, event: str, code: int) -> None:
+        """Record that the process has ended."""
+        if event in ("exited", "lost"):
+            self._exited.set()
+
+    async def kill(self) -> None:
+        """Kill the process, and wait until it has exited."""
+        if not self._exited.is_set():
+            with contextlib.suppress(ServerError):  # the supervisor has died, and the process with it
+                await self._supervisor.signal(self.pid, signal.SIGKILL)
+                await self._exited.wait()
