@@ -272,6 +272,24 @@ def test_client_row_marks_counts_that_begin_at_a_reconnect(hub: PanelSession, la
     panel.wait("state", lambda state: billing(state).get("reconnected"))
 
 
+def test_client_row_marks_only_programs(hub: PanelSession, lab: Lab) -> None:
+    panel = opened(hub)
+    parse("sub orders --as audit").run()
+    source = (
+        "import asyncio, os, nats\n"
+        "nc = await nats.connect(os.environ['NATS_URL'])\n"
+        "await nc.subscribe('orders')\n"
+        "await asyncio.Event().wait()\n"
+    )
+    lab.program("billing", source=source)
+
+    def is_program(state):
+        return {row["name"]: row.get("program", False) for row in state["clients"]["rows"]}
+
+    state = panel.wait("state", lambda state: {"audit", "billing"} <= is_program(state).keys())
+    assert is_program(state)["billing"] and not is_program(state)["audit"]
+
+
 def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> None:
     with natslab.Lab.leafnodes("hub", ("edge1",)) as lab:
         panel = opened(hub)

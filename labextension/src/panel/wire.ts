@@ -78,7 +78,8 @@ export interface ClientRow {
   name: string;
   cid: number;
   server: string;
-  own: boolean; // one of the lab's own clients
+  own: boolean; // one of the lab's own clients, or a program
+  program?: boolean; // a connection of a program from `program add`
   lang: string;
   subscriptions: number;
   in: number; // messages that the client sent to the server

@@ -223,6 +223,8 @@ class LabPanel:
                 # The server counts messages per connection, but the views count them per client.
                 if managed and getattr(registry.clients.get(label), "stats", {}).get("reconnects"):
                     row["reconnected"] = True
+                if managed and self.lab.program_manager.find(label):
+                    row["program"] = True
                 rows.append(row)
         rows.sort(key=lambda row: (row["name"], row["server"], row["cid"]))
         return limit_rows(rows, MAX_CLIENTS, len(rows))

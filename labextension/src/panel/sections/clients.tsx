@@ -35,7 +35,7 @@ export function Clients({ state }: { state: Snapshot }) {
             details={
               <InlineList
                 items={[
-                  row.own ? trans.__('lab client') : row.lang || trans.__('external'),
+                  row.program ? trans.__('program') : row.own ? trans.__('lab client') : row.lang || trans.__('external'),
                   servers.total > 1 && trans.__('on %1', row.server),
                   trans._n('%1 subscription', '%1 subscriptions', row.subscriptions),
                   !!row.reconnected && trans.__('counted since reconnect'),
@@ -43,7 +43,15 @@ export function Clients({ state }: { state: Snapshot }) {
                 ]}
               />
             }
-            actions={row.own && <CommandButton icon="kill" label={trans.__('Disconnect %1', row.name)} command={killCommand(row.name)} />}
+            actions={
+              row.own && (
+                <CommandButton
+                  icon="kill"
+                  label={row.program ? trans.__('Kill %1', row.name) : trans.__('Disconnect %1', row.name)}
+                  command={killCommand(row.name)}
+                />
+              )
+            }
           />
         ))}
       </ul>
