@@ -57,6 +57,13 @@ def test_a_member_that_dies_keeps_its_lane_and_its_lost_message() -> None:
     assert [(item.word, item.count) for item in scene.legend[:2]] == [("delivered", 95), ("lost", 1)]
 
 
+def test_shortened_member_names_keep_their_copy_numbers() -> None:
+    story = members("billing-of-the-northern-region#1", "billing-of-the-northern-region#2")
+    story.pub(4)
+    names = [text for text in texts(queue.draw(story.state)) if text.startswith("bill") and "…" in text]
+    assert [name[-3:] for name in names] == ["…#1", "…#2"]
+
+
 def test_bricks_are_numbered_in_order_of_publishing() -> None:
     story = died()
     scene = queue.draw(story.state)

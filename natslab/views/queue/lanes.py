@@ -105,7 +105,8 @@ class Lanes:
         pen, max_width = Pen(key), self.plan.x0 - at.names - 8
         pen.add(*_draw_port(f"{key}/port", at.port, y, bool(lane.gone), 3 if tight else 4.5))
         ink = " ink3 strike" if lane.gone else " w6"
-        pen.label("name", at.names, y + 4.5, fit(lane.label, max_width, f"{size} w6"), size + ink)
+        # Members of a group often differ only in their last characters, as billing#1 and billing#2 do.
+        pen.label("name", at.names, y + 4.5, fit(lane.label, max_width, f"{size} w6", tail=2), size + ink)
         ink = f"{'t12' if tight else 't20'} w6 num end{' ink3' if lane.gone else ''}"
         pen.label("count", at.end, y + (4.5 if tight else 7), format_int(lane.count), ink)
         if server_of(self.state, lane) and not tight:
