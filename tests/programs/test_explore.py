@@ -7,12 +7,17 @@ import subprocess
 import sys
 import textwrap
 import threading
+from types import SimpleNamespace
 
 import psutil
 import pytest
 
 import natslab
 from natslab import CommandError, LabError
+from natslab.cli import exploring
+from natslab.faults.run import Outcome
+from natslab.servers.programs.messages import Step
+from natslab.tape.tape import Tape
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
@@ -95,6 +100,16 @@ def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tm
     assert terminal("diff", "kept/run.tape", "worker.py").returncode == 2
 
 
+def test_finding_is_reported_even_if_its_folder_cannot_be_written(explore, tmp_path, monkeypatch, capsys):
+    explore(write_only=True)
+    (tmp_path / "kept" / "output.log").mkdir(parents=True)  # permissions would not stop root
+    monkeypatch.setattr(exploring, "tempfile", SimpleNamespace(mkdtemp=lambda prefix: tmp_path / "fallback"))
+    words = shlex.split("--out kept --only 'kill before ack 2' scenario.py -- python worker.py")
+    assert exploring.main("explore", words) == 1
+    assert mentions(capsys.readouterr().out, "['1', '2', '2']", "kept", tmp_path / "fallback")
+    assert (tmp_path / "fallback" / "run.html").is_file()
+
+
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux can stop a program at a write")
 def test_kill_strikes_before_the_programs_next_statement(explore):
     acks_first = f'{PULL}    nc._transport.write(b"PUB %b 0\\r\\n\\r\\n" % msg.reply.encode())\n    {RECORD}'
@@ -121,6 +136,7 @@ await nc.jetstream().subscribe("jobs", durable="w", stream="JOBS", cb=handle)
 """
     result = explore(push, "CONSUMER = {'deliver_subject': '_INBOX.push'}", only="kill before ack 1")
     assert result.verdict == "broken" and "deliver JOBS #1, attempt 2" in labels(result)
+    assert result.failures[0].skipped  # so it was known which process held the message
 
 
 def test_frozen_reader_loses_a_key_value_update(explore):
@@ -322,6 +338,27 @@ def test_unreached_untried_and_empty_explorations_are_not_a_pass(explore):
         assert result.exit_code == 2
         with pytest.raises(AssertionError, match="Undecided"):
             result.check()
+
+
+@pytest.mark.parametrize(
+    ("status", "budget", "untried", "causes"),
+    [
+        ("held", 0, 6, ["budget"]),
+        ("undecided", None, 3, ["undecided"]),
+        ("broken", None, 5, []),
+        ("held", None, 0, []),
+    ],
+)
+def test_note_names_why_the_search_stopped_early(explore, monkeypatch, status, budget, untried, causes):
+    async def run_schedule(plan, schedule, baseline):
+        points = [Step(1.0, "worker", 1, "ack", "", count) for count in (1, 2)]
+        return Outcome(schedule, status if schedule else "held", points=points, tape=Tape())
+
+    monkeypatch.setattr("natslab.faults.explorer.run_schedule", run_schedule)
+    result = explore(budget=budget)
+    assert result.untried == untried and len(result.notes) == len(causes)
+    assert [word for word in ("budget", "undecided") if mentions(result.notes, word)] == causes
+    assert all(note in result.text() for note in result.notes)
 
 
 @pytest.mark.parametrize(

@@ -75,5 +75,10 @@ def test_failure_is_reported_whatever_state_the_lab_is_in(tmp_path, marker, acti
     test = f"import pytest\n@pytest.mark.natslab({marker})\ndef test(nats_lab): nats_lab.{action}; 1 / 0"
     (tmp_path / "test_mine.py").write_text(test)
     output = run_pytest(tmp_path, "--natslab-artifacts", "kept")
-    assert "1 failed" in output and "ZeroDivisionError" in output and "The lab's " in output, output
-    assert action == "down()" or list(tmp_path.glob("kept/*/lab.html"))
+    assert "1 failed in" in output and "ZeroDivisionError" in output, output
+    (folder,) = (tmp_path / "kept").iterdir()
+    is_saved = action != "down()"  # a stopped lab has no files
+    assert str(folder) in output and (str(folder / "lab.html") in output) == is_saved, output
+    if is_saved:
+        assert {path.name for path in folder.iterdir()} == {"lab.tape", "lab.html", "server-n1.log"}
+        assert (folder / "server-n1.log").read_text()

@@ -204,7 +204,7 @@ def test_program_started_elsewhere_gets_an_address_and_can_be_disconnected(nats_
 
 def test_lab_with_tls_refuses_programs():
     with Lab.start(tls=True) as lab, pytest.raises(LabError, match="TLS"):
-        lab.program("billing", ECHO)
+        lab.program("billing")  # no command: the error for a failed connection also mentions TLS
 
 
 def test_program_gets_the_users_umask_and_a_password_that_starts_with_a_letter(nats_lab):
