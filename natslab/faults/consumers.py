@@ -20,6 +20,7 @@ from natslab.tape.event import SKIPPED_WAIT
 #: Seconds of silence after which a living program is assumed to have abandoned a message.
 ABANDONED_AFTER = 2.0
 _INFO_TIMEOUT = 1.0  # seconds
+_REDELIVERY_WAIT = 2.0  # seconds after its nak for which a message is assumed to be still pending
 _NOT_FOUND = (10014, 10059)  # the consumer, or its stream
 _SHORT_ACK_WAIT = 2.0  # seconds; it is not worth approximating
 
@@ -45,6 +46,7 @@ class Consumers:
         self.skipped = self.guessed = False
         self.ack_wait = 0.0
         self._skipped_while_frozen: set[tuple[str, str, int]] = set()
+        self._skipped_holdings: dict[tuple[str, str, int], tuple[Holding, float]] = {}  # and when
 
     async def describe_work(self) -> str:
         """Return a phrase on the work that a consumer has left, or "" if none has; skip due ack waits."""
@@ -86,9 +88,12 @@ class Consumers:
         is_blocked = 0 < info["config"].get("max_ack_pending", 0) <= info["num_ack_pending"]
         if silence < 1.5 * self._handling or tracker.awaits_lost_answer:
             return
+        may_have_lost_acks = self._count_known_pending(consumer, info) < info["num_ack_pending"]
         for key, holding in sorted(tracker.holdings.items(), key=lambda item: item[0]):
             if key[:2] != consumer or key[2] <= info["ack_floor"]["stream_seq"]:
                 continue
+            if holding.acked and not (may_have_lost_acks or _follows_ack_floor(holding, info)):
+                continue  # other messages account for all that is pending, so this ack arrived
             if tracker.is_frozen(holding.step.label):
                 if key in self._skipped_while_frozen:
                     continue
@@ -99,17 +104,38 @@ class Consumers:
                 if not self._seems_abandoned(holding, silence, is_pull=is_pull):
                     continue
                 self.guessed = True
-            del tracker.holdings[key]
+            self._skipped_holdings[key] = tracker.holdings.pop(key), time.time()
             self.skipped, tracker.active = True, time.time()
             client, data = self._client, {"stream": key[0], "seq": key[2]}
             client.hub.add_report(records.Note(at=time.time(), client="", kind="wait skipped", data=data))
             await client.publish(holding.step.reference, b"-NAK")
             client.hub.record_ack(holding.step.reference, SKIPPED_WAIT)
 
+    def _count_known_pending(self, consumer: tuple[str, str], info: dict[str, Any]) -> int:
+        """Return how many of a consumer's pending messages can be identified; its info only counts them.
+
+        They are the message just above the ack floor, and those that their holders have not acknowledged.
+        """
+        since, max_deliver = time.time() - _REDELIVERY_WAIT, info["config"].get("max_deliver", 0)
+        just_skipped = {key: holding for key, (holding, at) in self._skipped_holdings.items() if at > since}
+        return sum(
+            _follows_ack_floor(holding, info) or not holding.acked
+            for key, holding in (just_skipped | self._tracker.holdings).items()
+            if key[:2] == consumer
+            and info["ack_floor"]["stream_seq"] < key[2] <= info["delivered"]["stream_seq"]
+            and not 0 < max_deliver <= holding.attempt.attempt  # the server may have dropped it
+        )
+
     def _seems_abandoned(self, holding: Holding, silence: float, *, is_pull: bool) -> bool:
         """Return whether a living holder seems to have moved on without acknowledging its message."""
         is_silent = silence >= ABANDONED_AFTER + 3 * self._handling and not self._tracker.running
         return self._guess and is_silent and (holding.pulled_since or not is_pull)
+
+
+def _follows_ack_floor(holding: Holding, info: dict[str, Any]) -> bool:
+    """Return whether a message is the first above its consumer's ack floor, and so is still pending."""
+    floor, attempt = info["ack_floor"], holding.attempt
+    return bool(attempt.seq == floor["stream_seq"] + 1 or attempt.cseq == floor["consumer_seq"] + 1)
 
 
 def _is_abandoned(info: dict[str, Any], *, orphaned: bool) -> bool:

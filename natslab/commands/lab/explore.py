@@ -112,7 +112,10 @@ def diff(context: Context, first: Path, second: Path, of: tuple[str, ...]) -> Co
             f"Neither recording has a message that matches {' or '.join(of)}.",
             "Specify the name of a client or a subject, or omit the filter.",
         )
-    view = diagram.compare(tapes[1], states[0], first.name).view("sequence", *of)
+    # The shortest end of the first path that the second does not share.
+    parts, other_parts = first.absolute().parts, second.absolute().parts
+    length = next((n for n in range(1, len(parts) + 1) if parts[-n:] != other_parts[-n:]), 1)
+    view = diagram.compare(tapes[1], states[0], str(Path(*parts[-length:]))).view("sequence", *of)
     return Comparison(view.state, view.svg(patterns=False))
 
 

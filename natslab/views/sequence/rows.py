@@ -12,6 +12,10 @@ MAX_ROWS = 44  # steps
 IDLE = 0.25  # seconds without a step that are shown as a gap
 OTHERS = "others…"  # the lane of the clients that have no room for their own
 
+_MAX_FAULT_STEPS = 6  # a fault has up to two: the arrow that it stopped, and a note
+_AFTERMATH_WEIGHT = 4  # how many times as many steps are shown after a fault's end as beside other key steps
+_DELAY_TOLERANCE = 0.05  # seconds by which the report of a fault may lag behind its start
+
 
 class Row(NamedTuple):
     """A step, or without one a gap that `text` explains. `difference` is the kind of the first difference."""
@@ -25,16 +29,12 @@ class Row(NamedTuple):
 def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     """Return the rows to show: all of a short run, else the steps around faults and the first difference.
 
-    With neither, they are the latest steps. `idle` adds a gap wherever nothing happened for a while.
+    A fault's end and the steps after it are included. Without a fault or a difference, the rows are the
+    latest steps. `idle` adds a gap wherever nothing happened for a while.
     """
     steps, difference = state.steps, find_difference(state)
-    anchors = [index for index, step in enumerate(steps) if step.fault][:3] if state.other_name else []
-    anchors += [difference.position] if difference else []
-    if len(steps) <= MAX_ROWS or not anchors:
-        shown = set(range(len(steps))[-MAX_ROWS:])
-    else:
-        by_distance = sorted(range(len(steps)), key=lambda i: min(abs(i - anchor) for anchor in anchors))
-        shown = set(by_distance[:MAX_ROWS])
+    faults = [index for index, step in enumerate(steps) if step.fault] if state.other_name else []
+    shown = _select_steps(steps, faults[:_MAX_FAULT_STEPS], difference.position if difference else None)
     rows: list[Row] = []
     omitted = state.forgotten
     for index in range(len(steps) + 1):
@@ -51,6 +51,45 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
         if index < len(steps):
             rows.append(Row(steps[index].key, steps[index], difference="" if kind == "missing" else kind))
     return rows
+
+
+def _select_steps(steps: list[Step], faults: list[int], difference: int | None) -> set[int]:
+    """Return the indexes of at most MAX_ROWS steps to show, given those of the faults and the difference.
+
+    They are the steps nearest to the difference, to each fault and its end, and to the end of a run with
+    faults. The steps after a fault's end get the most room, because that is where the damage is done.
+    """
+    ends = [end for fault in faults if (end := _find_fault_end(steps, fault)) is not None]
+    anchors = [*faults, *ends, len(steps) - 1] if faults else []
+    anchors += [] if difference is None else [difference]
+    if len(steps) <= MAX_ROWS or not anchors:
+        return set(range(len(steps))[-MAX_ROWS:])
+
+    def distance(index: int) -> float:
+        after_ends = [(index - end) / _AFTERMATH_WEIGHT for end in ends if index > end]
+        return min([*after_ends, *(abs(index - anchor) for anchor in anchors)])
+
+    return set(sorted(range(len(steps)), key=distance)[:MAX_ROWS])
+
+
+def _find_fault_end(steps: list[Step], start: int) -> int | None:
+    """Return the index of the step that ends the fault at `start`; None if no step does.
+
+    That is the arrival of a delayed message, a thaw, a restart, a reconnect, or a server's return.
+    """
+    fault = steps[start]
+    for index, step in enumerate(steps[start + 1 :], start + 1):
+        if fault.delay:
+            is_due = step.t >= fault.t + fault.delay - _DELAY_TOLERANCE
+            is_end = is_due and step.client == fault.client and step.direction == "received"
+        elif fault.condition:
+            is_end = step.condition == "up" and step.client == fault.client.partition("+")[0]
+        else:
+            is_recovery = step.direction == "note" and step.label.endswith(("reconnected", " is up"))
+            is_end = is_recovery and fault.direction == "note" and step.client == fault.client
+        if is_end:
+            return index
+    return None
 
 
 def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], list[str]]:

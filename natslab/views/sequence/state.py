@@ -44,6 +44,7 @@ class Step(msgspec.Struct, omit_defaults=True):
     t: float = 0.0
     fault: bool = False  # a fault struck here
     lost: bool = False  # it did not arrive, or not yet
+    delay: float = 0.0  # seconds for which a fault holds it back
     condition: str = ""  # the lane's condition from here on: "up", "down" or "frozen"
 
     @property
@@ -299,6 +300,7 @@ def _on_fault(state: State, client: str, data: dict[str, Any]) -> list[Step]:
     if action in ("kill before", "drop", "lose", "late"):
         step = _stopped_step(state, client, data)
         step.lost = step.fault = True
+        step.delay = float(data["seconds"]) if action == "late" else 0.0
         step.label += f" (delayed {format_seconds(data['seconds'])})" if action == "late" else " (lost)"
         steps.append(step)
     on_server = action in ("kill leader", "partition")
