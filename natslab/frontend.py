@@ -6,6 +6,8 @@ is silent. A process has one user interface, so all sessions share it.
 
 from __future__ import annotations
 
+import contextlib
+import math
 import time
 from collections.abc import Callable, Collection, Coroutine, Iterator
 from dataclasses import dataclass
@@ -113,15 +115,36 @@ def with_progress(items: Collection[T], describe: Callable[[T], str]) -> Iterato
 
 
 class Progress:
-    """Runs a coroutine, and shows what it is waiting for once it has taken PROGRESS_DELAY."""
+    """Runs a coroutine, and shows what it is waiting for once it has taken PROGRESS_DELAY.
 
-    def __init__(self) -> None:
+    Each status begins with `prefix`. With `on_update`, that receives every status instead.
+    """
+
+    def __init__(self, prefix: str = "", on_update: Callable[[str], None] | None = None) -> None:
+        self._prefix, self._on_update = prefix, on_update
         self._status = ""
         self._shown = ""
 
     def update(self, status: str) -> None:
         """Record what the coroutine is waiting for now; the thread in `run` shows it."""
-        self._status = status
+        if self._on_update is not None:
+            self._on_update(self._prefix + status)
+        else:
+            self._status = self._prefix + status
+
+    @contextlib.contextmanager
+    def showing(self) -> Iterator[Callable[[str], None]]:
+        """Yield a function that shows a status at once, for work on this thread; clear it at the end."""
+
+        def show(status: str) -> None:
+            self.update(status)
+            self._show(math.inf)
+
+        try:
+            yield show
+        finally:
+            if self._shown:
+                _show_progress("")
 
     def run(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop and return its result, showing the updates meanwhile.

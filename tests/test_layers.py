@@ -28,7 +28,7 @@ ORDER = [
     "metrics",
     "attached lab lab_program lab_server session",
     "faults",
-    "exercises",
+    "challenges exercises",
     "classroom",
     "commands",
     "magics",

@@ -59,7 +59,7 @@ def attempt_tasks(path: Path, timeout: int = 60) -> list[Attempt]:
     checks = {
         exercise.cell: exercise.id
         for exercise in editions.find_exercises(notebook)
-        if exercise.kind == "task"
+        if exercise.kind == "task" and not exercise.is_stage
     }
     cells: list[Any] = []
     attempts, wrong, start = [], [], None

@@ -350,6 +350,15 @@ def diff(words: tuple[str, ...]) -> None:
     sys.exit(exploring.main("diff", words))
 
 
+@main.command(context_settings=_PASS_THROUGH, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def challenge(words: tuple[str, ...]) -> None:
+    """Build a whole service in any language, and have its behaviour graded under faults."""
+    from natslab.cli import exploring
+
+    sys.exit(exploring.main("challenge", words))
+
+
 @main.command("completion")
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def print_completion_script(shell: str) -> None:

@@ -1,4 +1,4 @@
-"""`natslab explore` and `natslab diff` in a terminal: progress, the diagram as text, and exit codes."""
+"""`natslab explore`, `diff` and `challenge` in a terminal: progress, the diagram as text, and exit codes."""
 
 from __future__ import annotations
 
@@ -13,8 +13,9 @@ import click
 
 from natslab import frontend
 from natslab._util.escaping import escape_controls, escape_line
+from natslab.challenges.grade import Grade
 from natslab.commands import parse
-from natslab.commands.common.results import Help
+from natslab.commands.common.results import Help, Result
 from natslab.commands.lab.explore import Comparison
 from natslab.errors import NatslabError, render
 from natslab.faults.result import EXIT_CODES, Exploration
@@ -30,6 +31,9 @@ def main(name: str, words: Sequence[str]) -> int:
         if isinstance(result, Help):
             click.echo(result.text().replace("%natslab", "natslab"))
             return 0
+        if isinstance(result, Result):
+            click.echo(result.terminal().replace("%natslab", "natslab"))
+            return result.exit_status
         if isinstance(result, Comparison):
             click.echo(escape_controls(result.text.removeprefix("[sequence] ")))
             return int(result.difference is not None)
@@ -48,13 +52,13 @@ def _print_progress(text: str) -> None:
     click.echo(escape_line(text), err=True)
 
 
-def _print_exploration(result: Exploration, folder: Path | None) -> None:
+def _print_exploration(result: Exploration | Grade, folder: Path | None) -> None:
     """Print the report. Unless it was saved in `folder` already, save its run in a new temporary folder."""
     click.echo(result.report())
     if (finding := result.finding) is None:
         return
-    if finding.skipped and result.failures:
+    if finding.skipped and finding.broken:
         click.echo("\nAn ack wait was skipped in this run. To wait for it instead, add --real-time.")
     if folder is None or not (folder / "run.html").is_file():
-        folder = result.save(tempfile.mkdtemp(prefix="explore-"))
+        folder = finding.save(tempfile.mkdtemp(prefix="explore-"))
     click.echo(escape_line(f"The recording, the diagram and the program's output are in {folder}"))

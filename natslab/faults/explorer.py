@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import asyncio
+import dataclasses
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
+from typing import Any
 
 from natslab import frontend
 from natslab.errors import CommandError, LabError
@@ -19,7 +21,6 @@ from natslab.faults.scenario import (
     Scenario,
     ScenarioError,
     ScenarioThread,
-    Settings,
     read_settings,
 )
 from natslab.faults.schedules import (
@@ -28,6 +29,7 @@ from natslab.faults.schedules import (
     derive_faults,
     format_schedule,
     is_timed,
+    most_varied,
     parse_schedule,
 )
 from natslab.faults.tracker import MAX_POINTS
@@ -95,16 +97,15 @@ def explore(
             f"{remote.name}.",
             "It starts servers of its own. Detach first: %natslab detach",
         )
-    for option, value, limit in (("depth", depth, MAX_DEPTH), ("jobs", jobs, MAX_JOBS)):
-        if not isinstance(value, int) or not 1 <= value <= limit:
-            raise CommandError(f"The {option} cannot be {value!r}.", f"Use a whole number from 1 to {limit}.")
+    check_count("depth", depth, MAX_DEPTH)
+    check_count("jobs", jobs, MAX_JOBS)
     if not timeout > 0:
         raise CommandError("The timeout must be longer than 0 seconds.", f"The default is {TIMEOUT:g} s.")
     source = scenario if isinstance(scenario, Scenario) else Scenario.read(scenario)
     argv, faults = split_command(command), [faults] if isinstance(faults, str) else list(faults)
     launch, chosen = prepare(argv, None, env), None if only is None else parse_schedule(only)
-    check_name(label := name or _guess_name(argv))
-    settings = run(_load_settings(source, faults, servers, timeout))
+    check_name(label := name or guess_name(argv))
+    settings = read_settings(run(load_variables(source, timeout)), faults, servers)
     if (
         chosen
         and settings.servers < 3
@@ -129,21 +130,48 @@ def explore(
         result.notes.append(
             'No server was made to fail. To try that, add "leader" and "partition" to FAULTS.'
         )
-    progress, labs = frontend.Progress(), LabSupply(settings.servers)
+    labs = LabSupply(settings.servers)
     plan = Plan(source, settings, label, launch, real_time, timeout, keep=chosen is not None, labs=labs)
-    search = _Search(plan, result, on_progress or progress.update)
-
-    async def run_search() -> None:
-        try:
-            await search.run(chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all)
-        finally:
-            await labs.close()
-
-    progress.run(run_search())
+    progress = frontend.Progress("", on_progress)
+    search(plan, result, progress, chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all)
     return result
 
 
-def _guess_name(argv: list[str]) -> str:
+def check_count(option: str, value: int, limit: int) -> None:
+    """Raise CommandError unless an option's value is a whole number from 1 to `limit`."""
+    if not isinstance(value, int) or not 1 <= value <= limit:
+        raise CommandError(f"The {option} cannot be {value!r}.", f"Use a whole number from 1 to {limit}.")
+
+
+def search(
+    plan: Plan,
+    result: Exploration,
+    progress: frontend.Progress,
+    chosen: Schedule | None,
+    *,
+    depth: int,
+    jobs: int,
+    budget: float | None = None,
+    exhaustive: bool = False,
+    limit: int | None = None,
+) -> None:
+    """Run a plan's schedules, fill in `result`, and stop the plan's labs.
+
+    `limit` is the largest number of faults that are tried after each run. The rest is as in `explore`.
+    """
+
+    async def run_search() -> None:
+        try:
+            await _Search(plan, result, progress.update, limit).run(
+                chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=exhaustive
+            )
+        finally:
+            await plan.labs.close()
+
+    progress.run(run_search())
+
+
+def guess_name(argv: list[str]) -> str:
     """Return a name for a program: that of its script, or else of its executable."""
     scripts = [word for word in argv[1:] if word.endswith(_SCRIPT_SUFFIXES)]
     stem = "".join(c for c in Path([*scripts, argv[0]][0]).stem if c.isalnum() or c in "-_")[:40].lstrip("-")
@@ -151,14 +179,12 @@ def _guess_name(argv: list[str]) -> str:
     return "program" if is_taken else stem
 
 
-async def _load_settings(
-    scenario: Scenario, faults: list[str], servers: int | None, timeout: float
-) -> Settings:
-    """Load a scenario once, and return its checked settings. Raises CommandError."""
+async def load_variables(scenario: Scenario, timeout: float) -> dict[str, Any]:
+    """Load a scenario once, and return its variables. Raises CommandError."""
     thread = ScenarioThread()
     try:
         async with asyncio.timeout(timeout):
-            variables = await thread.start(scenario.load)
+            variables: dict[str, Any] = await thread.start(scenario.load)
     except TimeoutError:
         raise CommandError(
             f"Loading the scenario did not finish within {timeout:g} s.",
@@ -170,7 +196,7 @@ async def _load_settings(
         ) from None
     finally:
         await thread.close()
-    return read_settings(variables, faults, servers)
+    return variables
 
 
 class _Search:
@@ -178,8 +204,10 @@ class _Search:
 
     _baseline: Outcome
 
-    def __init__(self, plan: Plan, result: Exploration, on_progress: Callable[[str], None]) -> None:
-        self._plan, self._result, self._on_progress = plan, result, on_progress
+    def __init__(
+        self, plan: Plan, result: Exploration, on_progress: Callable[[str], None], limit: int | None
+    ) -> None:
+        self._plan, self._result, self._on_progress, self._limit = plan, result, on_progress, limit
         self._undecided_in_a_row = 0
 
     async def run(
@@ -211,6 +239,10 @@ class _Search:
                 outcome = await running[0]
                 running.popleft()
                 done += 1
+                if self._plan.confirm and outcome.skipped and outcome.status in ("broken", "undecided"):
+                    self._on_progress(f"schedule {done} failed; confirming it in real time")
+                    real_time = dataclasses.replace(self._plan, real_time=True)
+                    outcome = await run_schedule(real_time, outcome.schedule, baseline)
                 await self._record(done, outcome, repeat=chosen is None)
                 if outcome.status == "held" and chosen is None and len(outcome.schedule) < depth:
                     queue += (longer := self._extend(outcome))
@@ -235,7 +267,8 @@ class _Search:
         if is_timed(outcome.schedule):
             return []
         faults = derive_faults(outcome.points[outcome.struck_at :], self._plan.settings.faults)
-        return [(*outcome.schedule, fault) for fault in faults]
+        schedules = [(*outcome.schedule, fault) for fault in faults]
+        return schedules if self._limit is None else most_varied(schedules, self._limit)
 
     def _is_over(self, done: int) -> bool:
         """Return whether to stop: after a failure that always repeats, or when more runs would not help."""
@@ -288,4 +321,5 @@ class _Search:
             outcome.output,
             timed=is_timed(outcome.schedule),
             skipped=outcome.skipped,
+            broken=outcome.status == "broken",
         )

@@ -37,6 +37,8 @@ class Finding:
     repeats, repeated: how often it was run again, and how many of those runs failed too.
     timed: whether it depends on timing.
     skipped: whether an ack wait was skipped in it.
+    broken: whether the invariant failed in it.
+    view: the view that draws it; "" for none.
     """
 
     number: int
@@ -48,14 +50,39 @@ class Finding:
     repeated: int = 0
     timed: bool = False
     skipped: bool = False
+    broken: bool = False
+    view: str = "sequence"
 
     @property
     def fault(self) -> str:
         """A sentence on each fault that struck."""
         return " ".join(self.recording.view("sequence").state.faults)
 
+    def describe_fault(self) -> str:
+        """Return `fault`, with how reliably the failure repeats."""
+        repeated = f" Repeated: {self.repeated} of {self.repeats}." if self.repeats else ""
+        timing = " This depends on timing." if self.timed else ""
+        return f"{self.fault or 'The fault had not struck.'}{timing}{repeated}"
+
+    def save(self, folder: str | Path) -> Path:
+        """Write its recording, an HTML page and the program's output into `folder`, and return that.
+
+        Raises LabError if the files cannot be written.
+        """
+        target = Path(folder).expanduser()
+        try:
+            target.mkdir(parents=True, exist_ok=True)
+            write_atomic(target / "output.log", self.output)
+        except OSError as e:
+            raise LabError(f"{target} cannot be written: {e.strerror}.", "Choose another folder.") from None
+        self.recording.save(target / "run.tape")
+        self.recording.export(target / "run.html", [self.view or "sequence"])
+        return target
+
     def diagram(self) -> str:
-        """Return its sequence diagram as text, below a sentence on the first difference."""
+        """Return its diagram as text; a sequence diagram follows a sentence on the first difference."""
+        if self.view != "sequence":
+            return self.recording.view(self.view).picture().text if self.view else ""
         state = self.recording.view("sequence").state
         return f"{sequence.describe(state)[1] if state.faults else ''}\n\n{sequence.as_text(state)}".strip(
             "\n"
@@ -143,11 +170,9 @@ class Exploration:
 
     def _describe_failure(self, failure: Finding) -> list[str]:
         """Return the lines about one failure."""
-        repeated = f" Repeated: {failure.repeated} of {failure.repeats}." if failure.repeats else ""
-        timing = " This depends on timing." if failure.timed else ""
         return [
             f"Schedule {failure.number} of {self.total} fails: {failure.reason}",
-            f"{failure.fault or 'The fault had not struck.'}{timing}{repeated}",
+            failure.describe_fault(),
             f"Again: {self.replay_command(failure)}",
         ]
 
@@ -181,15 +206,7 @@ class Exploration:
         """
         if (finding := self.finding) is None:
             raise LabError("There is no run to save, because every schedule held.", "Choose one with --only.")
-        target = Path(folder).expanduser()
-        try:
-            target.mkdir(parents=True, exist_ok=True)
-            write_atomic(target / "output.log", finding.output)
-        except OSError as e:
-            raise LabError(f"{target} cannot be written: {e.strerror}.", "Choose another folder.") from None
-        finding.recording.save(target / "run.tape")
-        finding.recording.export(target / "run.html", ["sequence"])
-        return target
+        return finding.save(folder)
 
     def json(self) -> dict[str, Any]:
         """Return the verdict, the counts and the findings as plain data."""
@@ -207,13 +224,17 @@ class Exploration:
 
     def _ipython_display_(self) -> None:
         """Display the verdict, and the picture of `finding`."""
-        from IPython.display import display
+        display_report(self.text(), self.finding)
 
-        text = self.text()
-        bundle = {
-            "text/plain": text,
-            "text/html": f'<pre style="white-space:pre-wrap;word-break:normal">{html.escape(text)}</pre>',
-        }
-        display(bundle, raw=True)  # type: ignore[no-untyped-call]
-        if self.finding is not None:
-            display(self.finding.recording.view("sequence").picture())  # type: ignore[no-untyped-call]
+
+def display_report(text: str, finding: Finding | None) -> None:
+    """Display text in a notebook, followed by the picture of `finding`, if it has one."""
+    from IPython.display import display
+
+    bundle = {
+        "text/plain": text,
+        "text/html": f'<pre style="white-space:pre-wrap;word-break:normal">{html.escape(text)}</pre>',
+    }
+    display(bundle, raw=True)  # type: ignore[no-untyped-call]
+    if finding is not None and finding.view:
+        display(finding.recording.view(finding.view).picture())  # type: ignore[no-untyped-call]

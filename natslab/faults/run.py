@@ -38,13 +38,16 @@ FIRST_RETRY = 3.0  # the same without faults, where the program's speed is not k
 MAX_BUSY = 5.0  # further seconds for a program that is still computing
 MAX_CRASHES = 5
 _STILL_ACTIVE = "the program was still sending or receiving messages"
-_IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
+IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
 _FILE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # state, which every run must begin without
 
 
 @dataclass(frozen=True)
 class Plan:
-    """The settings of all runs of an exploration. `timeout` is in seconds; `keep` keeps every tape."""
+    """The settings of all runs of an exploration. `timeout` is in seconds; `keep` keeps every tape.
+
+    With `confirm`, a run that fails after a skipped ack wait counts only if it also fails in real time.
+    """
 
     scenario: Scenario
     settings: Settings
@@ -54,6 +57,7 @@ class Plan:
     timeout: float
     keep: bool
     labs: LabSupply
+    confirm: bool = False
 
 
 @dataclass
@@ -273,7 +277,7 @@ class _Run:
             allowed = self._plan.timeout + len(schedule) * (settings.pause + self._consumers.ack_wait)
             allowed += cluster_faults.MAX_ELECTION * len(self._server_faults)
             if time.monotonic() - self._started > allowed:
-                hint = f". {_IGNORE_HINT}" if waiting_for.startswith(_STILL_ACTIVE) else ""
+                hint = f". {IGNORE_HINT}" if waiting_for.startswith(_STILL_ACTIVE) else ""
                 raise _Ended("undecided", f"{waiting_for} after {allowed:g} s{hint}")
             await asyncio.sleep(POLL_INTERVAL)
 

@@ -12,7 +12,7 @@ import threading
 import tokenize
 import traceback
 import types
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -44,18 +44,20 @@ class Settings:
 class Scenario:
     """The Python source of a scenario. `name` is its path as the user gave it, or "<cell>".
 
-    Raises CommandError if it does not compile.
+    `overrides` replace its variables once it is loaded. Raises CommandError if it does not compile.
     """
 
-    def __init__(self, source: str, name: str, folder: Path) -> None:
-        self.name, self._folder = name, folder
+    def __init__(
+        self, source: str, name: str, folder: Path, overrides: Mapping[str, object] | None = None
+    ) -> None:
+        self.name, self._folder, self._overrides = name, folder, overrides or {}
         try:
             self._code = compile(source, name, "exec")
         except (SyntaxError, ValueError, RecursionError) as e:
             raise CommandError(f"The scenario is not valid Python: {e}.", "Fix it and try again.") from None
 
     @classmethod
-    def read(cls, path: str | Path) -> Scenario:
+    def read(cls, path: str | Path, overrides: Mapping[str, object] | None = None) -> Scenario:
         """Return the scenario in a file. Raises CommandError if it cannot be read or does not compile."""
         file = Path(path).expanduser()
         try:
@@ -71,7 +73,7 @@ class Scenario:
                 f"The scenario {path} cannot be read: {getattr(e, 'strerror', None) or e}.",
                 "Specify a Python file, saved as UTF-8, that defines setup, workload and invariant.",
             ) from None
-        return cls(source, str(path), file.absolute().parent)
+        return cls(source, str(path), file.absolute().parent, overrides)
 
     def load(self) -> dict[str, Any]:
         """Run the source in a new module, and return its variables. It may import modules beside it."""
@@ -83,6 +85,7 @@ class Scenario:
             exec(self._code, vars(module))
         finally:
             sys.path.remove(str(self._folder))
+        vars(module).update(self._overrides)
         return vars(module)
 
     def describe_error(self, error: BaseException) -> str:
@@ -102,11 +105,10 @@ def read_settings(variables: dict[str, Any], faults: Iterable[str], servers: int
 
     Raises CommandError for a missing function or an invalid setting.
     """
-    for name in FUNCTIONS:
-        _check_function(name, variables.get(name))
+    check_functions(variables)
     settings = Settings(
         copies=_read_count("COPIES", variables.get("COPIES", 1), MAX_COPIES),
-        faults=_read_faults(list(faults) or variables.get("FAULTS")),
+        faults=read_faults(list(faults) or variables.get("FAULTS")),
         pause=variables.get("PAUSE", 1.5),
         servers=_read_count(
             "SERVERS", variables.get("SERVERS", 1) if servers is None else servers, MAX_SERVERS
@@ -117,11 +119,20 @@ def read_settings(variables: dict[str, Any], faults: Iterable[str], servers: int
         raise CommandError(
             f"PAUSE must be a number of seconds above 0 and up to {MAX_PAUSE:g}.", "For example: PAUSE = 1.5"
         )
-    if settings.servers < 3 and (needed := [fault for fault in settings.faults if fault in CLUSTER_FAULTS]):
-        raise CommandError(
-            f"The fault {needed[0]!r} needs a cluster of at least three servers.", "Set SERVERS = 3."
-        )
+    check_cluster_size(settings.faults, settings.servers, "Set SERVERS = 3.")
     return settings
+
+
+def check_cluster_size(faults: Iterable[str], servers: int, hint: str) -> None:
+    """Raise CommandError with `hint` if one of the faults needs more servers."""
+    if servers < 3 and (needed := [fault for fault in faults if fault in CLUSTER_FAULTS]):
+        raise CommandError(f"The fault {needed[0]!r} needs a cluster of at least three servers.", hint)
+
+
+def check_functions(variables: dict[str, Any]) -> None:
+    """Raise CommandError unless a loaded scenario has valid setup, workload and invariant functions."""
+    for name in FUNCTIONS:
+        _check_function(name, variables.get(name))
 
 
 def _check_function(name: str, function: Any) -> None:
@@ -152,7 +163,7 @@ def _read_strings(name: str, value: Any, example: str) -> tuple[str, ...]:
     return tuple(values)
 
 
-def _read_faults(value: Any) -> tuple[str, ...]:
+def read_faults(value: Any) -> tuple[str, ...]:
     """Return the declared kinds of fault. Raises CommandError if there are none, or one is unknown."""
     choices = f"The faults are {join_names(FAULTS)}."
     if not value:

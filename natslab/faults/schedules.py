@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import TypeAlias
 
@@ -85,6 +86,22 @@ def derive_faults(points: Sequence[Step], declared: Collection[str]) -> list[Fau
     ]
     faults.sort(key=lambda fault: DECLARED_AS[fault.action] not in ("kill", "drop"))
     return list(dict.fromkeys([*faults, *(_timed_kills(points) if "kill" in declared else ())]))
+
+
+def most_varied(schedules: Sequence[Schedule], limit: int) -> list[Schedule]:
+    """Return up to `limit` of the schedules, in their order, so that each sort is tried before any repeats.
+
+    A sort is a kind of fault at a kind of point, on subjects that begin with the same two tokens.
+    """
+    seen: Counter[tuple[str, ...]] = Counter()
+    ranks = []
+    for schedule in schedules:
+        fault = schedule[-1]
+        sort = (fault.action, fault.kind, *fault.subject.split(".")[:2])
+        ranks.append((seen[sort], seen[fault.action,]))
+        seen.update([sort, (fault.action,)])
+    chosen = sorted(range(len(schedules)), key=ranks.__getitem__)[:limit]
+    return [schedules[index] for index in sorted(chosen)]
 
 
 def _timed_kills(points: Sequence[Step]) -> Iterator[Fault]:

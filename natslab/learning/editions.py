@@ -27,6 +27,7 @@ KIND_NAMES = {"bet": "prediction", "task": "task"}  # as users read them
 
 _AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
 _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
+_STAGE = re.compile(r"%natslab challenge check \S+ --stage ([\w-]+)")
 
 # cells whose source repeats or reveals what their output shows
 _COLLAPSED = re.compile(r"%%natslab (predict|answer|check|proves)\b")
@@ -40,6 +41,7 @@ class Exercise:
     id: str
     cell: int  # its index among all cells
     about: str  # the question, or the heading above the task
+    is_stage: bool = False  # a task that is a stage of a challenge, and has no gap of its own
 
 
 def learner_edition(
@@ -160,6 +162,8 @@ def find_exercises(notebook: dict[str, Any]) -> list[Exercise]:
             is_bet = match[1] == "predict"
             about = bets.parse_bet(match[2], source.partition("\n")[2]).text if is_bet else heading
             exercises.append(Exercise("bet" if is_bet else "task", match[2], number, about))
+        elif match := _STAGE.match(source):
+            exercises.append(Exercise("task", match[1], number, heading, is_stage=True))
     return exercises
 
 

@@ -17,6 +17,7 @@ SKIPPABLE = "skippable"  # the tag of a heading's cell; with several headings it
 #: Seconds. Only RUN_TIME is measured; the others are assumptions about readers.
 WORD_TIME, CODE_WORD_TIME = 60 / 180, 60 / 100
 RUN_TIME, OUTPUT_TIME, PICTURE_TIME, BET_TIME, TASK_TIME = 1, 5, 20, 30, 180
+STAGE_TIME = 900
 
 # A fenced block is matched too, so that a comment in it is not taken for a heading.
 _HEADING = re.compile(r"^(```|~~~)(?s:.*?)^\1|^#{1,2} +(?P<title>\S.*)$", re.MULTILINE)
@@ -90,6 +91,8 @@ def _cell_seconds(cell: dict[str, Any]) -> float:
         work = BET_TIME + WORD_TIME * _count_words(source)
     elif source.startswith("%%natslab check"):
         work = TASK_TIME
+    elif source.startswith("%natslab challenge check"):
+        work = STAGE_TIME
     elif source.startswith(("%%natslab answer", "%%natslab proves")) or CHECK in tags_of(cell):
         work = 0  # collapsed: only its output is read
     else:

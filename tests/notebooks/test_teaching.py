@@ -15,7 +15,7 @@ from natslab.learning.lessons import shipped
 LESSONS = [
     path
     for path in sorted(shipped().glob("*.ipynb"))
-    if any(one.kind == "task" for one in editions.find_exercises(json.loads(path.read_bytes())))
+    if any(one.kind == "task" and not one.is_stage for one in editions.find_exercises(json.loads(path.read_bytes())))
 ]
 
 

@@ -17,6 +17,7 @@ export interface Exercise {
 }
 
 const EXERCISE_CELL = /^%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)/;
+const STAGE_CELL = /^%natslab challenge (check) \S+ --stage ([\w-]+)/;
 
 /** Return the question of a `predict` cell: the last sentence before its options. A dot within a subject ends no sentence. */
 function questionOf(source: string): string {
@@ -30,7 +31,7 @@ export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exerc
   let heading = '';
   for (const cell of cells) {
     const source = sourceOf(cell);
-    const match = cell.cell_type === 'code' ? EXERCISE_CELL.exec(source) : null;
+    const match = cell.cell_type === 'code' ? (EXERCISE_CELL.exec(source) ?? STAGE_CELL.exec(source)) : null;
     if (cell.cell_type === 'markdown') {
       heading = [...source.matchAll(/^#+ (.+)$/gm)].pop()?.[1] ?? heading;
     } else if (match) {

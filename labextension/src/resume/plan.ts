@@ -4,7 +4,7 @@ import type { ICell } from '@jupyterlab/nbformat';
 import { sourceOf } from '../panel/progress';
 
 const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
-const NOT_REPEATED = /^%natslab (recall|class|lesson)\b/m; // these act outside the lab
+const NOT_REPEATED = /^%natslab (recall|class|lesson|challenge|explore)\b/m; // these act outside the lab
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */

@@ -20,7 +20,7 @@ from natslab.views import sequence
 from natslab.views.sequence.state import MAX_STEPS
 
 if TYPE_CHECKING:
-    from natslab.faults.result import Exploration
+    from natslab.faults.result import Exploration, Finding
 
 
 @NATSLAB.verb(
@@ -64,8 +64,7 @@ def explore(
             "`explore` needs a scenario and the command that starts your program.",
             "For example: %natslab explore scenario.py -- python worker.py",
         )
-    if out is not None and out.exists() and not out.is_dir():
-        raise CommandError(f"{out} is not a folder.", "Specify a folder with --out.")
+    check_out_folder(out)
     result = explorer.explore(
         scenario.Scenario(context.body, "<cell>", Path.cwd()) if context.body else words[0],
         words if context.body else words[1:],
@@ -78,12 +77,24 @@ def explore(
         result.prefix, result.arguments = "%%natslab", result.arguments[1:]
     elif context.session.namespace is not None:
         result.prefix = "%natslab"
-    if out is not None and result.finding is not None:
-        try:
-            result.save(out)
-        except LabError as e:  # the report is worth more than the files
-            result.notes.append(f"The run was not saved. {e.what}")
+    result.notes += save_finding(result.finding, out)
     return result
+
+
+def check_out_folder(folder: Path | None) -> None:
+    """Raise CommandError if the value of --out is an existing file."""
+    if folder is not None and folder.exists() and not folder.is_dir():
+        raise CommandError(f"{folder} is not a folder.", "Specify a folder with --out.")
+
+
+def save_finding(finding: Finding | None, folder: Path | None) -> list[str]:
+    """Save a run in `folder` if both are given; if that fails, return a note instead of raising."""
+    try:
+        if finding is not None and folder is not None:
+            finding.save(folder)
+    except LabError as e:
+        return [f"The run was not saved. {e.what}"]
+    return []
 
 
 @NATSLAB.verb("diff", example="%natslab diff before.tape after.tape", records="")

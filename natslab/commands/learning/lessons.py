@@ -8,12 +8,14 @@ from typing import Any
 import click
 
 from natslab._util.text import pluralize
+from natslab.challenges import definition
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, progress
+from natslab.learning.editions import Exercise
 from natslab.learning.progress import Standing
 
 _LABELS: dict[Standing, str] = {"sure": "correct", "shaky": "to review", "new": "new"}
@@ -33,6 +35,23 @@ def lesson_folder() -> Path:
     return path.parent if path is not None else Path.cwd()
 
 
+def _find_all_exercises(folder: Path, names: list[str], problems: list[str]) -> dict[str, list[Exercise]]:
+    """Return the bets and tasks of these lessons by number, and the stages of the folder's own challenges."""
+    exercises: dict[str, list[Exercise]] = {}
+    for name in names:
+        notebook = lessons.read_author_edition(name, folder)
+        if notebook is None:
+            problems.append(f"The original version of {name} cannot be read, so that lesson is not counted.")
+        exercises.setdefault(name[:2], []).extend(editions.find_exercises(notebook or {"cells": []}))
+    for challenge in definition.list_challenges(folder, problems):
+        if challenge.folder.parent != definition.BUILTIN:
+            listed = exercises.setdefault(challenge.number, [])
+            known = {item.id for item in listed}
+            stages = (stage for stage in challenge.stages if stage.name not in known)
+            listed += [Exercise("task", stage.name, 0, stage.about, is_stage=True) for stage in stages]
+    return exercises
+
+
 @NATSLAB.verb("progress", example="%natslab progress", records="")
 def show(context: Context) -> Rows:
     """List the predictions and tasks that you should review, and show how many others there are."""
@@ -41,14 +60,9 @@ def show(context: Context) -> Rows:
     rows, entries = [], []
     counts: dict[Standing, int] = {"sure": 0, "shaky": 0, "new": 0}
     names = lessons.lesson_names(folder, context.problems)
-    for name in names:
-        notebook = lessons.read_author_edition(name, folder)
-        if notebook is None:
-            context.problems.append(
-                f"The original version of {name} cannot be read, so that lesson is not counted."
-            )
-        for item in editions.find_exercises(notebook or {"cells": []}):
-            key = name[:2], item.kind, item.id
+    for number, exercises in _find_all_exercises(folder, names, context.problems).items():
+        for item in exercises:
+            key = number, item.kind, item.id
             standing: Standing = standings[key][0] if key in standings else "new"
             counts[standing] += 1
             entries.append(

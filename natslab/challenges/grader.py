@@ -1,0 +1,186 @@
+"""Run the stages of a challenge against the learner's program or configuration."""
+
+from __future__ import annotations
+
+import inspect
+import secrets
+import tempfile
+from collections.abc import Callable
+from pathlib import Path
+from random import Random
+
+from natslab import frontend
+from natslab._util.text import pluralize
+from natslab.challenges.attempt import Attempt, Undecided
+from natslab.challenges.definition import Stage, find_challenge
+from natslab.challenges.grade import Grade, StageResult, Status
+from natslab.errors import CommandError, LabError, ServerError
+from natslab.faults import diagram, explorer
+from natslab.faults.labs import LabSupply
+from natslab.faults.result import Exploration, Finding
+from natslab.faults.run import IGNORE_HINT, Plan
+from natslab.faults.scenario import CLUSTER_FAULTS, Scenario, Settings, check_functions
+from natslab.faults.schedules import DECLARED_AS, Schedule, parse_schedule
+from natslab.lab import Lab
+from natslab.loop import run
+from natslab.playback.recording import Recording
+from natslab.servers.programs.launch import CommandLike, prepare, split_command
+from natslab.session import Session
+
+JOBS = 2
+_MAX_SEED = 1_000_000
+
+
+def check_challenge(
+    name: str,
+    command: CommandLike,
+    *,
+    stage: str | None = None,
+    seed: int | None = None,
+    only: str | None = None,
+    jobs: int = JOBS,
+    course: Path | None = None,
+    on_progress: Callable[[str], None] | None = None,
+    on_stage: Callable[[Grade], None] | None = None,
+) -> Grade:
+    """Run a challenge's stages in order until one does not pass, and return the grade.
+
+    Parameters
+    ----------
+    name: the challenge's name, number or folder.
+    command: the program and its arguments; for a challenge that grades a configuration, its file.
+    stage: run only the stage with this name or number.
+    seed: the seed of the workloads; by default a random one.
+    only: run only this schedule of `stage`.
+    jobs: how many schedules run at once.
+    course: the folder whose added challenges count too; by default the current one.
+    on_progress: called, possibly on another thread, with a line about what begins now.
+    on_stage: called with the grade so far after each stage.
+
+    Raises CommandError for a bad argument or a broken challenge.
+    """
+    challenge = find_challenge(name, course or Path.cwd())
+    stages = challenge.stages if stage is None else [challenge.find_stage(stage)]
+    explorer.check_count("number of jobs", jobs, explorer.MAX_JOBS)
+    chosen = None if only is None else _parse_only(only, None if stage is None else stages[0])
+    grade = Grade(
+        challenge, name, split_command(command), secrets.randbelow(_MAX_SEED) if seed is None else seed
+    )
+    for current in stages:
+        progress = frontend.Progress(f"stage {current.name}, ", on_progress)
+        if current.judge:
+            grade.results.append(_judge_stage(grade, current, progress))
+        else:
+            grade.results.append(_explore_stage(grade, current, chosen, jobs, progress))
+        if on_stage is not None:
+            on_stage(grade)
+        if not grade:
+            break
+    return grade
+
+
+def _parse_only(text: str, stage: Stage | None) -> Schedule:
+    """Return the schedule to replay. Raises CommandError unless it fits the stage."""
+    if stage is None or stage.judge:
+        raise CommandError(
+            "--only needs a stage that injects faults at protocol points.",
+            "Copy the command that is printed after a failure.",
+        )
+    schedule = parse_schedule(text)
+    if stage.servers < 3 and any(DECLARED_AS[fault.action] in CLUSTER_FAULTS for fault in schedule):
+        raise CommandError(f"The stage {stage.name} has no cluster.", "Choose another stage or schedule.")
+    return schedule
+
+
+# stages with a scenario
+
+
+def _explore_stage(
+    grade: Grade, stage: Stage, chosen: Schedule | None, jobs: int, progress: frontend.Progress
+) -> StageResult:
+    """Explore the challenge's scenario with a stage's settings, and return the stage's result."""
+    overrides = {"STAGE": stage.name, "SEED": grade.seed, "SERVERS": stage.servers}
+    scenario = Scenario.read(grade.challenge.folder / "scenario.py", overrides)
+    check_functions(run(explorer.load_variables(scenario, stage.timeout)))
+    plan = Plan(
+        scenario,
+        Settings(stage.copies, stage.faults, stage.pause, stage.servers, stage.ignore),
+        explorer.guess_name(grade.command),
+        prepare(grade.command, None, None),
+        real_time=False,
+        timeout=stage.timeout,
+        keep=chosen is not None,
+        labs=LabSupply(stage.servers),
+        confirm=True,
+    )
+    exploration = Exploration([], grade.command)
+    try:
+        explorer.search(plan, exploration, progress, chosen, depth=stage.depth, jobs=jobs, limit=stage.limit)
+    except ServerError:
+        raise
+    except LabError as e:
+        return StageResult(stage, "failed", f"{e.what} {e.hint}")
+    return _summarise(stage, exploration)
+
+
+def _summarise(stage: Stage, exploration: Exploration) -> StageResult:
+    """Return the result of a stage whose exploration has ended."""
+    if exploration.failures or exploration.undecided:
+        finding = exploration.finding
+        assert finding is not None
+        if finding.broken:
+            return StageResult(stage, "failed", finding.reason, finding)
+        reason = finding.reason.removesuffix(f". {IGNORE_HINT}")
+        return StageResult(stage, "undecided", f"The run cannot be judged: {reason}.", finding)
+    if not exploration.held and (stage.faults or exploration.total):
+        return StageResult(
+            stage, "undecided", "The program did not reach any point at which a fault strikes."
+        )
+    measured = f"{pluralize(exploration.held, 'schedule')} held" if exploration.held else ""
+    return StageResult(stage, "passed", finding=exploration.replayed, measured=measured)
+
+
+# stages with a judge
+
+
+def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> StageResult:
+    """Call a stage's judge in a session of its own, and return the stage's result."""
+    source, session = Scenario.read(grade.challenge.folder / "judge.py"), Session()
+    judge = run(explorer.load_variables(source, stage.timeout)).get(stage.judge)
+    if not inspect.isfunction(judge) or inspect.iscoroutinefunction(judge):
+        raise CommandError(
+            f"{source.name} has no ordinary function called {stage.judge}.",
+            f"Define it like this: def {stage.judge}(attempt): …",
+        )
+    status: Status
+    with (
+        tempfile.TemporaryDirectory(prefix="natslab-") as folder,
+        session.activate(),
+        progress.showing() as show,
+    ):
+        attempt = Attempt(stage.name, grade.command, Random(grade.seed), Path(folder), show)
+        try:
+            try:
+                return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
+            except AssertionError as e:
+                status, reason = "failed", source.describe_error(e)
+            except Undecided as e:
+                status, reason = "undecided", str(e)
+            except CommandError:
+                raise
+            except Exception as e:
+                status, reason = "undecided", f"The judge raised {source.describe_error(e)}."
+            lab = session.lab
+            finding = None if lab is None else _record_failure(lab, stage, reason, attempt.output)
+            return StageResult(stage, status, reason, finding)
+        finally:
+            session.close()
+
+
+def _record_failure(lab: Lab, stage: Stage, reason: str, output: str) -> Finding:
+    """Return the Finding of a judge's failure, with the lab's tape and the output of its programs."""
+    lab.settle()
+    tape = lab.tape.part(0, lab.tape.head)
+    recording = diagram.compare(tape, None, "", reason) if stage.view == "sequence" else Recording(tape)
+    output = "\n".join(filter(None, [output, *(program.log() for program in lab.programs.values())]))
+    return Finding(0, "", reason, recording, output, view=stage.view)

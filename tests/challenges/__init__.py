@@ -1,0 +1,1 @@
+"""Challenges: their definition, the grader, and the built-in capstones."""
