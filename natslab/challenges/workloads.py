@@ -12,6 +12,7 @@ from typing import Any, TypeVar
 
 import nats.errors
 from nats.aio.client import Client
+from nats.aio.msg import Msg
 from nats.js.errors import NotFoundError
 
 from natslab._util.files import load_json
@@ -27,7 +28,7 @@ def random_ids(random: Random, prefix: str, count: int) -> list[str]:
 
 
 async def retry(call: Callable[[], Awaitable[T]], timeout: float = RETRY_TIMEOUT) -> T:
-    """Await `call()` until it neither times out nor finds NATS unavailable; after `timeout` s, raise that."""
+    """Return the result of `call()`, repeating it after timeouts and NATS errors for `timeout` seconds."""
     deadline = time.monotonic() + timeout
     while True:
         try:
@@ -37,13 +38,27 @@ async def retry(call: Callable[[], Awaitable[T]], timeout: float = RETRY_TIMEOUT
         except (TimeoutError, nats.errors.Error):
             if time.monotonic() > deadline:
                 raise
-            await asyncio.sleep(0.05)
+            await asyncio.sleep(0.2)
 
 
 async def store(nc: Client, subject: str, payload: object, message_id: str) -> None:
     """Store a message in its stream exactly once; `payload` is sent as JSON unless it is bytes."""
     data = payload if isinstance(payload, bytes) else json.dumps(payload).encode()
     await retry(lambda: nc.jetstream().publish(subject, data, timeout=2, headers={"Nats-Msg-Id": message_id}))
+
+
+async def request(nc: Client, subject: str, fields: dict[str, Any], timeout: float) -> Msg:
+    """Send the program a JSON request, again every 2 s until it replies; after `timeout` s, fail the run."""
+    payload = json.dumps(fields)
+    try:
+        return await retry(lambda: nc.request(subject, payload.encode(), timeout=2), timeout)
+    except (TimeoutError, nats.errors.Error):
+        raise AssertionError(f"Replies: {payload} on {subject} got no reply within {timeout:g} s.") from None
+
+
+def quote(data: bytes) -> str:
+    """Return the start of a payload as text, for the message of a failed assertion."""
+    return data[:120].decode(errors="replace") or "an empty payload"
 
 
 def parse_object(data: bytes) -> dict[str, Any]:
@@ -70,7 +85,7 @@ class Stored:
         return parse_object(self.data)
 
     def __str__(self) -> str:
-        return f"{self.data[:100].decode(errors='replace')} (sequence {self.sequence} on {self.subject})"
+        return f"{quote(self.data)} (sequence {self.sequence} on {self.subject})"
 
 
 async def read_stream(nc: Client, stream: str) -> list[Stored]:
