@@ -104,11 +104,13 @@ def test_every_capability_cites_a_checked_lesson_cell() -> None:
         for path in (ROOT / "notebooks").glob("*.ipynb")
         for cell in json.loads(text_of(path))["cells"]
         if "check" in cell["metadata"].get("tags", [])
-        or "".join(cell["source"]).startswith("%%natslab answer ")
+        or "".join(cell["source"]).startswith(("%%natslab answer ", "%natslab challenge check "))
     }
     assert set(rows) <= proofs, set(rows) - proofs
     of_lesson = Counter(name for name, _ in rows)
-    assert [name for name in {name for name, _ in proofs} if of_lesson[name] < 4] == []
+    assert [
+        name for name in {name for name, _ in proofs} if of_lesson[name] < (3 if "capstone" in name else 4)
+    ] == []
 
 
 def test_command_reference_is_up_to_date() -> None:

@@ -38,3 +38,12 @@ test('mastery follows the last answer to a bet and the first success at a task',
   assert.equal(mastery.size, 3);
   assert.equal(exerciseKey('01', 'bet', 'a'), '01/bet/a');
 });
+
+test('a stage of a challenge is a task, but a check of all stages is not', () => {
+  const cells = [
+    { cell_type: 'markdown', source: '## Stage 3: crashes', metadata: {} },
+    codeCell('%natslab challenge check work-queue --stage crashes -- python worker.py'),
+    codeCell('%natslab challenge check work-queue -- python worker.py')
+  ];
+  assert.deepEqual(findExercises({ cells }), [{ kind: 'task', id: 'crashes', about: 'Stage 3: crashes' }]);
+});

@@ -53,3 +53,8 @@ test('a check belongs to the solution above it in its section', () => {
   assert.equal(solutionIndex(lesson, at('check')), at('gap'));
   assert.equal(solutionIndex(lesson, at('down')), at('down'));
 });
+
+test('grading and exploring use labs of their own, so they are not repeated', () => {
+  const cells = [code('load'), code('grade', '%natslab challenge check a -- b'), code('search', '%natslab explore a -- b'), code('next')];
+  assert.deepEqual(neededCells(cells as ICell[], 3), [0]);
+});

@@ -19,6 +19,7 @@ from natslab.faults.explorer import MAX_DEPTH, TIMEOUT
 from natslab.faults.scenario import MAX_PAUSE, check_cluster_size, read_faults
 from natslab.servers.config.topology import MAX_SERVERS
 from natslab.servers.programs.manager import MAX_COPIES
+from natslab.views._contract import list_views
 
 FILE = "challenge.toml"
 BRIEF = "README.md"
@@ -155,10 +156,13 @@ def read_challenge(folder: Path) -> Challenge:
 
 
 def _check_manifest(manifest: _Manifest, folder: Path) -> None:
-    """Raise ValueError if two stages share a name, or a file that the manifest implies is missing."""
+    """Raise ValueError if two stages share a name, or a view or a file that they need does not exist."""
     ((name, count),) = Counter(stage.name for stage in manifest.stages).most_common(1)
     if count > 1:
         raise ValueError(f"{count} stages are called {name}")
+    for stage in manifest.stages:
+        if stage.view not in ("", "sequence") and stage.view not in list_views():
+            raise ValueError(f"there is no view called {stage.view[:60]!r}")
     needed = [BRIEF, *("judge.py" if stage.judge else "scenario.py" for stage in manifest.stages)]
     for name in [*needed, *(f"starter/{language}" for language in manifest.starters)]:
         if not (folder / name).exists():

@@ -6,7 +6,7 @@ import pytest
 from natslab.learning.lessons import shipped
 from tests.kit.solutions import FOLDER, solutions_of, task_cells
 
-LESSONS = sorted(shipped().glob("*.ipynb"))
+LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if "-capstone-" not in path.name]
 #: Every solution starts a kernel, so `make test` tries only these tasks, and `make soak` the others.
 QUICK = {("15-acknowledgement", "reports"), ("31-authorization-and-inboxes", "stock")}
 

@@ -18,6 +18,8 @@ from natslab.learning import editions, outline
 from natslab.learning.sections import sections
 
 LESSONS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
+#: A capstone has stages instead of predictions, proofs and pictures; see tests/challenges.
+GUIDED = [path for path in LESSONS if "-capstone-" not in path.name]
 
 
 @cache
@@ -41,7 +43,7 @@ def test_a_lesson_is_stored_without_errors(path: Path) -> None:
             assert "Traceback" not in output.text, output.text
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
+@pytest.mark.parametrize("path", GUIDED, ids=lambda p: p.stem)
 def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
     notebook = read(path)
     pictures = [o for o in outputs(notebook) if "image/svg+xml" in o.get("data", {})]
@@ -63,7 +65,7 @@ def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
     assert widgets == [], "a stored widget is blank without its kernel"
 
 
-@pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
+@pytest.mark.parametrize("path", GUIDED, ids=lambda p: p.stem)
 def test_lesson_has_predictions_and_checks(path: Path) -> None:
     notebook = read(path)
     text = "\n".join(c.source for c in notebook.cells if c.cell_type == "markdown")
@@ -105,7 +107,9 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
 
 def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
-    keys = [(path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.find_exercises(read(path))]
+    keys = [
+        (path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.find_exercises(read(path))
+    ]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 
 

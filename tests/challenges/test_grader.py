@@ -1,0 +1,142 @@
+"""Grading a teacher's challenge: stages, replays, progress and bad input."""
+
+import shlex
+from pathlib import Path
+
+import psutil
+import pytest
+from click.testing import CliRunner
+
+import natslab
+from natslab.challenges.grader import check_challenge
+from natslab.cli import main
+from natslab.commands import parse
+from natslab.commands.learning.roster_report import format_report
+from natslab.errors import CommandError
+from natslab.faults import explorer
+from natslab.learning import progress, roster
+
+WORKER = "python worker.py"
+
+
+def edit(path, old, new):
+    text = Path(path).read_text()
+    assert old in text
+    Path(path).write_text(text.replace(old, new))
+
+
+def run_in_terminal(command):
+    return CliRunner().invoke(main, shlex.split(command)[1:], catch_exceptions=False)
+
+
+def recorded(folder):
+    return [(record.lesson, record.id, record.right) for record in progress.read_records(folder)]
+
+
+def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tmp_path, monkeypatch):
+    (tmp_path / "mine").mkdir()
+    monkeypatch.chdir(tmp_path / "mine")  # the folder of lessons is found from below
+    monkeypatch.setattr(explorer, "REPEATS", 1)
+    first = run_in_terminal("natslab challenge check doubler --out kept -- python ../worker.py")
+    assert first.exit_code == 1, first.output
+    (reason,) = (line for line in first.stdout.splitlines() if line.startswith("Once each:"))
+    assert "deliver NUMBERS #1, attempt 2" in first.stdout and Path("kept/run.html").is_file()
+    assert "skipped" not in first.stdout  # it was confirmed in real time
+    expected = [("70", "doubles", True), ("70", "crashes", False)]
+    assert recorded(tmp_path) == expected
+
+    (replay,) = (line for line in first.stdout.splitlines() if line.startswith("Again: "))
+    again = run_in_terminal(replay.removeprefix("Again: ").replace(" -- ", " --out kept -- "))
+    assert again.exit_code == 1 and reason in again.stdout and "--only" in replay
+    assert recorded(tmp_path) == expected
+
+    monkeypatch.chdir(tmp_path)
+    standings = [entry["standing"] for entry in parse("natslab progress").run()]
+    assert standings == ["sure", "shaky", "new"]
+    (listed,) = (entry for entry in parse("natslab challenge ls").run() if entry["name"] == "doubler")
+    assert listed["passed"] == ["doubles"]
+    assert "+ x" in format_report(roster.read_roster([tmp_path]))
+
+
+def test_correct_program_passes_every_stage_with_a_new_seed(doubler, tmp_path):
+    edit("worker.py", ".encode())", '.encode(), headers={"Nats-Msg-Id": msg.data.decode()})')
+    edit("worker.py", 'b"hello"', 'b"hello " + msg.data')
+    grade = check_challenge("doubler", WORKER)
+    grade.check()
+    assert [result.measured.split()[:1] for result in grade.results] == [[], ["2"], ["one"]]
+    seeds = {check_challenge("doubler", "true").seed for _ in range(2)}
+    assert len({grade.seed, *seeds}) > 1
+
+
+def test_failure_that_needs_a_skipped_ack_wait_costs_no_grade(doubler):
+    # It is only wrong if a message is redelivered before its ack wait has passed.
+    edit(
+        "worker.py",
+        '            await js.publish("doubled", str(2 * int(msg.data)).encode())',
+        "            age = time.time() - msg.metadata.timestamp.timestamp()\n"
+        "            is_early = msg.metadata.num_delivered > 1 and age < 4\n"
+        '            headers = {"Nats-Msg-Id": str(is_early)}\n'
+        '            await js.publish("doubled", str(2 * int(msg.data)).encode(), headers=headers)',
+    )
+    edit("worker.py", "import os", "import os, time")
+    edit(doubler / "scenario.py", "ack_wait=2.1", "ack_wait=4.1")
+    check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 1").check()
+
+
+def test_judge_fails_with_a_diagram_in_a_lab_of_its_own(doubler):
+    with natslab.Lab.up() as lab:
+        children = len(psutil.Process().children(recursive=True))
+        grades = [check_challenge("doubler", WORKER, stage="greets", seed=seed) for seed in (1, 1, 2)]
+        assert natslab.current() is lab and not lab.run("stream ls").json()
+        assert len(psutil.Process().children(recursive=True)) == children
+    first, same, other = (grade.results[0].reason for grade in grades)
+    assert first.startswith("Greeting:") and first == same != other
+    assert grades[0].exit_code == 1 and 'reply "hello"' in grades[0].finding.diagram()
+    with pytest.raises(AssertionError, match="Greeting:"):
+        grades[0].check()
+
+
+@pytest.mark.parametrize("stage", ["doubles", "greets"])
+def test_program_that_crashes_at_once_fails_with_its_error(doubler, stage):
+    Path("worker.py").write_text("raise KeyError('oops')")
+    (result,) = check_challenge("doubler", WORKER, stage=stage).results
+    assert result.status == "failed" and "oops" in result.reason
+
+
+@pytest.mark.parametrize(
+    ("file", "old", "stage"), [("scenario.py", "(number,)", "doubles"), ("judge.py", "name", "greets")]
+)
+def test_error_in_the_challenge_is_undecided(doubler, tmp_path, file, old, stage):
+    edit(doubler / file, f"    {old} = ", f"    1 / 0\n    {old} = ")
+    result = run_in_terminal(f"natslab challenge check doubler --stage {stage} --out kept -- {WORKER}")
+    assert result.exit_code == 2 and "ZeroDivisionError" in result.stdout
+    assert recorded(tmp_path) == [("70", stage, False)]
+
+
+def test_fault_that_never_strikes_is_not_a_pass(doubler):
+    assert check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 9").status == "undecided"
+
+
+def test_failing_stage_earns_no_points_in_nbgrader(doubler, monkeypatch):
+    monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
+    with pytest.raises(CommandError, match="Greeting:"):
+        parse(f"natslab challenge check doubler --stage greets -- {WORKER}").run()
+
+
+@pytest.mark.parametrize(
+    ("arguments", "named"),
+    [
+        ("doubler", "command"),
+        ("doubler -- no-such-program", "no-such-program"),
+        ("doubler --stage greets -- no-such-program", "no-such-program"),
+        ("doubler --stage 4 -- true", "crashes"),
+        ("doubler --only 'kill before ack 1' -- true", "--only"),
+        ("doubler --stage crashes --only 'kill leader ack 1' -- true", "cluster"),
+        ("doubler --jobs 99 -- true", "99"),
+        ("doubler --out worker.py -- true", "worker.py"),
+    ],
+)
+def test_bad_arguments_are_refused_and_not_recorded(doubler, tmp_path, arguments, named):
+    result = run_in_terminal(f"natslab challenge check {arguments}")
+    assert result.exit_code == 2 and named in result.stderr
+    assert recorded(tmp_path) == []
