@@ -2,22 +2,37 @@
 
 from __future__ import annotations
 
+import contextlib
 import tempfile
-from collections.abc import Callable, Mapping
-from dataclasses import dataclass
+from collections.abc import Callable, Iterator, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from random import Random
+
+from nats.aio.client import Client
 
 from natslab._util.files import MB, decode_text, read_bytes
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.faults.run import locate_files
 from natslab.lab import Lab
 from natslab.lab_program import READY_TIMEOUT, Program
+from natslab.loop import run
 from natslab.servers.programs.launch import prepare
 
 
 class Undecided(Exception):
     """Raised by a judge that cannot reach a verdict, for example because the machine is too busy."""
+
+
+@contextlib.contextmanager
+def _failing_the_stage() -> Iterator[None]:
+    """Turn a LabError about the learner's program into an AssertionError."""
+    try:
+        yield
+    except ServerError:
+        raise
+    except LabError as e:
+        raise AssertionError(f"{e.what} {e.hint}") from None
 
 
 @dataclass
@@ -36,6 +51,7 @@ class Attempt:
     folder: an empty folder, which is removed afterwards.
     show_progress: shows the learner what the judge is doing.
     output: what the learner's program has printed, for a judge that does not use `start_program`.
+    cleanup: callbacks that run after the judge, before its lab stops.
     """
 
     stage: str
@@ -44,6 +60,7 @@ class Attempt:
     folder: Path
     show_progress: Callable[[str], None]
     output: str = ""
+    cleanup: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
 
     def start_program(
         self,
@@ -57,14 +74,29 @@ class Attempt:
     ) -> Program:
         """Start the learner's program in a new, empty folder; the stage fails if it does not become ready."""
         launch = locate_files(prepare(self.command, None, env), Path(tempfile.mkdtemp(dir=self.folder)))
-        try:
+        with _failing_the_stage():
             return lab.program(
                 name, launch.argv, env=launch.env, cwd=launch.cwd, user=user, wait=wait, timeout=timeout
             )
-        except ServerError:
-            raise
-        except LabError as e:
-            raise AssertionError(f"{e.what} {e.hint}") from None
+
+    def restart_program(self, program: Program) -> None:
+        """Start the learner's program again in its folder; the stage fails if it does not become ready."""
+        with _failing_the_stage():
+            program.restart()
+
+    def connect(self, lab: Lab, server: str) -> Client:
+        """Return a client of one server, which views do not show and which is closed after the judge.
+
+        It runs on natslab's loop, so pass its coroutines to `lab.run_coroutine`.
+        """
+
+        async def ignore_error(error: Exception) -> None:
+            """Keep nats-py from logging the loss of a server that the judge has killed."""
+
+        client = Client()
+        run(client.connect(**lab.fleet.login("app", server), allow_reconnect=False, error_cb=ignore_error))
+        self.cleanup.callback(lambda: run(client.close()))
+        return client
 
     def read_file(self) -> str:
         """Return the text of the one file that the learner has named. Raises CommandError."""

@@ -161,7 +161,8 @@ def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Sta
         attempt = Attempt(stage.name, grade.command, Random(grade.seed), Path(folder), show)
         try:
             try:
-                return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
+                with attempt.cleanup:
+                    return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
             except AssertionError as e:
                 status, reason = "failed", source.describe_error(e)
             except Undecided as e:
@@ -179,6 +180,7 @@ def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Sta
 
 def _record_failure(lab: Lab, stage: Stage, reason: str, output: str) -> Finding:
     """Return the Finding of a judge's failure, with the lab's tape and the output of its programs."""
+    lab.refresh()
     lab.settle()
     tape = lab.tape.part(0, lab.tape.head)
     recording = diagram.compare(tape, None, "", reason) if stage.view == "sequence" else Recording(tape)
