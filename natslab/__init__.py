@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from natslab.clients.jsapi import JetStreamError
     from natslab.commands.lab.attach import attach
     from natslab.faults.explorer import explore
+    from natslab.faults.result import Exploration
     from natslab.lab import Lab, open
     from natslab.servers.process.binary import version as server_version
     from natslab.session import Session
@@ -39,7 +40,7 @@ if TYPE_CHECKING:
 __version__ = "0.2.0"
 moved_modules.install()
 __all__ = [
-    "AuthRequest", "Cancelled", "ClientError", "CommandError", "Grant",
+    "AuthRequest", "Cancelled", "ClientError", "CommandError", "Exploration", "Grant",
     "HandlerError", "JetStreamError", "Lab", "LabError", "NatslabError", "NoResponders", "ServerError",
     "Session", "Timeout", "__version__", "attach", "current", "events", "explore",
     "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
@@ -49,6 +50,7 @@ __all__ = [
 #: Public names that are imported on first use, so that `%load_ext natslab` stays quick: module, attribute.
 _LAZY = {
     "AuthRequest": ("natslab.auth.grant", "AuthRequest"),
+    "Exploration": ("natslab.faults.result", "Exploration"),
     "Grant": ("natslab.auth.grant", "Grant"),
     "JetStreamError": ("natslab.clients.jsapi", "JetStreamError"),
     "Lab": ("natslab.lab", "Lab"),

@@ -141,8 +141,8 @@ class Tracker:
             self.running.pop(struck.fault, None)
             return
         self.struck.append(struck)
-        is_lost_publish = struck.step.kind == "publish" and action in ("drop", "kill leader", "partition")
-        if action == "late" or is_lost_publish:
+        is_lost_publish = struck.step.kind == "publish" and action in ("kill leader", "partition")
+        if action in ("late", "drop") or is_lost_publish:  # a drop also loses any request behind its frame
             self._request_failed = self.active
         if action in ("freeze", "late", "kill leader", "partition"):
             self.running[struck.fault] = struck

@@ -16,7 +16,8 @@ import natslab
 from natslab import CommandError, LabError
 from natslab.cli import exploring
 from natslab.faults.run import Outcome
-from natslab.servers.programs.messages import Step
+from natslab.faults.tracker import Tracker
+from natslab.servers.programs.messages import Fault, Step, Struck
 from natslab.tape.tape import Tape
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
@@ -449,3 +450,10 @@ def test_documented_example_fails_as_documented(tmp_path):
     page = ROOT / "docs" / "test-your-application.md"
     failure = documented_exploration(tmp_path).failures[0]
     assert mentions(blocks(page, "console")[0], failure.reason, failure.schedule, failure.fault)
+
+
+@pytest.mark.parametrize(("action", "may_retry"), [("drop", True), ("kill before", False)])
+def test_request_behind_a_dropped_reply_gets_time_for_a_retry(action, may_retry):
+    tracker = Tracker()
+    tracker.add(Struck(Fault(action, "reply", "place", 1), Step(0, "orders", 1, "reply", "place", 1), "n1"))
+    assert tracker.may_retry == may_retry
