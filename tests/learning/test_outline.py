@@ -29,7 +29,9 @@ def test_description_names_each_lesson_once_and_no_other():
 @pytest.mark.parametrize("track", COURSE.tracks, ids=lambda track: track.title)
 def test_track_teaches_prerequisites_first(track):
     assert track.lessons == sorted(track.lessons)  # the course page lists them by number
-    (taught,) = [list(other.lessons) for other in COURSE.tracks if other.title == track.after] or [[]]
+    by_title, taught, earlier = {other.title: other for other in COURSE.tracks}, [], track
+    while earlier := by_title.get(earlier.after):
+        taught += earlier.lessons
     for name in track.lessons:
         assert set(BY_FILE[name].after) <= set(taught), name
         taught.append(name)

@@ -53,6 +53,10 @@ def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
         if cell.cell_type == "code"
         for line in cell.source.splitlines()
     )
+    asked += sum(
+        "explore(" in c.source and any("image/svg+xml" in o.get("data", {}) for o in c.get("outputs", []))
+        for c in notebook.cells
+    )
     assert len(pictures) == asked > 0
     for picture in pictures:
         assert picture.data["image/svg+xml"].startswith('<svg class="natslab')
