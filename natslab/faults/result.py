@@ -61,8 +61,8 @@ class Finding:
     def describe_fault(self) -> str:
         """Return `fault`, with how reliably the failure repeats."""
         repeated = f" Repeated: {self.repeated} of {self.repeats}." if self.repeats else ""
-        timing = " This depends on timing." if self.timed else ""
-        return f"{self.fault or 'The fault had not struck.'}{timing}{repeated}"
+        timing = " This depends on timing." if self.timed or self.repeated < self.repeats else ""
+        return f"{self.fault or 'It failed before the fault struck.'}{timing}{repeated}"
 
     def save(self, folder: str | Path) -> Path:
         """Write its recording, an HTML page and the program's output into `folder`, and return that.

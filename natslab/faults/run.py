@@ -202,7 +202,7 @@ class _Run:
                 for copy in self._copies:
                     await copy.wait_ready(plan.timeout)
             except LabError as e:
-                raise LabError(e.what, f"{e.hint} Note that explore starts it in an empty folder.") from None
+                raise LabError(e.what, f"{e.hint} Note that it is started in an empty folder.") from None
         await self._wait(self._describe_unready)
         await proxy.sync(1.0)
         self._started = time.monotonic()

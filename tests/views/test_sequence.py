@@ -142,3 +142,10 @@ def test_reply_from_the_server_has_no_payload_and_conditional_writes_are_named()
         Pub(id="3", client="shop", subject="$KV.B.k", headers=condition),
     )
     assert run.column(2)[1:] == ["reply from jobs", "put B.k", "update B.k"]
+
+
+def test_error_reply_of_a_service_shows_its_code():
+    headers = (("Nats-Service-Error-Code", "404"),)
+    run = Run().add(Pub(id="c/1/1", client="worker", subject="_INBOX.1", headers=headers))
+    run.add(Recv(id="c/1/1", client="shop", sid=1, subject="_INBOX.1"))
+    assert all("404" in step.detail for step in run.state.steps[-2:])

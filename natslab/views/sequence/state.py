@@ -169,8 +169,10 @@ def _publish_label(state: State, subject: str, *, is_request: bool, headers: Con
 
 def _on_publish(state: State, event: events.Pub) -> Step:
     """Return the step of a publish, and remember its payload for the deliveries."""
-    detail = preview_payload(event.payload, event.size)
-    label = _publish_label(state, event.subject, is_request=bool(event.timeout), headers=dict(event.headers))
+    detail, headers = preview_payload(event.payload, event.size), dict(event.headers)
+    if code := headers.get("Nats-Service-Error-Code"):  # ADR-32
+        detail = f"error {code[:10]} {detail}".rstrip()
+    label = _publish_label(state, event.subject, is_request=bool(event.timeout), headers=headers)
     for key in (event.id, f"reply {event.subject}" if label == "reply" else event.reply):
         _remember(state.payloads, key, detail)
     if event.reply and event.timeout:
