@@ -6,6 +6,7 @@ import os
 import tomllib
 from collections import Counter
 from dataclasses import dataclass
+from itertools import pairwise
 from pathlib import Path
 from typing import Annotated
 
@@ -33,8 +34,9 @@ _NOT_COPIED = {"__pycache__", "node_modules", ".ipynb_checkpoints", ".DS_Store"}
 class Stage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One stage. It calls the function `judge` of judge.py or, without one, explores scenario.py.
 
-    `limit` is the largest number of schedules, and `view` the diagram of a judge's failure ("" for none).
-    The other fields are the settings of an exploration; `pause` and `timeout` are in seconds.
+    `limit` is the largest number of faults that are tried after each run, and `view` the diagram of a judge's
+    failure ("" for none). The other fields are the settings of an exploration; `pause` and `timeout` are in
+    seconds.
     """
 
     name: Annotated[str, Meta(pattern=r"^[a-z][a-z0-9-]{0,39}\Z")]
@@ -156,7 +158,7 @@ def read_challenge(folder: Path) -> Challenge:
 
 
 def _check_manifest(manifest: _Manifest, folder: Path) -> None:
-    """Raise ValueError if two stages share a name, or a view or a file that they need does not exist."""
+    """Raise ValueError if a stage's name is repeated, a view or file is missing, or the brief is hidden."""
     ((name, count),) = Counter(stage.name for stage in manifest.stages).most_common(1)
     if count > 1:
         raise ValueError(f"{count} stages are called {name}")
@@ -167,6 +169,9 @@ def _check_manifest(manifest: _Manifest, folder: Path) -> None:
     for name in [*needed, *(f"starter/{language}" for language in manifest.starters)]:
         if not (folder / name).exists():
             raise ValueError(f"its folder has no {name}")
+    for name in (f"starter/{language}/{BRIEF}" for language in manifest.starters):
+        if (folder / name).exists():
+            raise ValueError(f"{name} would replace the brief, so it needs another name")
 
 
 def _read_stage_faults(stage: Stage, path: Path) -> tuple[str, ...]:
@@ -184,7 +189,7 @@ def _name_of(folder: Path) -> str:
     return Path(os.path.abspath(folder)).name.replace("_", "-")
 
 
-def _find_folders(course: Path) -> dict[str, Path]:
+def find_folders(course: Path) -> dict[str, Path]:
     """Return the folder of each challenge by name; one that was added to `course` replaces a built-in one."""
     files = [*sorted(BUILTIN.glob(f"*/{FILE}")), *sorted((course / ADDED_FOLDER).glob(f"*/{FILE}"))]
     return {_name_of(file.parent): file.parent for file in files}
@@ -193,17 +198,24 @@ def _find_folders(course: Path) -> dict[str, Path]:
 def list_challenges(course: Path, problems: list[str]) -> list[Challenge]:
     """Return the built-in challenges and those of the folder `course`; describe bad ones in `problems`."""
     challenges = []
-    for folder in _find_folders(course).values():
+    for folder in find_folders(course).values():
         try:
             challenges.append(read_challenge(folder))
         except CommandError as e:
             problems.append(e.what)
-    return sorted(challenges, key=lambda challenge: challenge.number)
+    challenges.sort(key=lambda challenge: challenge.number)
+    problems += [
+        f"The challenges {first.name} and {second.name} both have the number {first.number}, so their "
+        f"progress is mixed up. Change the number in {second.folder / FILE}."
+        for first, second in pairwise(challenges)
+        if first.number == second.number
+    ]
+    return challenges
 
 
 def find_challenge(name: str, course: Path) -> Challenge:
     """Return the challenge with this name or number, or in the folder `name`. Raises CommandError."""
-    folders = _find_folders(course)
+    folders = find_folders(course)
     if name in folders:
         return read_challenge(folders[name])
     if os.path.isfile(Path(os.path.expanduser(name), FILE)):

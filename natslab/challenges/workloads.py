@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 import time
 from collections.abc import Awaitable, Callable
@@ -48,12 +49,26 @@ async def store(nc: Client, subject: str, payload: object, message_id: str) -> N
 
 
 async def request(nc: Client, subject: str, fields: dict[str, Any], timeout: float) -> Msg:
-    """Send the program a JSON request, again every 2 s until it replies; after `timeout` s, fail the run."""
-    payload = json.dumps(fields)
+    """Send the program a JSON request, and return the first reply to any attempt.
+
+    The request is repeated every 2 s, or sooner if there are no responders. Raises AssertionError after
+    `timeout` seconds.
+    """
+    payload, deadline = json.dumps(fields), time.monotonic() + timeout
+    attempts: set[asyncio.Task[Msg]] = set()
     try:
-        return await retry(lambda: nc.request(subject, payload.encode(), timeout=2), timeout)
-    except (TimeoutError, nats.errors.Error):
-        raise AssertionError(f"Replies: {payload} on {subject} got no reply within {timeout:g} s.") from None
+        while time.monotonic() < deadline:
+            attempts.add(asyncio.create_task(nc.request(subject, payload.encode(), timeout=timeout)))
+            ended, attempts = await asyncio.wait(attempts, timeout=2, return_when=asyncio.FIRST_COMPLETED)
+            for attempt in ended:
+                with contextlib.suppress(TimeoutError, nats.errors.Error):
+                    return attempt.result()
+            if ended:
+                await asyncio.sleep(0.2)
+    finally:
+        for attempt in attempts:
+            attempt.cancel()
+    raise AssertionError(f"Replies: {payload} on {subject} got no reply within {timeout:g} s.")
 
 
 def quote(data: bytes) -> str:

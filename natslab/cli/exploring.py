@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import shlex
 import signal
 import tempfile
@@ -59,6 +60,6 @@ def _print_exploration(result: Exploration | Grade, folder: Path | None) -> None
         return
     if finding.skipped and finding.broken:
         click.echo("\nAn ack wait was skipped in this run. To wait for it instead, add --real-time.")
-    if folder is None or not (folder / "run.html").is_file():
+    if folder is None or not os.path.isfile(os.path.expanduser(folder / "run.html")):
         folder = finding.save(tempfile.mkdtemp(prefix="explore-"))
     click.echo(escape_line(f"The recording, the diagram and the program's output are in {folder}"))

@@ -1,5 +1,10 @@
 """Finding a challenge, reading its definition, and copying its starter."""
 
+import shlex
+import shutil
+import subprocess
+import sys
+
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
@@ -86,12 +91,16 @@ def test_start_copies_the_brief_and_one_starter_and_never_overwrites(tmp_path, m
     assert (folder / "worker.mjs").read_text() == "my work" and not (folder / "README.md").exists()
 
 
-@pytest.mark.parametrize(("arguments", "named"), [("file", "file"), ("new --language cobol", "cobol")])
+@pytest.mark.parametrize(
+    ("arguments", "named"),
+    [("file", "file"), ("new --language cobol", "cobol"), ("~no-such-user/new", "home folder")],
+)
 def test_start_refuses_a_file_or_an_unknown_language(tmp_path, monkeypatch, arguments, named):
     monkeypatch.chdir(tmp_path)
     (tmp_path / "file").write_text("kept")
-    with pytest.raises(CommandError, match=named):
+    with pytest.raises(CommandError, match=named) as error:
         parse(f"natslab challenge start work-queue {arguments}").run()
+    assert "bug" not in error.value.hint
     assert [path.read_text() for path in tmp_path.iterdir()] == ["kept"]
 
 
@@ -101,3 +110,41 @@ def test_limit_tries_each_sort_of_fault_before_a_repeat():
     assert most_varied(publishes + others, 3) == [publishes[0], *others]
     assert most_varied(publishes + others, 2) == [publishes[0], others[1]]
     assert most_varied(publishes + others, 9) == publishes + others
+
+
+@pytest.mark.parametrize(("here", "target"), [(".", "mine"), (".", "OUTSIDE"), ("challenges", "OUTSIDE")])
+def test_start_prints_a_name_that_works_in_the_new_folder(
+    doubler, tmp_path_factory, monkeypatch, here, target
+):
+    target = target.replace("OUTSIDE", str(tmp_path_factory.mktemp("outside")))
+    monkeypatch.chdir(here)
+    reference = shlex.split(parse(f"natslab challenge start doubler {target}").run().text().split("\n")[-1])[
+        3
+    ]
+    assert (reference == "doubler") == (target == "mine")
+    monkeypatch.chdir(target)
+    assert parse(f"natslab challenge start {reference} .").run().json()["challenge"] == "doubler"
+
+
+def test_challenges_that_share_a_number_are_reported(doubler):
+    shutil.copytree(doubler, doubler.with_name("tripler"))
+    assert mentions(parse("natslab challenge ls").run().notes, "doubler", "tripler", "70")
+
+
+def test_starter_cannot_replace_the_brief(doubler):
+    (doubler / "starter" / "python" / "README.md").write_text("How to install it")
+    with pytest.raises(CommandError, match="starter/python/README"):
+        definition.read_challenge(doubler)
+
+
+@pytest.mark.parametrize("command", ["challenge ls", "progress"])
+def test_deleted_working_directory_is_explained(tmp_path, monkeypatch, command):
+    monkeypatch.chdir(tmp_path)
+    tmp_path.rmdir()
+    with pytest.raises(CommandError, match="current folder"):
+        parse(f"natslab {command}").run()
+
+
+def test_predictions_and_tasks_do_not_import_the_explorer():
+    code = "import sys, natslab.commands.learning.lessons; sys.exit('natslab.faults.explorer' in sys.modules)"
+    subprocess.run([sys.executable, "-c", code], check=True)

@@ -1,20 +1,25 @@
 """Grading a teacher's challenge: stages, replays, progress and bad input."""
 
+import asyncio
 import shlex
 from pathlib import Path
 
 import psutil
 import pytest
 from click.testing import CliRunner
+from nats.aio.msg import Msg
 
 import natslab
+from natslab.challenges import definition, workloads
 from natslab.challenges.grader import check_challenge
 from natslab.cli import main
 from natslab.commands import parse
 from natslab.commands.learning.roster_report import format_report
 from natslab.errors import CommandError
 from natslab.faults import explorer
+from natslab.faults.scenario import Scenario
 from natslab.learning import progress, roster
+from tests.kit.capstones import Solution
 
 WORKER = "python worker.py"
 
@@ -134,9 +139,79 @@ def test_failing_stage_earns_no_points_in_nbgrader(doubler, monkeypatch):
         ("doubler --stage crashes --only 'kill leader ack 1' -- true", "cluster"),
         ("doubler --jobs 99 -- true", "99"),
         ("doubler --out worker.py -- true", "worker.py"),
+        ("doubler --out ~no-such-user/kept -- true", "home folder"),
+        pytest.param(f"doubler --out {'a' * 300} -- true", "another folder", id="name too long"),
     ],
 )
 def test_bad_arguments_are_refused_and_not_recorded(doubler, tmp_path, arguments, named):
     result = run_in_terminal(f"natslab challenge check {arguments}")
     assert result.exit_code == 2 and named in result.stderr
     assert recorded(tmp_path) == []
+
+
+def test_modules_on_the_users_path_do_not_break_the_proxy(doubler, tmp_path, monkeypatch):
+    (tmp_path / "mine").mkdir()
+    (tmp_path / "mine" / "selectors.py").write_text("BUTTON = '#submit'")
+    monkeypatch.syspath_prepend(tmp_path / "mine")
+    check_challenge("doubler", WORKER, stage="doubles").check()
+
+
+def test_reply_counts_even_if_the_request_has_been_repeated(nats_lab):
+    async def ask_slow_service():
+        client, received = await nats_lab.client("service"), []
+
+        async def answer_the_first(msg):
+            received.append(msg)
+            if len(received) == 2:
+                await received[0].respond(b"late")
+
+        await client.subscribe("slow", cb=answer_the_first)
+        return (await workloads.request(client, "slow", {}, 8)).data
+
+    assert nats_lab.run_coroutine(ask_slow_service()) == b"late"
+
+
+def test_true_is_not_an_integer():
+    def load(name):
+        return Scenario.read(definition.BUILTIN / name / "scenario.py").load()
+
+    shop, request = load("ecommerce"), b'{"key": "k", "order": "o", "sku": "s", "quantity": true}'
+    asyncio.run(shop["stock"].take(Msg(None, "stock.reserve", data=request)))
+    assert shop["invalid_requests"]
+    app = load("notifications")
+    app["events"]["e"] = {"id": "e", "to": ["ann"], "text": "hi"}
+    with pytest.raises(AssertionError, match="integer"):
+        app["check_notification"]("ann", {"id": "e", "text": "hi", "cursor": True})
+
+
+FALLING_CURSORS = [
+    ('"cursor": ack.seq', '"cursor": 1000 - ack.seq'),
+    ('request["after"], []', "0, []"),
+    ('"cursor": cursor}', '"cursor": 1000 - cursor}'),
+    (": notifications}", ': [n for n in notifications[::-1] if n["cursor"] > request["after"]]}'),
+]
+
+
+@pytest.mark.parametrize(
+    ("name", "stage", "edits", "guarantee"),
+    [
+        (
+            "distributed-api",
+            "circuit-breaker",
+            [("self.failures >= 5", "self.failures >= 4")],
+            "Circuit breaker",
+        ),
+        (
+            "distributed-api",
+            "circuit-breaker",
+            [("+ 1, time.monotonic() + 1.5", "+ 1, time.monotonic() + 0.1")],
+            "Circuit breaker",
+        ),
+        ("notifications", "inbox", FALLING_CURSORS, "Cursors"),
+    ],
+    ids=["breaker opens early", "breaker tries too often", "cursors do not grow"],
+)
+def test_capstone_enforces_its_contract(tmp_path, name, stage, edits, guarantee):
+    solution = Solution(definition.find_challenge(name, tmp_path), "lazy", edits=edits)
+    (result,) = solution.grade(tmp_path, stage=stage, seed=1).results
+    assert result.status == "failed" and result.reason.startswith(f"{guarantee}:"), result.reason

@@ -16,10 +16,12 @@ from natslab.commands.common.flags import COUNT, FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.lab.explore import check_out_folder, save_finding
+from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
 from natslab.learning import course, progress
 
 if TYPE_CHECKING:
+    from natslab.challenges.definition import Challenge
     from natslab.challenges.grade import Grade
 
 CHALLENGE = NATSLAB.group(
@@ -34,12 +36,34 @@ def _course_folder() -> Path:
 
     If there is none, return the current folder.
     """
-    if (lesson := progress.current_lesson()) is not None:
-        return lesson.parent
-    here = Path.cwd()
+    here = lesson_folder()
+    return here if progress.current_lesson() is not None else _nearest_course(here)
+
+
+def _nearest_course(here: Path) -> Path:
+    """Return the nearest folder of lessons at or above the absolute path `here`, or else `here`."""
     markers = (course.FILE, progress.FILE)
     is_course = (path for path in (here, *here.parents) if any(os.path.isfile(path / n) for n in markers))
     return next(is_course, here)
+
+
+def _expand_folder(folder: Path) -> Path:
+    """Return a folder's path with `~` expanded. Raises CommandError if no folder can have that path."""
+    try:
+        folder = folder.expanduser()
+        folder.exists()
+    except (RuntimeError, OSError) as e:
+        reason = e.strerror if isinstance(e, OSError) else "that home folder is unknown"
+        raise CommandError(f"{folder} cannot be used: {reason}.", "Choose another folder.") from None
+    return folder
+
+
+def _reference_from(folder: Path, challenge: Challenge) -> str:
+    """Return a challenge's name if that finds it from a terminal in `folder`, and otherwise its path."""
+    from natslab.challenges.definition import find_folders
+
+    match = find_folders(_nearest_course(folder.resolve())).get(challenge.name)
+    return challenge.name if match and match.samefile(challenge.folder) else str(challenge.folder)
 
 
 @CHALLENGE.verb("ls", "list", example="%natslab challenge ls", records="")
@@ -80,12 +104,12 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
     from natslab.challenges.definition import BRIEF, find_challenge
 
     challenge = find_challenge(name, _course_folder())
-    starter, files = challenge.copy_starter(folder.expanduser(), language)
-    reference = str(challenge.folder) if os.path.isdir(name) and name != challenge.name else name
+    target = _expand_folder(folder)
+    starter, files = challenge.copy_starter(target, language)
     commands = [
-        shlex.join(["cd", str(folder.expanduser())]),
+        shlex.join(["cd", str(target)]),
         starter.install,
-        f"natslab challenge check {shlex.quote(reference)} -- {starter.command}",
+        f"natslab challenge check {shlex.quote(_reference_from(target, challenge))} -- {starter.command}",
     ]
     lines = [
         f"Copied {join_names(files)} to {folder}.",
@@ -126,6 +150,7 @@ def check(
             "`challenge check` needs the command that starts your program.",
             "For example: %natslab challenge check work-queue -- python worker.py",
         )
+    out = None if out is None else _expand_folder(out)
     check_out_folder(out)
     folder, in_notebook = _course_folder(), context.session.namespace is not None
     is_replay = seed is not None or only is not None

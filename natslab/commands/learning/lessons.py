@@ -8,7 +8,6 @@ from typing import Any
 import click
 
 from natslab._util.text import pluralize
-from natslab.challenges import definition
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import switch
 from natslab.commands.common.registry import NATSLAB
@@ -30,13 +29,18 @@ def current_author_edition() -> dict[str, Any]:
 
 
 def lesson_folder() -> Path:
-    """Return the folder of the running lesson, or else the working directory."""
+    """Return the folder of the running lesson, or else the working directory. Raises CommandError."""
     path = progress.current_lesson()
-    return path.parent if path is not None else Path.cwd()
+    try:
+        return path.parent if path is not None else Path.cwd()
+    except FileNotFoundError:
+        raise CommandError("The current folder no longer exists.", "Change to another folder.") from None
 
 
 def _find_all_exercises(folder: Path, names: list[str], problems: list[str]) -> dict[str, list[Exercise]]:
     """Return the bets and tasks of these lessons by number, and the stages of the folder's own challenges."""
+    from natslab.challenges import definition  # slow to import, and every prediction needs this module
+
     exercises: dict[str, list[Exercise]] = {}
     for name in names:
         notebook = lessons.read_author_edition(name, folder)

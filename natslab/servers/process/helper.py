@@ -17,7 +17,7 @@ from natslab.servers.process.supervisor import Supervisor
 
 _CODE = """\
 import importlib, json, sys
-sys.path[:] = json.loads(sys.argv[1])
+sys.path += json.loads(sys.argv[1])  # after the standard library, which the user's modules must not hide
 importlib.import_module(sys.argv[2]).main(*sys.argv[3:])
 """
 _START_TIMEOUT = 10.0  # seconds; starting takes 0.1 s

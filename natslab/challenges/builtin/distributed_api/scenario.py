@@ -177,14 +177,18 @@ async def play_circuit_breaker(shop: Shop) -> None:
         await expect(shop, shop.new_call(["404"] * 10), "404")
     await expect(shop, shop.new_call())
     began, attempts = time.monotonic(), 0
-    for _ in range(20):
+    for number in range(1, 21):
         await expect(shop, call := shop.new_call(["503"] * 10), "503")
         attempts += call.attempts["catalog"]
+        assert attempts >= min(number * MAX_ATTEMPTS, BREAKER_THRESHOLD), (
+            f"Circuit breaker: {call.id} was refused after only {attempts} failed attempts in a row."
+        )
         allowed = BREAKER_THRESHOLD + MAX_ATTEMPTS - 1 + int(time.monotonic() - began)
         assert attempts <= allowed, (
             f"Circuit breaker: with {call.id}, the failing catalog got {attempts} attempts; at "
             f"most {allowed} are allowed."
         )
+        await asyncio.sleep(0.1)  # otherwise a fast machine would finish before any trial attempt
     deadline = time.monotonic() + TIME_LIMIT
     while error_code(reply := await shop.ask(call := shop.new_call())) == "503":
         assert time.monotonic() < deadline, (

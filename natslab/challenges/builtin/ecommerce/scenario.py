@@ -53,7 +53,7 @@ class Service:
         )
         if not (isinstance(key, str) and isinstance(order, str) and isinstance(resource, str)):
             return await refuse(msg, f"needs the strings key, order and {self.resource}")
-        if not isinstance(amount, int) or amount < 1:
+        if type(amount) is not int or amount < 1:
             return await refuse(msg, f"needs a positive integer as its {self.amount}")
         if key not in self.replies:
             self.replies[key] = self.supply[resource] >= amount

@@ -3,6 +3,7 @@
 import asyncio
 import time
 from collections import Counter
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -56,15 +57,23 @@ async def setup(nc: Client, folder: Path) -> None:
     await nc.subscribe("live.*", cb=record)
 
 
-async def workload(nc: Client, folder: Path) -> None:
-    """Publish the events, wait until they are acknowledged, and check the inboxes."""
-    for event in events.values():
-        await store(nc, "events.new", event, event["id"])
+async def wait_for_acks(nc: Client) -> None:
+    """Wait until the program has acknowledged every event."""
     deadline = time.monotonic() + time_limit()
     while (await retry(lambda: nc.jetstream(timeout=2).stream_info("EVENTS"))).state.messages:
         if time.monotonic() > deadline and (waiting := await read_stream(nc, "EVENTS")):
             raise AssertionError(f"Replies: {waiting[0]} was not acknowledged within {time_limit():g} s.")
         await asyncio.sleep(0.05)
+
+
+async def workload(nc: Client, folder: Path) -> None:
+    """Publish the events, wait until they are acknowledged, and check the inboxes."""
+    is_ordered = STAGE == "inbox"  # one event at a time, so that the order of the cursors is known
+    for event in events.values():
+        await store(nc, "events.new", event, event["id"])
+        if is_ordered:
+            await wait_for_acks(nc)
+    await wait_for_acks(nc)
     if STAGE == "live":
         return
     for user in [*online, *offline] if STAGE in STAGES_WITHOUT_FAULTS else [online[0], offline[0]]:
@@ -73,6 +82,12 @@ async def workload(nc: Client, folder: Path) -> None:
             assert user not in event["to"] or event["id"] in inbox, (
                 f"Complete inbox: {user} lacks {event['id']}."
             )
+        if is_ordered:
+            for earlier, later in pairwise(event_id for event_id in events if event_id in inbox):
+                assert cursors[user, earlier] < cursors[user, later], (
+                    f"Cursors: {user} already had {earlier} with the cursor {cursors[user, earlier]}, but "
+                    f"then got {later} with {cursors[user, later]}."
+                )
         if STAGE in STAGES_WITHOUT_FAULTS:
             for position in (0, len(inbox) - 1):
                 after, expected = cursors[user, inbox[position]], inbox[position + 1 :]
@@ -103,7 +118,7 @@ def check_notification(user: str, notification: object) -> str:
     problem = f"Replies: {user} got {notification!r:.120}, which lacks"
     assert event is not None, f"{problem} the ID of an event."
     assert fields.get("text") == event["text"], f"{problem} the event's text."
-    assert isinstance(cursor, int), f"{problem} an integer as its cursor."
+    assert type(cursor) is int, f"{problem} an integer as its cursor."
     assert cursor > 0, f"{problem} a positive cursor."
     assert user in event["to"], f"Privacy: {user} got {event['id']}, which is for {', '.join(event['to'])}."
     first = cursors.setdefault((user, event["id"]), cursor)
