@@ -105,6 +105,8 @@ class Attempt:
             raise CommandError("This challenge takes a file instead of a command.", hint)
         try:
             return decode_text(read_bytes(Path(self.command[0]).expanduser(), MB))
+        except UnicodeDecodeError:
+            raise CommandError(f"{self.command[0][:200]} is not UTF-8 text.", "Save it as UTF-8.") from None
         except (OSError, ValueError) as e:
             reason = getattr(e, "strerror", None) or e
             raise CommandError(f"{self.command[0][:200]} cannot be read: {reason}.", hint) from None

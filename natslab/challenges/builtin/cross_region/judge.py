@@ -1,5 +1,6 @@
 """The judges of the challenge "Cross-region replication", which separate and destroy regions."""
 
+import asyncio
 import contextlib
 import json
 import time
@@ -8,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import nats.errors
+from nats.aio.msg import Msg
 
 from natslab.challenges.attempt import Attempt, Undecided
 from natslab.challenges.workloads import Stored, parse_object, random_ids, read_stream, retry
@@ -17,6 +19,7 @@ from natslab.loop import run
 
 REGIONS = ("east", "west")
 RTO = 60  # seconds
+RETRY_WINDOW = 120  # seconds in which a shop may publish an order again
 LOCAL_TIMEOUT = 15  # seconds for anything that happens within one region
 COPY_TIMEOUT = 45  # seconds for a copy to another region; a source's first retry comes after 10 s
 HEAL_TIMEOUT = 120  # seconds after a partition, in which a source may wait 30 s for a reply, and back off
@@ -70,6 +73,7 @@ class Shop:
         self.regions = attempt.random.sample(REGIONS, 2)  # the same for every stage with this seed
         self.unused_ids = random_ids(attempt.random, "order", 100)
         self.orders: list[Order] = []
+        self.first_published: dict[Order, float] = {}  # time.monotonic()
         self.lab = Lab.supercluster({"NORTH": 1, "EAST": 1, "WEST": 1})
         self.clients = {name: attempt.connect(self.lab, server_of(name)) for name in ("north", *REGIONS)}
         self.program = attempt.start_program(self.lab, "regions")
@@ -83,7 +87,7 @@ class Shop:
         if self.program.exit_code is None:
             self.program.kill()
         for order in self.orders[:2]:
-            self.publish("Local service", order, order.region)
+            self.publish_again("Local service", order, order.region)
         self.take_orders("Local service", *REGIONS)
         for region in REGIONS:
             self.expect("Replication", region, self.orders, COPY_TIMEOUT)
@@ -94,9 +98,7 @@ class Shop:
         shown, no_responders_until = f"{payload} on {subject}", time.monotonic() + LOCAL_TIMEOUT
         while True:
             try:
-                reply = run(
-                    self.clients["north"].request(subject, payload.encode(), deadline - time.monotonic())
-                )
+                reply = run(self.request_once(subject, payload, deadline - time.monotonic()))
                 break
             except nats.errors.NoRespondersError:  # it may still be starting
                 assert time.monotonic() < no_responders_until, f"Replies: {shown} has no responders."
@@ -106,9 +108,30 @@ class Shop:
         succeeded = "error" not in parse_object(reply.data) and reply.data.lstrip().startswith(b"{")
         assert succeeded, f"Replies: {shown} got the reply {reply.data[:200].decode(errors='replace')!r}."
 
+    async def request_once(self, subject: str, payload: str, timeout: float) -> Msg:
+        """Send a request and return its reply; fail without waiting for the timeout if the program exits."""
+        reply = asyncio.create_task(self.clients["north"].request(subject, payload.encode(), timeout))
+        try:
+            while not reply.done():
+                code = self.program.exit_code
+                await asyncio.wait([reply], timeout=1)
+                assert reply.done() or code is None, (
+                    f"Replies: {payload} on {subject} got no reply. The program exited with code {code}."
+                )
+            return reply.result()
+        finally:
+            reply.cancel()
+
+    def publish_again(self, guarantee: str, order: Order, via: str) -> None:
+        """Repeat an order in the region `via`, unless it is too old for the contract to allow that."""
+        if time.monotonic() + LOCAL_TIMEOUT > self.first_published[order] + RETRY_WINDOW:
+            raise Undecided(f"It is too late to publish {order.id} again. The machine may be too busy.")
+        self.publish(guarantee, order, via)
+
     def publish(self, guarantee: str, order: Order, via: str) -> None:
         """Publish an order in the region `via`, and retry until it is acknowledged."""
         js, headers = self.clients[via].jetstream(timeout=2), {"Nats-Msg-Id": order.id}
+        self.first_published.setdefault(order, time.monotonic())
         try:
             run(retry(lambda: js.publish(order.subject, order.payload, headers=headers), LOCAL_TIMEOUT))
         except (TimeoutError, nats.errors.Error, ValueError, TypeError, KeyError) as e:
@@ -192,7 +215,8 @@ class Shop:
         self.lab.server(server_of(lost)).kill()
         self.attempt.show_progress(f"{lost.upper()} is lost")
         self.request("regions.failover", {"lost": lost})
-        self.publish("Takeover", next(order for order in reversed(safe) if order.region == lost), survivor)
+        newest = next(order for order in reversed(safe) if order.region == lost)
+        self.publish_again("Takeover", newest, survivor)
         recovery = time.monotonic() - started
         orders = self.take_orders("Takeover", *REGIONS, via=survivor)
         self.request("regions.failover", {"lost": lost})

@@ -4,7 +4,8 @@ import contextlib
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass, field
-from typing import Any
+from pathlib import Path
+from typing import Any, NoReturn
 
 import nats.errors
 from nats.aio.client import Client
@@ -18,7 +19,7 @@ from natslab.errors import ClientError, LabError
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.servers.config import syntax
-from natslab.servers.config.parser import LimitError
+from natslab.servers.config.parser import LimitError, Reader
 from natslab.servers.config.server import MB
 from natslab.servers.process.config_check import check_file
 
@@ -79,24 +80,35 @@ def check_delivery(probe: Probe, receiver: str, subject: str) -> None:
     assert receiver == account or subject.startswith("orders."), f"Read-only viewers: {problem}"
 
 
-def find_subjects(value: Any, inside: bool = False) -> Iterator[str]:
-    """Yield each string with a dot that is in the exports, imports or mappings of parsed settings."""
+def find_subjects(value: Any, *blocks: str, inside: bool = False) -> Iterator[str]:
+    """Yield each subject with a dot that parsed settings have in a block with one of these names."""
     if isinstance(value, dict):
         for key, item in value.items():
-            yield from find_subjects(key, inside)
-            yield from find_subjects(item, inside or key in ("exports", "imports", "mappings"))
+            yield from find_subjects(key, *blocks, inside=inside)
+            yield from find_subjects(item, *blocks, inside=inside or key in blocks)
     elif isinstance(value, list):
         for item in value:
-            yield from find_subjects(item, inside)
+            yield from find_subjects(item, *blocks, inside=inside)
     elif inside and isinstance(value, str) and re.fullmatch(r"[\w$*-]+(\.[\w$*>-]+)+", value, re.ASCII):
         yield value
+
+
+class SingleFileReader(Reader):
+    """Parses a configuration, and fails the stage if it includes another file."""
+
+    def load(self, path: Path) -> NoReturn:
+        """Raise AssertionError instead of reading the included file."""
+        raise AssertionError(
+            f"Valid configuration: the file includes {path.name}, but this challenge takes a single file. "
+            "Replace the include with that file's contents."
+        )
 
 
 def load_configuration(attempt: Attempt, lab: Lab, text: str) -> None:
     """Apply the learner's file to the lab; the stage fails if nats-server would reject it."""
     try:
         try:
-            syntax.parse(text)  # `configure` would forgive some mistakes that the server does not
+            SingleFileReader().read_text(text)  # `configure` accepts some mistakes that the server rejects
         except LabError as e:
             if isinstance(e, LimitError):
                 raise
@@ -125,7 +137,9 @@ class Matrix:
         self.random = attempt.random
         self.lab = Lab.up()
         load_configuration(attempt, self.lab, text)
-        self.configured_subjects = sorted(set(find_subjects(syntax.load(text).settings)))
+        settings = syntax.load(text).settings
+        self.configured_subjects = sorted(set(find_subjects(settings, "exports", "imports", "mappings")))
+        self.permission_subjects = sorted(set(find_subjects(settings, "permissions", "default_permissions")))
         self.clients: dict[str, Client] = {}
         self.subscriptions: list[tuple[str, Subscription]] = []
         self.probes: dict[bytes, Probe] = {}  # by payload
@@ -137,7 +151,7 @@ class Matrix:
     def summary(self) -> str:
         """Return a sentence on the size of the matrix."""
         return (
-            f"{len(self.probes)} messages among {len(self.clients)} users arrived only where they are allowed"
+            f"{len(self.probes)} messages from {len(self.clients)} users reached only the allowed receivers"
         )
 
     async def log_in(self, user: str, *patterns: str) -> None:
@@ -184,7 +198,10 @@ class Matrix:
         probes = [Probe(f"{kind}-{self.token()}{len(self.probes):x}", sender, each) for each in subjects]
         for probe in probes:
             self.probes[probe.name.encode()] = probe
-            await self.clients[sender].publish(probe.subject, probe.name.encode(), reply)
+            try:
+                await self.clients[sender].publish(probe.subject, probe.name.encode(), reply)
+            except nats.errors.MaxPayloadError:
+                raise AssertionError(f"Own account: {probe} is larger than max_payload.") from None
         await self.synchronise(sender, *self.clients)  # one server delivers before it sends the next pong
         for receiver, subscription in self.subscriptions:
             while subscription.pending_msgs:
@@ -234,11 +251,13 @@ class Matrix:
             token, inbox = self.token(), f"_INBOX.{self.token()}"
             (request,) = await self.send(tenant, f"billing.{token}", reply=inbox)
             msg = request.expect("Sharing", PLATFORM, f"billing.{tenant}.{token}")
+            request.expect("Own account", tenant, request.subject)
             assert msg.reply, f"Sharing: {request} arrived without a reply subject."
             (reply,) = await self.send(PLATFORM, msg.reply, kind=f"reply-to-{tenant}")
             reply.expect("Sharing", tenant, inbox)
             for probe in await self.send(PLATFORM, f"notices.all.{token}", f"notices.{tenant}.{token}"):
                 probe.expect("Sharing", tenant, f"notices.{token}")
+                probe.expect("Own account", PLATFORM, probe.subject)
 
     async def check_metering(self) -> None:
         """Check that usage reaches the platform from the new and the old subject."""
@@ -256,6 +275,8 @@ class Matrix:
             for probe in await self.send(tenant, f"orders.{token}", f"orders.{token}.paid"):
                 probe.expect("Read-only viewers", viewer, probe.subject)
             others = [token, *(f"{first}.{token}" for first in ("_INBOX", "billing", "usage", "notices"))]
+            listed = (re.sub(r"[*>]", token, pattern) for pattern in self.permission_subjects)
+            others += [subject for subject in listed if not subject.startswith("orders.")]
             for pattern in (">", *others):
                 self.subscriptions.append((viewer, await self.clients[viewer].subscribe(pattern)))
             await self.synchronise(viewer)
@@ -341,7 +362,9 @@ def judge(attempt: Attempt, stage: int) -> str:
     if stage >= 2:
         matrix.check_private("service", PLATFORM, "billing.TENANT.X")
         matrix.check_private("stream", PLATFORM, "notices.TENANT.X")
+        matrix.check_private("service", "TENANT", "notices.X")  # either side can be the exporter
     if stage >= 3:
+        matrix.check_private("service", PLATFORM, "usage.TENANT.X")
         matrix.check_private("stream", "TENANT", "usage.X")
     return matrix.summary()
 
