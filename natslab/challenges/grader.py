@@ -169,7 +169,7 @@ def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Sta
                 status, reason = "undecided", str(e)
             except CommandError:
                 raise
-            except Exception as e:
+            except (Exception, SystemExit) as e:
                 status, reason = "undecided", f"The judge raised {source.describe_error(e)}."
             lab = session.lab
             finding = None if lab is None else _record_failure(lab, stage, reason, attempt.output)

@@ -91,13 +91,18 @@ def derive_faults(points: Sequence[Step], declared: Collection[str]) -> list[Fau
 def most_varied(schedules: Sequence[Schedule], limit: int) -> list[Schedule]:
     """Return up to `limit` of the schedules, in their order, so that each sort is tried before any repeats.
 
-    A sort is a kind of fault at a kind of point, on subjects that begin with the same two tokens.
+    A sort is a kind of fault at a kind of point, on subjects that begin with the same two tokens. A token
+    with a digit or a hyphen is taken for an ID, and ignored.
     """
     seen: Counter[tuple[str, ...]] = Counter()
     ranks = []
     for schedule in schedules:
         fault = schedule[-1]
-        sort = (fault.action, fault.kind, *fault.subject.split(".")[:2])
+        sort = (
+            fault.action,
+            fault.kind,
+            *(t for t in fault.subject.split(".")[:2] if not re.search(r"[\d-]", t)),
+        )
         ranks.append((seen[sort], seen[fault.action,]))
         seen.update([sort, (fault.action,)])
     chosen = sorted(range(len(schedules)), key=ranks.__getitem__)[:limit]

@@ -105,7 +105,7 @@ def test_start_refuses_a_file_or_an_unknown_language(tmp_path, monkeypatch, argu
 
 
 def test_limit_tries_each_sort_of_fault_before_a_repeat():
-    publishes = [(Fault("kill after", "publish", "results", count),) for count in (1, 2, 3)]
+    publishes = [(Fault("kill after", "publish", f"results.job-{count}", 1),) for count in (1, 2, 3)]
     others = [(Fault("kill after", "ack", "", 1),), (Fault("drop", "ack", "", 1),)]
     assert most_varied(publishes + others, 3) == [publishes[0], *others]
     assert most_varied(publishes + others, 2) == [publishes[0], others[1]]

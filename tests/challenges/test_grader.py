@@ -112,9 +112,9 @@ def test_program_that_crashes_at_once_fails_with_its_error(doubler, stage):
     ("file", "old", "stage"), [("scenario.py", "(number,)", "doubles"), ("judge.py", "name", "greets")]
 )
 def test_error_in_the_challenge_is_undecided(doubler, tmp_path, file, old, stage):
-    edit(doubler / file, f"    {old} = ", f"    1 / 0\n    {old} = ")
+    edit(doubler / file, f"    {old} = ", f"    raise SystemExit(0)\n    {old} = ")
     result = run_in_terminal(f"natslab challenge check doubler --stage {stage} --out kept -- {WORKER}")
-    assert result.exit_code == 2 and "ZeroDivisionError" in result.stdout
+    assert result.exit_code == 2 and "SystemExit" in result.stdout
     assert recorded(tmp_path) == [("70", stage, False)]
 
 

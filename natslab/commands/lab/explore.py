@@ -64,7 +64,7 @@ def explore(
             "`explore` needs a scenario and the command that starts your program.",
             "For example: %natslab explore scenario.py -- python worker.py",
         )
-    check_out_folder(out)
+    out = check_out_folder(out)
     result = explorer.explore(
         scenario.Scenario(context.body, "<cell>", Path.cwd()) if context.body else words[0],
         words if context.body else words[1:],
@@ -81,10 +81,22 @@ def explore(
     return result
 
 
-def check_out_folder(folder: Path | None) -> None:
-    """Raise CommandError if the value of --out is an existing file."""
-    if folder is not None and folder.exists() and not folder.is_dir():
+def expand_folder(folder: Path) -> Path:
+    """Return a folder's path with `~` expanded. Raises CommandError if no folder can have that path."""
+    try:
+        folder = folder.expanduser()
+        folder.exists()
+    except (RuntimeError, OSError) as e:
+        reason = e.strerror if isinstance(e, OSError) else "that home folder is unknown"
+        raise CommandError(f"{folder} cannot be used: {reason}.", "Choose another folder.") from None
+    return folder
+
+
+def check_out_folder(folder: Path | None) -> Path | None:
+    """Return the value of --out with `~` expanded. Raises CommandError if it cannot be a folder."""
+    if folder is not None and (folder := expand_folder(folder)).exists() and not folder.is_dir():
         raise CommandError(f"{folder} is not a folder.", "Specify a folder with --out.")
+    return folder
 
 
 def save_finding(finding: Finding | None, folder: Path | None) -> list[str]:

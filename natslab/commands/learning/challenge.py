@@ -15,7 +15,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.lab.explore import check_out_folder, save_finding
+from natslab.commands.lab.explore import check_out_folder, expand_folder, save_finding
 from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
 from natslab.learning import course, progress
@@ -45,17 +45,6 @@ def _nearest_course(here: Path) -> Path:
     markers = (course.FILE, progress.FILE)
     is_course = (path for path in (here, *here.parents) if any(os.path.isfile(path / n) for n in markers))
     return next(is_course, here)
-
-
-def _expand_folder(folder: Path) -> Path:
-    """Return a folder's path with `~` expanded. Raises CommandError if no folder can have that path."""
-    try:
-        folder = folder.expanduser()
-        folder.exists()
-    except (RuntimeError, OSError) as e:
-        reason = e.strerror if isinstance(e, OSError) else "that home folder is unknown"
-        raise CommandError(f"{folder} cannot be used: {reason}.", "Choose another folder.") from None
-    return folder
 
 
 def _reference_from(folder: Path, challenge: Challenge) -> str:
@@ -104,7 +93,7 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
     from natslab.challenges.definition import BRIEF, find_challenge
 
     challenge = find_challenge(name, _course_folder())
-    target = _expand_folder(folder)
+    target = expand_folder(folder)
     starter, files = challenge.copy_starter(target, language)
     commands = [
         shlex.join(["cd", str(target)]),
@@ -150,8 +139,7 @@ def check(
             "`challenge check` needs the command that starts your program.",
             "For example: %natslab challenge check work-queue -- python worker.py",
         )
-    out = None if out is None else _expand_folder(out)
-    check_out_folder(out)
+    out = check_out_folder(out)
     folder, in_notebook = _course_folder(), context.session.namespace is not None
     is_replay = seed is not None or only is not None
     is_learner = (

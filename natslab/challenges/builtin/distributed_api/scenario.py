@@ -16,7 +16,7 @@ from natslab.challenges.workloads import parse_object, quote, random_ids, reques
 STAGE, SEED, SERVERS = "gateway", 0, 1  # the grader replaces these
 
 ERROR = "Nats-Service-Error-Code"
-TIME_LIMIT = 10  # seconds
+TIME_LIMIT, MAX_TRIAL_INTERVAL = 10, 3  # seconds
 MAX_ATTEMPTS, BREAKER_THRESHOLD, CONCURRENT = 3, 5, 8
 
 
@@ -171,24 +171,41 @@ async def play_retries(shop: Shop) -> None:
         await expect(shop, call, {"price": call.price, "rating": None})
 
 
-async def play_circuit_breaker(shop: Shop) -> None:
-    """Send unknown SKUs, then let the catalog fail for a while, and then recover."""
-    for _ in range(BREAKER_THRESHOLD + 1):
-        await expect(shop, shop.new_call(["404"] * 10), "404")
-    await expect(shop, shop.new_call())
-    began, attempts = time.monotonic(), 0
-    for number in range(1, 21):
+async def open_breaker(shop: Shop) -> None:
+    """Send requests that fail, until the breaker must be open."""
+    attempts = 0
+    for number in (1, 2):
         await expect(shop, call := shop.new_call(["503"] * 10), "503")
         attempts += call.attempts["catalog"]
         assert attempts >= min(number * MAX_ATTEMPTS, BREAKER_THRESHOLD), (
             f"Circuit breaker: {call.id} was refused after only {attempts} failed attempts in a row."
         )
-        allowed = BREAKER_THRESHOLD + MAX_ATTEMPTS - 1 + int(time.monotonic() - began)
-        assert attempts <= allowed, (
-            f"Circuit breaker: with {call.id}, the failing catalog got {attempts} attempts; at "
-            f"most {allowed} are allowed."
-        )
-        await asyncio.sleep(0.1)  # otherwise a fast machine would finish before any trial attempt
+
+
+async def watch_trials(shop: Shop) -> None:
+    """Keep sending requests while the catalog fails, and check that only single, spaced trials reach it."""
+    began, earliest_trial = time.monotonic(), 0.0
+    while (sent := time.monotonic()) < began + MAX_TRIAL_INTERVAL + 1:
+        await expect(shop, call := shop.new_call(["503"] * 10), "503")
+        if attempts := call.attempts["catalog"]:
+            assert attempts == 1, (
+                f"Circuit breaker: it should be open, but {call.id} caused {attempts} attempts."
+            )
+            assert time.monotonic() >= earliest_trial, (
+                f"Circuit breaker: {call.id} reached the catalog less than a second after the previous trial."
+            )
+            earliest_trial = sent + 1
+        await asyncio.sleep(0.1)
+
+
+async def play_circuit_breaker(shop: Shop) -> None:
+    """Cause errors that must not open the breaker; then let the catalog fail for a while, and recover."""
+    for _ in range(BREAKER_THRESHOLD + 1):
+        await expect(shop, shop.new_call(["404"] * 10), "404")
+    for _ in range(BREAKER_THRESHOLD + 1):
+        await expect(shop, shop.new_call(["503"]))
+    await open_breaker(shop)
+    await watch_trials(shop)
     deadline = time.monotonic() + TIME_LIMIT
     while error_code(reply := await shop.ask(call := shop.new_call())) == "503":
         assert time.monotonic() < deadline, (

@@ -3,6 +3,7 @@
 import asyncio
 import json
 from collections import Counter
+from itertools import pairwise
 from pathlib import Path
 from random import Random
 from typing import Any
@@ -94,7 +95,7 @@ async def setup(nc: Client, folder: Path) -> None:
     )  # fmt: skip
     random = Random(SEED)
     accounts.extend(random_ids(random, "account", 6 if STAGE == "races" else 3))
-    unused_ids.extend(random_ids(random, "transfer", 40))
+    unused_ids.extend(random_ids(random, "transfer", 50))
     for account in accounts[:-1]:
         entry = make_entry("bank", account, random.randint(500, 999))
         await store(nc, "journal.entries", entry, entry["id"])
@@ -107,8 +108,11 @@ async def workload(nc: Client, folder: Path) -> None:
     if STAGE == "races":
         for source in accounts[:-1]:
             await race(nc, source, last)
-            for _ in range(2):
-                await check_balance(nc, last)
+        # Each of these transfers reaches one copy, and the other must learn of it.
+        for source, target in pairwise([last, *random_ids(Random(SEED), "savings", 4)]):
+            await transfer(nc, make_entry(source, target, balance_of(source)))
+            for _ in range(4):
+                await check_balance(nc, target)
         return
     if STAGE == "transfers":
         await check_balance(nc, last)

@@ -45,6 +45,8 @@ async def setup(nc: Client, folder: Path) -> None:
     recipients = [[ann, cy], [ann]]
     if STAGE in STAGES_WITHOUT_FAULTS:
         recipients += [[ann, ben, cy, di], [ben], [di, cy]]
+    if STAGE == "inbox":
+        recipients += [[cy]] * 25
     for user in online:
         await presence.put(user, b"online")
     text = f"You have {random.randint(2, 999)} new followers."  # the same for all, so it identifies none
@@ -127,7 +129,10 @@ def check_notification(user: str, notification: object) -> str:
 
 
 async def invariant(nc: Client, folder: Path) -> None:
-    """Check the live notifications and the emails."""
+    """Check the replicas, the live notifications and the emails."""
+    for stream in await retry(nc.jetstream(timeout=2).streams_info):
+        replicas = stream.config.num_replicas
+        assert replicas == SERVERS, f"Replicas: {stream.config.name} has {replicas} instead of {SERVERS}."
     received = set()
     for msg in live_messages:
         user = msg.subject.removeprefix("live.")

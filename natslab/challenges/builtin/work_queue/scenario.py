@@ -9,7 +9,7 @@ from random import Random
 from nats.aio.client import Client
 from nats.js.api import AckPolicy, RetentionPolicy
 
-from natslab.challenges.workloads import Stored, random_ids, read_stream, store
+from natslab.challenges.workloads import Stored, quote, random_ids, read_stream, store
 
 STAGE, SEED, SERVERS = "results", 0, 1  # the grader replaces these
 
@@ -31,16 +31,19 @@ async def setup(nc: Client, folder: Path) -> None:
 async def workload(nc: Client, folder: Path) -> None:
     """Queue the jobs. Stages with faults have few, because each message adds schedules."""
     random = Random(SEED)
-    jobs = []
+    jobs: list[bytes] = []
     for job_id in random_ids(random, "job", {"results": 12, "dead-letters": 4}.get(STAGE, 2)):
-        data = f"café-{random.getrandbits(32):08x}.jpg"
+        data = "" if len(jobs) == 3 else f"café-{random.getrandbits(32):08x}.jpg"
         checksums[job_id] = hashlib.sha256(data.encode()).hexdigest()
         jobs.append(json.dumps({"id": job_id, "data": data}, ensure_ascii=False).encode())
     (name,) = random_ids(random, "bad", 1)
     truncated = f'{{"id": "{name}", "da'.encode()
     if STAGE == "dead-letters":
         wrong_shapes = [{"id": name}, {"id": name, "data": 7}, {"id": 7, "data": name}, [name], None]
-        invalid_jobs.extend([truncated, truncated, *(json.dumps(job).encode() for job in wrong_shapes)])
+        photo = b"\xff\xd8\xff" + name.encode()
+        invalid_jobs.extend(
+            [truncated, truncated, photo, *(json.dumps(job).encode() for job in wrong_shapes)]
+        )
     elif STAGE != "results":
         invalid_jobs.append(truncated)
     jobs[1:1] = invalid_jobs
@@ -80,6 +83,6 @@ def check_dead_letters(letters: list[Stored]) -> None:
         )
     counts = Counter(letter.data for letter in letters)
     for payload, expected in Counter(invalid_jobs).items():
-        problem = f"DEAD holds {counts[payload]} of the invalid job {payload.decode()} instead of {expected}."
+        problem = f"DEAD holds {counts[payload]} of the invalid job {quote(payload)} instead of {expected}."
         assert counts[payload] >= expected, f"No lost jobs: {problem}"
         assert counts[payload] == expected, f"No duplicates: {problem}"
