@@ -185,4 +185,6 @@ def _record_failure(lab: Lab, stage: Stage, reason: str, output: str) -> Finding
     tape = lab.tape.part(0, lab.tape.head)
     recording = diagram.compare(tape, None, "", reason) if stage.view == "sequence" else Recording(tape)
     output = "\n".join(filter(None, [output, *(program.log() for program in lab.programs.values())]))
-    return Finding(0, "", reason, recording, output, view=stage.view)
+    # An empty view would only suggest commands for a lab that no longer exists.
+    view = stage.view if stage.view and recording.view(stage.view).scene().marks else ""
+    return Finding(0, "", reason, recording, output, view=view)

@@ -215,3 +215,9 @@ def test_capstone_enforces_its_contract(tmp_path, name, stage, edits, guarantee)
     solution = Solution(definition.find_challenge(name, tmp_path), "lazy", edits=edits)
     (result,) = solution.grade(tmp_path, stage=stage, seed=1).results
     assert result.status == "failed" and result.reason.startswith(f"{guarantee}:"), result.reason
+
+
+@pytest.mark.parametrize(("view", "is_drawn"), [("stream", True), ("kv", False)])
+def test_judge_shows_its_view_unless_that_is_empty(doubler, view, is_drawn):
+    edit(doubler / "challenge.toml", 'judge = "', f'view = "{view}"\njudge = "')
+    assert bool(check_challenge("doubler", WORKER, stage="greets").finding.diagram()) == is_drawn

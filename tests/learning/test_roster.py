@@ -62,7 +62,8 @@ def test_summary_contains_the_lessons_tables():
     natslab(re.search(r"^natslab (summary .*)", PAGE, re.MULTILINE)[1])
     sheet = Path("summary.html").read_text()
     assert sheet.count("<table>") == 3 and "<code>nats request price.get melon</code>" in sheet
-    assert natslab("summary").output.startswith(f"{len(list(shipped().glob('*.ipynb')))} lessons")
+    guided = [path for path in shipped().glob("*.ipynb") if "-capstone-" not in path.name]
+    assert natslab("summary").output.startswith(f"{len(guided)} lessons")
     assert "<p>|" not in Path("summary.html").read_text()
 
 
