@@ -11,6 +11,7 @@ from natslab.challenges.grader import check_challenge
 from natslab.learning import editions
 from tests.kit.capstones import CHALLENGES, Solution, read_capstone, read_reference, solutions_of
 
+pytestmark = pytest.mark.timeout(900)
 each_challenge = pytest.mark.parametrize("challenge", CHALLENGES, ids=lambda challenge: challenge.name)
 
 

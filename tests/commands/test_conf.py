@@ -254,3 +254,23 @@ def test_the_link_of_a_leafnode_can_be_configured_at_both_ends(snapshot):
 
         lab.configure("leaf { remotes: [] }", "edge1")
         assert not edge.report("varz")["leaf"].get("remotes")
+
+
+def test_service_import_of_a_new_account_works_without_a_restart(n1):
+    lab = current_lab()
+    result = lab.configure("""accounts {
+        BANK { users: [{user: bank, password: pw}], exports: [{service: pay}] }
+        SHOP { users: [{user: shop, password: pw}], imports: [{service: {account: BANK, subject: pay}}] }
+    }""")
+
+    async def pay():
+        bank, shop = [await lab.connect(user, user=user, password="pw") for user in ("bank", "shop")]
+
+        async def confirm(msg):
+            await msg.respond(b"paid")
+
+        await bank.subscribe("pay", cb=confirm)
+        await bank.sync()
+        return (await shop.request("pay", timeout=10)).data
+
+    assert run(pay()) == b"paid" and not result.restarted

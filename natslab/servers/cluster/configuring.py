@@ -135,8 +135,13 @@ async def _try_reload(server: Server, new: Settings) -> bool:
     was_up = server.state == "up"
     if was_up and ("proxies" in new) != ("proxies" in server.overlay):  # that reload crashes 2.15.1
         return False
+    existing = server.overlay.get("accounts", {})
+    added = [value for name, value in new.get("accounts", {}).items() if name not in existing]
     try:
         await server.reload(overlay=new)
+        # 2.15.1 activates the service imports only of accounts that existed before the reload.
+        if was_up and any(isinstance(account, dict) and account.get("imports") for account in added):
+            await server.reload(overlay=new)
     except NeedsRestart:
         return False
     except ServerError:

@@ -118,7 +118,7 @@ def load_configuration(attempt: Attempt, lab: Lab, text: str) -> None:
             raise LabError(f"nats-server reports: {errors[0]}." if errors else e.what, e.hint) from None
         for warning in lab.configure(text).warnings:
             assert "nats-server itself would reject" not in warning, f"Valid configuration: {warning}"
-        lab.server("n1").restart()  # a reload does not activate the service imports of new accounts
+        lab.server("n1").restart()  # as in production, where the server starts with this file
     except LabError as e:
         raise AssertionError(f"Valid configuration: {e.what} {e.hint}") from None
 
