@@ -40,7 +40,7 @@ def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: t
 @click.command()
 @click.argument("name", type=click.Path(path_type=Path))
 def new(name: Path) -> None:
-    """Create a new lesson from a template, for example: natslab new 60-parking-garage."""
+    """Create a new lesson from a template, for example: natslab new 80-parking-garage."""
     from natslab.authoring import skeleton
     from natslab.learning.lessons import catalogue
 

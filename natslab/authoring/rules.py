@@ -18,7 +18,7 @@ def check_name(name: str) -> None:
     if not course.LESSON_NAME.fullmatch(name):
         raise CommandError(
             f"{name} is not a valid lesson name.",
-            "Use a two-digit number followed by hyphen-separated words, such as 60-parking-garage.ipynb.",
+            "Use a two-digit number followed by hyphen-separated words, such as 80-parking-garage.ipynb.",
         )
     if name in lessons.catalogue():
         raise CommandError(

@@ -67,8 +67,8 @@ def test_damaged_course_file_keeps_the_present_lessons(typed: Typed, damage: byt
 @DAMAGE
 def test_damaged_authors_edition_is_not_distributed(typed: Typed, damage: bytes) -> None:
     Path("w", course.ADDED_FOLDER).mkdir(parents=True)
-    Path("w", course.ADDED_FOLDER, "60-a.ipynb").write_bytes(damage)
-    assert "60-a.ipynb" in typed("natslab lessons w --only 00,60", 1)
+    Path("w", course.ADDED_FOLDER, "80-a.ipynb").write_bytes(damage)
+    assert "80-a.ipynb" in typed("natslab lessons w --only 00,80", 1)
     assert numbers() == ["00"]
 
 

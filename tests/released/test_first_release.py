@@ -42,7 +42,7 @@ def test_package_exports_exactly_the_public_names() -> None:
         "AuthRequest", "Grant",
         "Cancelled", "ClientError", "CommandError", "HandlerError", "JetStreamError", "Lab", "LabError",
         "NatslabError", "NoResponders", "ServerError", "Session", "Timeout", "__version__", "attach",
-        "current", "explore",
+        "current", "explore", "Exploration",
         "events", "load_ipython_extension", "matches", "open", "server_version", "unload_ipython_extension",
     }  # fmt: skip
     assert all(getattr(natslab, name) for name in natslab.__all__)

@@ -14,6 +14,7 @@ from nats.aio.subscription import Subscription
 from nats.js.api import StorageType
 from nats.js.errors import APIError
 
+from natslab._util.files import write_atomic
 from natslab.challenges.attempt import Attempt
 from natslab.errors import ClientError, LabError
 from natslab.lab import Lab
@@ -113,7 +114,7 @@ def load_configuration(attempt: Attempt, lab: Lab, text: str) -> None:
             if isinstance(e, LimitError):
                 raise
             path = attempt.folder / "tenants.conf"
-            path.write_text(text, encoding="utf-8")
+            write_atomic(path, text)
             errors = check_file(lab.fleet.server("n1").program, path).errors
             raise LabError(f"nats-server reports: {errors[0]}." if errors else e.what, e.hint) from None
         for warning in lab.configure(text).warnings:
