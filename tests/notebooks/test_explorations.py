@@ -1,16 +1,17 @@
-"""The pattern code in the lessons passes the full explorations that nbval skips."""
+"""The pattern code in the lessons passes the full explorations that nbval skips, and its starters run."""
 
 import nbformat
 import pytest
 
 from natslab.authoring import outputs
-from natslab.learning.editions import tags_of
+from natslab.learning.editions import RECALL, find_exercises, learner_edition, tags_of
 from natslab.learning.lessons import shipped
 
 EXPLORATION = "exploration"  # the tag of a cell that raises unless every schedule holds
-LESSONS = [
-    path for path in sorted(shipped().glob("*.ipynb")) if f'"{EXPLORATION}"' in path.read_text("utf-8")
+WITH_PROGRAMS = [
+    p for p in sorted(shipped().glob("*.ipynb")) if "%%writefile lesson-" in p.read_text("utf-8")
 ]
+LESSONS = [path for path in WITH_PROGRAMS if "-capstone-" not in path.name]
 
 
 @pytest.mark.soak
@@ -23,3 +24,15 @@ def test_every_schedule_holds(path):
         cell.metadata.tags = []
     outputs.run_cells(path.name, notebook, 800)
     assert explorations and all(cell.execution_count for cell in explorations)
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize("path", WITH_PROGRAMS, ids=lambda path: path.stem)
+def test_learners_edition_runs_with_its_gaps_empty(path):
+    notebook = nbformat.from_dict(learner_edition(nbformat.read(path, as_version=4)))
+    notebook.cells = [cell for cell in notebook.cells if cell.source != RECALL]
+    outputs.run_cells(path.name, notebook, 200)
+    graded = [notebook.cells[task.cell] for task in find_exercises(notebook) if task.kind == "task"]
+    verdicts = [output.data["text/plain"] for cell in graded for output in cell.outputs if "data" in output]
+    signs = {verdict[:3] for verdict in verdicts}
+    assert "[x]" not in signs and ("[/]" if "-capstone-" in path.name else "[ ]") in signs
