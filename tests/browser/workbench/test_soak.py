@@ -91,6 +91,9 @@ def test_updates_and_docked_views_do_not_leak(bench: Callable[..., Bench], updat
     b.nb.run(1)
     dock()  # trigger one-time allocations before measuring
     rss, comms, *_ = kernel(2)
+    # JupyterLab retains about 950 listeners whenever the active cell changes, so change it before measuring.
+    b.nb.cell(3).locator(".cm-content").click()
+    expect(b.nb.cell(3).locator(".jp-cell-toolbar")).to_be_visible()
     heap, nodes, listeners = browser()
     for _ in range(docks):
         dock()
@@ -99,8 +102,8 @@ def test_updates_and_docked_views_do_not_leak(bench: Callable[..., Bench], updat
     assert after[0] - rss < 30_000, "kB of the kernel"
     heap_after, nodes_after, listeners_after = browser()
     assert heap_after - heap < 8 * MB
-    # JupyterLab itself retains about a hundred nodes per closed tab, and some listeners per output.
+    # JupyterLab itself retains about a hundred nodes per closed tab, and 135 listeners per React root.
     assert nodes_after - nodes < 1000 + 150 * docks
-    assert listeners_after - listeners < 1000 + 30 * docks
+    assert listeners_after - listeners < 700 + 30 * docks
     assert docked_left() == 0
     assert b.nb.faults == []
