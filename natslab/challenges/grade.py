@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shlex
 from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
+from typing import Literal, TypeAlias
 
 from natslab._util.escaping import escape_controls, escape_line
 from natslab.challenges.definition import Challenge, Stage
@@ -112,20 +112,6 @@ class Grade:
         """Return `text`, followed by the diagram of `finding` as text."""
         diagram = self.finding.diagram() if self.finding else ""
         return f"{self.text()}\n\n{escape_controls(diagram)}".rstrip()
-
-    def json(self) -> dict[str, Any]:
-        """Return the status, the seed and the result of each stage as plain data."""
-        stages = [
-            {
-                "stage": result.stage.name,
-                "status": result.status,
-                "reason": result.reason,
-                "schedule": result.finding.schedule if result.finding else "",
-                "measured": result.measured,
-            }
-            for result in self.results
-        ]
-        return {"challenge": self.challenge.name, "status": self.status, "seed": self.seed, "stages": stages}
 
     def __repr__(self) -> str:
         return self.text()

@@ -19,8 +19,8 @@ from natslab.faults import diagram, explorer
 from natslab.faults.labs import LabSupply
 from natslab.faults.result import Exploration, Finding
 from natslab.faults.run import IGNORE_HINT, Plan
-from natslab.faults.scenario import CLUSTER_FAULTS, Scenario, Settings, check_functions
-from natslab.faults.schedules import DECLARED_AS, Schedule, parse_schedule
+from natslab.faults.scenario import Scenario, Settings, check_cluster_size, check_functions, read_count
+from natslab.faults.schedules import Schedule, declared_faults, parse_schedule
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.playback.recording import Recording
@@ -61,7 +61,7 @@ def check_challenge(
     """
     challenge = find_challenge(name, course or Path.cwd())
     stages = challenge.stages if stage is None else [challenge.find_stage(stage)]
-    explorer.check_count("number of jobs", jobs, explorer.MAX_JOBS)
+    read_count("The number of jobs", jobs, explorer.MAX_JOBS)
     chosen = None if only is None else _parse_only(only, None if stage is None else stages[0])
     grade = Grade(
         challenge, name, split_command(command), secrets.randbelow(_MAX_SEED) if seed is None else seed
@@ -87,8 +87,7 @@ def _parse_only(text: str, stage: Stage | None) -> Schedule:
             "Copy the command that is printed after a failure.",
         )
     schedule = parse_schedule(text)
-    if stage.servers < 3 and any(DECLARED_AS[fault.action] in CLUSTER_FAULTS for fault in schedule):
-        raise CommandError(f"The stage {stage.name} has no cluster.", "Choose another stage or schedule.")
+    check_cluster_size(declared_faults(schedule), stage.servers, "Choose another stage or schedule.")
     return schedule
 
 

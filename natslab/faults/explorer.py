@@ -21,11 +21,13 @@ from natslab.faults.scenario import (
     Scenario,
     ScenarioError,
     ScenarioThread,
+    check_cluster_size,
+    read_count,
     read_settings,
 )
 from natslab.faults.schedules import (
-    DECLARED_AS,
     Schedule,
+    declared_faults,
     derive_faults,
     format_schedule,
     is_timed,
@@ -97,8 +99,8 @@ def explore(
             f"{remote.name}.",
             "It starts servers of its own. Detach first: %natslab detach",
         )
-    check_count("depth", depth, MAX_DEPTH)
-    check_count("jobs", jobs, MAX_JOBS)
+    read_count("The depth", depth, MAX_DEPTH)
+    read_count("The number of jobs", jobs, MAX_JOBS)
     if not timeout > 0:
         raise CommandError("The timeout must be longer than 0 seconds.", f"The default is {TIMEOUT:g} s.")
     source = scenario if isinstance(scenario, Scenario) else Scenario.read(scenario)
@@ -106,12 +108,7 @@ def explore(
     launch, chosen = prepare(argv, None, env), None if only is None else parse_schedule(only)
     check_name(label := name or guess_name(argv))
     settings = read_settings(run(load_variables(source, timeout)), faults, servers)
-    if (
-        chosen
-        and settings.servers < 3
-        and any(DECLARED_AS[fault.action] in CLUSTER_FAULTS for fault in chosen)
-    ):
-        raise CommandError("This schedule needs a cluster of at least three servers.", "Add --servers 3.")
+    check_cluster_size(declared_faults(chosen or ()), settings.servers, "Add --servers 3.")
     flags = {
         "--servers": servers,
         "--name": name,
@@ -135,12 +132,6 @@ def explore(
     progress = frontend.Progress("", on_progress)
     search(plan, result, progress, chosen, depth=depth, jobs=jobs, budget=budget, exhaustive=all)
     return result
-
-
-def check_count(option: str, value: int, limit: int) -> None:
-    """Raise CommandError unless an option's value is a whole number from 1 to `limit`."""
-    if not isinstance(value, int) or not 1 <= value <= limit:
-        raise CommandError(f"The {option} cannot be {value!r}.", f"Use a whole number from 1 to {limit}.")
 
 
 def search(

@@ -107,10 +107,10 @@ def read_settings(variables: dict[str, Any], faults: Iterable[str], servers: int
     """
     check_functions(variables)
     settings = Settings(
-        copies=_read_count("COPIES", variables.get("COPIES", 1), MAX_COPIES),
+        copies=read_count("COPIES", variables.get("COPIES", 1), MAX_COPIES),
         faults=read_faults(list(faults) or variables.get("FAULTS")),
         pause=variables.get("PAUSE", 1.5),
-        servers=_read_count(
+        servers=read_count(
             "SERVERS", variables.get("SERVERS", 1) if servers is None else servers, MAX_SERVERS
         ),
         ignore=_read_strings("IGNORE", variables.get("IGNORE", ()), '["heartbeat.>"]'),
@@ -148,8 +148,8 @@ def _check_function(name: str, function: Any) -> None:
         raise CommandError(f"The scenario's {name} must take two arguments.", hint) from None
 
 
-def _read_count(name: str, value: Any, limit: int) -> int:
-    """Return a setting that must be a whole number from 1 to `limit`. Raises CommandError."""
+def read_count(name: str, value: Any, limit: int) -> int:
+    """Return a value that must be a whole number from 1 to `limit`. Raises CommandError."""
     if not isinstance(value, int) or not 1 <= value <= limit:
         raise CommandError(f"{name} cannot be {repr(value)[:60]}.", f"Use a whole number from 1 to {limit}.")
     return value

@@ -68,6 +68,11 @@ def parse_schedule(text: str) -> Schedule:
     return tuple(faults)
 
 
+def declared_faults(schedule: Schedule) -> list[str]:
+    """Return the names in FAULTS of a schedule's faults."""
+    return [DECLARED_AS[fault.action] for fault in schedule]
+
+
 def is_timed(schedule: Schedule) -> bool:
     """Return whether a schedule's effect depends on timing, so that it may not repeat."""
     return any(fault.action == "kill later" for fault in schedule)
