@@ -2,5 +2,5 @@
 
 A challenge is one folder (`definition`); those in `builtin/` are the capstones. `grader` runs the stages,
 each of which explores a scenario or calls a judge with an `Attempt`, and returns a `grade.Grade`. `workloads`
-has what several scenarios need.
+has helpers for scenarios.
 """

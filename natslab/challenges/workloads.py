@@ -1,4 +1,4 @@
-"""What the scenarios of several challenges need: random IDs, and calls that outlast a server's failure."""
+"""Helpers for challenge scenarios: random IDs, and NATS calls that retry while a server is unavailable."""
 
 from __future__ import annotations
 

@@ -112,7 +112,7 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
 def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
     keys = [
-        (path.name[:2], one.kind, one.id) for path in LESSONS for one in editions.find_exercises(read(path))
+        (path.name[:2], exercise.kind, exercise.id) for path in LESSONS for exercise in editions.find_exercises(read(path))
     ]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 

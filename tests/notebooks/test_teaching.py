@@ -18,8 +18,8 @@ LESSONS = [
     path
     for path in sorted(shipped().glob("*.ipynb"))
     if any(
-        one.kind == "task" and not one.is_stage
-        for one in editions.find_exercises(json.loads(path.read_bytes()))
+        exercise.kind == "task" and not exercise.is_stage
+        for exercise in editions.find_exercises(json.loads(path.read_bytes()))
     )
 ]
 
