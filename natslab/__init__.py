@@ -12,6 +12,7 @@ import importlib
 from typing import TYPE_CHECKING, Any
 
 from natslab._compat import moved_modules
+from natslab._util import lazy_aiohttp
 from natslab.errors import (
     Cancelled,
     ClientError,
@@ -39,6 +40,7 @@ if TYPE_CHECKING:
 
 __version__ = "0.2.0"
 moved_modules.install()
+lazy_aiohttp.install()
 __all__ = [
     "AuthRequest", "Cancelled", "ClientError", "CommandError", "Exploration", "Grant",
     "HandlerError", "JetStreamError", "Lab", "LabError", "NatslabError", "NoResponders", "ServerError",

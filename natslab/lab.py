@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 import functools
 import os
 import time
@@ -22,7 +23,7 @@ from natslab.lab_program import READY_TIMEOUT, Program, add_program
 from natslab.lab_server import LabServer as LabServer
 from natslab.loop import loop, run
 from natslab.playback.recording import Block, Recording
-from natslab.servers.cluster import configuring, leaders
+from natslab.servers.cluster import configuring, leaders, readiness
 from natslab.servers.cluster.endpoints import Mqtt, WebSocket
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.token_server import TokenServer
@@ -62,12 +63,14 @@ if TYPE_CHECKING:
     from natslab.metrics import Metrics
     from natslab.playback.view import View
     from natslab.servers.cluster.callout import Callout
+    from natslab.servers.deployment.importer import Files
     from natslab.servers.tls.certificates import Certificates
     from natslab.sources.permissions.source import Authorization
     from natslab.sources.survey.source import Survey
 
 T = TypeVar("T")
 
+_JETSTREAM_VIEWS = ("stream", "acks", "kv", "objects", "raft", "mirrors", "deadletters")
 _MAX_NAME_LENGTH = 30  # characters of a notebook's name that fit into a view's header
 
 
@@ -163,6 +166,8 @@ class Lab:
         origins: Sequence[str] = (),
         mqtt: bool = False,
         version: str | None = None,
+        files: Files | None = None,
+        ignore_external: bool = False,
         **topology: Never,
     ) -> Lab:
         """Start the lab of this kernel or program, make it the target of commands, and return it.
@@ -190,6 +195,10 @@ class Lab:
         origins: listen for WebSocket clients, from pages of these origins only.
         mqtt: listen for MQTT clients.
         version: the nats-server version, such as "2.14", downloaded once; by default the installed one.
+        files: your own server configurations, Compose file or rendered Helm chart, to run instead of the
+            default servers. They decide all options except name, store, port, watch, wires, http and version.
+            `lab.fleet.topology.changes` lists what the lab changed about them.
+        ignore_external: drop the routes, gateways and remotes in `files` that lead to other servers.
         topology: only for programs of release 0.1, which could set any other field of `Topology`.
 
         Raises LabError if a different lab is running or the options conflict, and ServerError if a server
@@ -210,6 +219,12 @@ class Lab:
             layout = single(**options, **topology)
         else:
             layout = cluster(count, wires=wires, **options, **topology)
+        if files is not None:
+            from natslab.servers.deployment.importer import import_files  # other labs do not need it
+
+            layout = import_files(
+                files, dataclasses.replace(layout, wires=wires), ignore_external=ignore_external
+            )
         any_lab = servers is None and (name, watch, wires) == ("lab", True, True) and layout == single()
         return cls._up(layout, name, watch, reuse_any=any_lab)
 
@@ -235,6 +250,8 @@ class Lab:
         origins: Sequence[str] = (),
         mqtt: bool = False,
         version: str | None = None,
+        files: Files | None = None,
+        ignore_external: bool = False,
     ) -> Lab:
         """Start an independent lab, with its own session, tape, views and jobs, and return it.
 
@@ -253,6 +270,7 @@ class Lab:
                 servers, name=name, store=store, port=port, watch=watch, wires=wires, clustered=clustered,
                 max_payload=max_payload, mappings=mappings, http=http, auth=auth, tls=tls, mutual=mutual,
                 tls_first=tls_first, websocket=websocket, origins=origins, mqtt=mqtt, version=version,
+                files=files, ignore_external=ignore_external,
             )  # fmt: skip
         lab._owns_session = True
         return lab
@@ -346,8 +364,11 @@ class Lab:
                 await ready
             finally:
                 ready.cancel()
-        except BaseException:
+        except BaseException as error:
+            lockout = readiness.explain_lockout(fleet, error)  # reads the logs, which closing removes
             await lab._close()
+            if lockout:
+                raise lockout from None
             raise
         return lab
 
@@ -364,11 +385,11 @@ class Lab:
     async def _start_sources(self) -> None:
         """Start the login source and, if the lab is watched, start the others and add them to `_sources`.
 
-        The RAFT source starts only in a lab with clusters.
+        The RAFT source starts only in a lab with clustered JetStream.
         """
         await self._logins.start()  # refused logins are explained even with watch=False
         if self._watch:
-            clustered = bool(self.fleet.topology.clusters)
+            clustered = bool(self.fleet.topology.meta_members)
             sources: tuple[Any, ...] = (
                 self._server_source,
                 self._link_source,
@@ -615,7 +636,13 @@ class Lab:
         """Query and return the RAFT group of a stream or consumer, or without `stream` the meta group."""
         if stream is None:
             return self.run_coroutine(leaders.find_meta_group(self.fleet))
-        return self.run_coroutine(leaders.find_group(self.fleet, stream, consumer))
+        return self.run_coroutine(leaders.find_group(self.fleet, self._qualify(stream), consumer))
+
+    def _qualify(self, name: str) -> str:
+        """Return the name of a stream or bucket as NAME@ACCOUNT if only a non-default account has it."""
+        if len(self.fleet.accounts.tenants) > 1 and not loop().inside():
+            self.refresh()
+        return self._monitor.qualify(name)
 
     # --- links ----------------------------------------------------------------------------------
 
@@ -730,7 +757,7 @@ class Lab:
         timeout: the seconds within which it must connect.
 
         Raises CommandError for a bad argument, and LabError if the program exits or does not connect, or if
-        the lab uses TLS. Nothing is left running in that case.
+        the proxy's TLS handshake with the server fails. Nothing is left running in that case.
 
         Examples
         --------
@@ -843,6 +870,7 @@ class Lab:
 
     def run_coroutine(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop, wait for it and return its result; an interrupt cancels it."""
+        self.hub.activity.record()  # it may change the servers, for example by a reload
         return run(coro)
 
     do = run_coroutine  # the released name
@@ -877,6 +905,7 @@ class Lab:
         `what` is its kind: a command that ran, a fault, a check or a bet. `text` describes it, and `ok` is
         whether it succeeded.
         """
+        self.hub.activity.record()
         event = Mark(what=what, text=text, ok=ok, t=self.tape.now(), source="lab")
         loop().post(self.tape.append, event)
 
@@ -937,7 +966,7 @@ class Lab:
     def refresh(self) -> None:
         """Poll all servers' monitoring reports onto the tape now; this also happens once a second.
 
-        Does nothing if the lab has stopped or is not watched.
+        An idle lab is polled only every five seconds. Does nothing if the lab has stopped or is not watched.
         """
         if self._watch and self.running:
             run(self._poll())
@@ -962,6 +991,8 @@ class Lab:
         """
         from natslab.playback.view import View
 
+        if of and name in _JETSTREAM_VIEWS and (name, *of) not in self._views:
+            of = (self._qualify(of[0]), *of[1:])
         key = (name, *of)
         if key not in self._views:
             settle = self._refresh_overview if name == "overview" else self._refresh

@@ -297,6 +297,16 @@ def load_yaml(text: str, loader: type[yaml.SafeLoader] | None = None) -> Any:
     Raises yaml.YAMLError for bad syntax, ValueError for a bad value, and LimitError if the document exceeds
     MAX_YAML_SIZE, MAX_YAML_VALUES or MAX_DEPTH once its aliases are expanded.
     """
+    return _load_yaml(text, loader, several=False)
+
+
+def load_yaml_documents(text: str, loader: type[yaml.SafeLoader] | None = None) -> list[Any]:
+    """Parse untrusted YAML like `load_yaml`, and return its non-empty documents."""
+    return [document for document in _load_yaml(text, loader, several=True) if document is not None]
+
+
+def _load_yaml(text: str, loader: type[yaml.SafeLoader] | None, *, several: bool) -> Any:
+    """Check the limits, and return the list of documents in `text`, or unless `several` the only one."""
     import yaml  # slow to load
 
     if len(text) > MAX_YAML_SIZE:
@@ -307,7 +317,7 @@ def load_yaml(text: str, loader: type[yaml.SafeLoader] | None = None) -> Any:
     except (yaml.YAMLError, UnicodeError):  # the fast parser rejects a few documents that the other accepts
         _check_yaml_events(yaml.parse(text, loader))
     try:
-        return yaml.load(text, loader)
+        return list(yaml.load_all(text, loader)) if several else yaml.load(text, loader)
     except (LookupError, AttributeError, TypeError, OverflowError) as error:  # as in `!!bool maybe`
         raise ValueError("a value does not match its YAML type") from error
 

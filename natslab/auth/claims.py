@@ -98,6 +98,15 @@ def read(token: str) -> Claims:
     return result
 
 
+def read_unverified(token: str) -> Claims:
+    """Return the claims of a JWT of any version without checking its signature; {} if it is malformed."""
+    try:
+        claims = load_json(_b64decode(token.strip().split(".")[1]))
+    except (ValueError, IndexError):
+        return {}
+    return claims if isinstance(claims, dict) else {}
+
+
 def _b64encode(data: bytes) -> str:
     """Return `data` as URL-safe base64 without padding."""
     return base64.urlsafe_b64encode(data).decode().rstrip("=")

@@ -29,8 +29,13 @@ _KEY_PATTERN = re.compile(r"\b[A-Z2-7]{56,58}\b")
 
 def generate_seed(kind: str) -> str:
     """Return a new random seed for a key of that kind (see KINDS)."""
+    return encode_seed(kind, secrets.token_bytes(32))
+
+
+def encode_seed(kind: str, raw: bytes) -> str:
+    """Return the seed of that kind (see KINDS) whose secret is the 32 bytes in `raw`."""
     prefix = KINDS[kind]
-    return _encode(bytes([_SEED_PREFIX | prefix >> 5, (prefix & 31) << 3]) + secrets.token_bytes(32))
+    return _encode(bytes([_SEED_PREFIX | prefix >> 5, (prefix & 31) << 3]) + raw)
 
 
 def kind_of(key: str) -> str:

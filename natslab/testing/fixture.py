@@ -6,6 +6,7 @@ import inspect
 import re
 import zlib
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -29,10 +30,20 @@ def start_lab(item: pytest.Item) -> Lab:
         hint = did_you_mean(unknown[0], valid) or available_hint(valid, len(valid))
         pytest.fail(f"The marker natslab has no option {unknown[0]!r}. {hint}", pytrace=False)
     try:
+        if files := options.get("files"):
+            options["files"] = [
+                _find_file(item, name) for name in (files if isinstance(files, list | tuple) else [files])
+            ]
         return Lab.start(**options)  # type: ignore[arg-type]
     except (NatslabError, TypeError) as e:
         problem = f"The lab for this test did not start. {e}"
     pytest.fail(problem, pytrace=False)
+
+
+def _find_file(item: pytest.Item, name: Any) -> Path:
+    """Return the path of a marker's file: beside the test, in pytest's root folder, or else as given."""
+    candidates = (folder / name for folder in (item.path.parent, item.config.rootpath))
+    return next((path for path in candidates if path.exists()), Path(name))
 
 
 def report_failure(

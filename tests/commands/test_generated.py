@@ -98,6 +98,7 @@ _NOT_RUN = {
     "rescue",
     "upgrade",  # installs
     "save",
+    "generate",  # any word would be a folder to write to
     "open",
     "doctor",
     "attach",  # any word with a dot would be a host

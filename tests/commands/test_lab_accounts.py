@@ -81,7 +81,7 @@ def test_streams_and_quotas_are_per_account(up: str) -> None:
     go("stream add MORE --subjects more --defaults --user bob")
     go("pub orders x -J --user ann")
     lab.settle()
-    assert not [e for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)]
+    assert {e.stream for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Store)} == {"ORDERS@SHOP"}
     refused("%natslab account rm SHOP", NatslabError, "SHOP", "ORDERS")
     go("%natslab account add SMALL --no-jetstream --payload 100")
     go("%natslab user add cem --account SMALL")

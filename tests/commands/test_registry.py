@@ -35,7 +35,8 @@ UNSAID = ("stream add", "stream edit", "stream copy")
 
 load_all()
 VERBS = {" ".join(path): verb for path, verb in registry.NATS.walk()}
-MINE = sorted({*VERBS} - {"cheat"})  # built into the CLI, but absent from its recorded interface
+#: `cheat` is built into the CLI, but absent from its recorded interface. `apply` is natslab's own.
+MINE = sorted({*VERBS} - {"cheat", "apply"})
 GROUPS = sorted({path.rpartition(" ")[0] for path in MINE} - {""})
 
 

@@ -6,17 +6,18 @@ as the clients describe them. Durations become nanoseconds and sizes bytes, as i
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import datetime
 import json
 import re
 import reprlib
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
-from natslab._util.files import decode_text
+from natslab._util.files import LimitError, decode_text
 from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import parse_timestamp
 from natslab.commands.common.config_value import Scalar, join_surrogates
@@ -266,7 +267,7 @@ def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
         raise CommandError(
             f"This is a Kubernetes resource, not a plain {noun} configuration.",
             "Use only the contents of its spec section, with the server's field names (for example, "
-            "max_age instead of maxAge).",
+            "max_age instead of maxAge). To apply a NACK resource as it is, run: %js apply FILE",
         )
     if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
         config = config["config"]
@@ -275,17 +276,23 @@ def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
 
 def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:
     """Read a `--config` file and return its validated configuration. Raises CommandError."""
+    with explaining_read_errors(path), path.open("rb") as file:
+        text = decode_text(file.read(_MAX_LENGTH * 4))
+    return parse_config(text, schema, noun)
+
+
+@contextlib.contextmanager
+def explaining_read_errors(path: Path) -> Iterator[None]:
+    """Raise CommandError if the block fails to read or decode the file or folder at `path`."""
     try:
-        with path.open("rb") as file:
-            text = decode_text(file.read(_MAX_LENGTH * 4))
-    except OSError as e:
+        yield
+    except (OSError, LimitError) as e:
         raise CommandError(
-            f"{str(path)!r} cannot be read: {e.strerror}.",
+            f"{str(path)!r} cannot be read: {getattr(e, 'strerror', e)}.",
             "Check that the path is correct and that the file is readable.",
         ) from None
     except UnicodeDecodeError:
         raise CommandError(f"{str(path)!r} is not a text file.", "Specify a YAML or JSON file.") from None
-    return parse_config(text, schema, noun)
 
 
 def format_config_value(value: Any, kind: Any) -> str:

@@ -10,7 +10,7 @@ from typing import Any
 
 import yaml
 
-from natslab._util.files import LimitError, load_json, load_yaml
+from natslab._util.files import LimitError, load_json, load_yaml_documents
 from natslab.commands.common.config_value import Scalar
 from natslab.errors import CommandError
 
@@ -25,8 +25,22 @@ _FENCE_OR_COMMENT = re.compile(r"\A(?:\s*(?:```\w*|//[^\n]*)\r?\n)+|\n```\s*\Z")
 def parse_document(text: str, noun: str) -> Any:
     """Parse YAML, JSON or a Python dict's repr into dicts, lists, strings, Scalars, bools and None.
 
-    Raises CommandError if the text is none of these; `noun` names what it configures, such as "stream". Code
-    fences and leading // comments are ignored, and an empty document gives None.
+    Raises CommandError if the text is none of these or has several documents; `noun` names what it
+    configures, such as "stream". An empty document gives None.
+    """
+    documents = parse_documents(text, noun)
+    if len(documents) > 1:
+        raise CommandError(
+            f"The {noun} configuration contains {len(documents)} YAML documents, but only one is allowed.",
+            "Keep one document. If they are NACK resources, run: %js apply FILE",
+        )
+    return documents[0] if documents else None
+
+
+def parse_documents(text: str, noun: str) -> list[Any]:
+    """Return the non-empty documents of a text, each parsed as `parse_document` describes.
+
+    Code fences and leading // comments are ignored. Raises CommandError for invalid syntax.
     """
     text = _FENCE_OR_COMMENT.sub(lambda match: "\n" * match[0].count("\n"), text.removeprefix("\ufeff"))
     if _PYTHON_DICT_START.match(text):
@@ -35,24 +49,25 @@ def parse_document(text: str, noun: str) -> Any:
     error: Exception | None = None
     if _JSON_START.match(text):  # tabs and surrogate pair escapes are valid JSON but invalid YAML
         try:
-            return load_json(
+            document = load_json(
                 text, object_pairs_hook=_unique_dict, parse_int=_parse_number, parse_float=_parse_number
             )
+            return [document]
         except LimitError as e:
             raise _limit_error(e, noun) from None
         except ValueError as e:
             error = e
     try:
-        value = load_yaml(text, _Loader)
+        documents = load_yaml_documents(text, _Loader)
     except LimitError as e:
         raise _limit_error(e, noun) from None
     except (yaml.YAMLError, ValueError) as e:
-        value, error = None, error or e
-    if not isinstance(value, dict) and _NBSP in text:  # pasted from a web page
-        return parse_document(text.replace(_NBSP, " "), noun)
-    if error is not None and value is None:
+        documents, error = [], error or e
+    if not any(isinstance(document, dict) for document in documents) and _NBSP in text:  # from a web page
+        return parse_documents(text.replace(_NBSP, " "), noun)
+    if error is not None and not documents:
         raise _syntax_error(error, noun)
-    return value
+    return documents
 
 
 def _parse_number(text: str) -> Scalar:

@@ -415,10 +415,8 @@ class Context:
             return client
         self.require_running()
         lab = self.lab
-        login = self.lab_login() | self.tls_options()
         on = self.common.get("on") or self._lab_server_at(self.common.get("server_url") or "")
-        if on:
-            login = {**login, "servers": [f"nats://127.0.0.1:{lab.fleet.servers[on].port}"]}
+        login = self.lab_login(on) | self.tls_options()
         async with asyncio.timeout(self.timeout):
             return await lab.hub.connect(name, login, **options)
 
@@ -577,7 +575,8 @@ class Context:
             and (lab_certs := self.session.lab.fleet.certificates)
             and (not url or self._lab_server_at(url))
         ):
-            options = lab_certs.login(self.lab_user or "app")
+            login = self.lab_login(flags.get("on") or self._lab_server_at(url or ""))
+            options = {key: value for key, value in login.items() if key.startswith("tls")}
             ca = ca or (lab_certs.ca if cert else None)
         if ca or cert or key:
             options["tls"] = client_context(ca, cert, key)

@@ -44,7 +44,7 @@ async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[
     from natslab.sources.raft.codec import peer_id  # imported here to keep CLI startup fast
 
     with contextlib.suppress(ServerError, KeyError):
-        group = (await fleet.query(origin, "raftz"))["SYS"]["_meta_"]
+        group = (await fleet.query(origin, "raftz"))[fleet.topology.system_account]["_meta_"]
         peers = [name for name in names if name == origin or peer_id(name) in (group["peers"] or ())]
         if len(peers) == group["size"]:
             return peers
@@ -56,9 +56,9 @@ def explain_no_leader(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
 
     Blocks while it requests the meta group's peers from a server.
     """
-    origin = best_connected(fleet)
+    origin = best_connected(fleet, fleet.topology.meta_members or None)
     unreachable = unreachable_from(fleet, origin)
-    clustered = [name for members in fleet.topology.clusters.values() for name in members]
+    clustered = list(fleet.topology.meta_members)
     explanation = describe_lost_quorum(
         "JetStream", run(fetch_voters(fleet, clustered, origin)), unreachable, origin
     )

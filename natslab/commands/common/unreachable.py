@@ -42,7 +42,7 @@ _READ_ONLY_REQUEST = re.compile(
 )
 MIN_FREE_BYTES = 1 << 20  # a disk with less free space counts as full
 #: The command groups that use JetStream.
-_JETSTREAM_GROUPS = ("stream", "consumer", "kv", "object", "counter")
+_JETSTREAM_GROUPS = ("stream", "consumer", "kv", "object", "counter", "apply")
 
 
 def lab_server_states(context: Context) -> dict[str, str]:

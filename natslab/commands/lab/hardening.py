@@ -14,6 +14,7 @@ from natslab.commands.common.flags import FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.common.server_names import pick_server
+from natslab.commands.deploy.lab_internals import user_settings
 from natslab.errors import CommandError
 from natslab.servers.cluster import aliases
 from natslab.servers.cluster.fleet import Fleet
@@ -47,9 +48,13 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
         warnings = [*loaded.warnings, *_server_notes(loaded.settings)]
     else:
         fleet = context.lab.fleet
-        servers = [fleet.servers[name] for name in ([pick_server(server).name] if server else fleet.servers)]
-        configurations = [lab_server.settings for lab_server in servers]
-        findings = _audit_all(configurations, _internal_names(fleet))
+        names = [pick_server(server).name] if server else list(fleet.servers)
+        if fleet.topology.imported:  # the lab requires logins and binds to loopback, whatever the files do
+            configurations = [user_settings(fleet, name) for name in names]
+            findings = _audit_all(configurations, ())
+        else:
+            configurations = [fleet.servers[name].settings for name in names]
+            findings = _audit_all(configurations, _internal_names(fleet))
     failed = [finding for finding in findings if finding.failing]
     result = Rows(
         f"{len(findings) - len(failed)} of {len(findings)} checks pass.",
@@ -59,7 +64,7 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
     )
     result.notes += [f"{finding.check}: {finding.fix}" for finding in failed]
     unchecked = ["natslab's own users, such as app"] if source is None else []
-    if any("operator" in settings for settings in configurations):
+    if any(settings.keys() & {"operator", "trusted_keys"} for settings in configurations):
         unchecked.append("the contents of JWTs")
     if any(finding.check == "callout" for finding in findings):
         unchecked.append("the permissions that the callout grants")

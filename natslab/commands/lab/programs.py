@@ -71,9 +71,15 @@ def add(
             "Only your own OS user can connect there without credentials. Other users need those in "
             f"lab.programs[{name!r}].env."
         )
-        return result
-    ready = "is ready." if copies == 1 else f"is ready, with {copies} copies."
-    return report(program, describe_ready(program, ready) if wait else "is starting.")
+    else:
+        ready = "is ready." if copies == 1 else f"is ready, with {copies} copies."
+        result = report(program, describe_ready(program, ready) if wait else "is starting.")
+    if context.lab.fleet.topology.tls:
+        result.notes.append(
+            f"{name} must connect to the proxy without TLS. The proxy does the TLS with the servers, so the "
+            "program's own TLS settings are not tested."
+        )
+    return result
 
 
 @PROGRAM.verb("ls", "list", example="%natslab program ls", records="")
@@ -88,7 +94,12 @@ def ls(context: Context) -> Rows:
          "exit_code": copy.exit_code, "connections": copy.connections}
         for name, copy in copies
     ]  # fmt: skip
-    return Rows("" if rows else "This lab has no programs.", ["Name", "State", "Connections"], rows, entries)
+    title = "" if rows else "This lab has no programs."
+    result = Rows(title, ["Name", "State", "Connections"], rows, entries)
+    for _, copy in copies:
+        if error := lab.program_manager.find(copy.name)[0].explain_tls_failure():
+            result.notes.append(f"{error.what} {error.hint}")
+    return result
 
 
 @PROGRAM.verb("rm", "remove", example="%natslab program rm billing")

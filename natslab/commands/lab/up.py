@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import os
 import re
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 import click
 import msgspec
 
-from natslab._util.text import format_size, join_names, pluralize
+from natslab._util.text import command, format_size, join_names, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, FILE, NUMBER, combine_flags, flag, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.common.results import Rows, Text, one_line
+from natslab.commands.common.results import Result, Rows, Text, escape_text, one_line
 from natslab.commands.common.server_names import resolve_server
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError
@@ -91,15 +93,45 @@ _NAME = flag("--name", help="name of the lab, shown in views")
     show_default=True,
     help="number of servers; several servers form one cluster",
 )
+@flag(
+    "--from",
+    "files",
+    type=FILE,
+    multiple=True,
+    help="run your own servers from a nats-server configuration, a Compose file or the output of helm "
+    "template (repeatable)",
+)
+@switch(
+    "--ignore-external", help="with --from, drop routes, gateways and remotes to servers that are not given"
+)
 @_LAB_FLAGS
 @switch("--cluster", help="run a single server in cluster mode, so that you can add more with %natslab add")
 @switch("--js", default=True, hidden=True, help="ignored: JetStream is always enabled")
-def up(context: Context, name: str | None, servers: int, cluster: bool, js: bool, **flags: Any) -> Text:
-    """Start a lab of real NATS servers for this notebook."""
+def up(
+    context: Context,
+    name: str | None,
+    servers: int,
+    files: tuple[Path, ...],
+    cluster: bool,
+    js: bool,
+    **flags: Any,
+) -> Result:
+    """Start a lab of real NATS servers for this notebook.
+
+    With --from, the lab keeps the server names, accounts, users, limits and topology of your files, and lists
+    what it changes. It listens only on 127.0.0.1, connects to no address in the files, and leaves their
+    store_dir alone.
+    """
     options = _lab_options(**flags)
     previous = context.session.lab
-    lab = Lab.up(servers, name=_lab_name(name, previous), clustered=cluster, **options)
-    return _report_started(context, lab, previous)
+    lab = Lab.up(servers, name=_lab_name(name, previous), clustered=cluster, files=files or None, **options)
+    result = _report_started(context, lab, previous)
+    if name and not files and os.path.isfile(name):
+        result.notes.append(
+            f"{name} is only the lab's name. To start a lab from that file, run: %natslab down, then "
+            + command("%natslab up --from", name)
+        )
+    return _report_changes(result, lab) if files and lab is not previous else result
 
 
 @NATSLAB.verb("super", example="%natslab super EAST=3 WEST=3", records="")
@@ -235,11 +267,11 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_lab_json(lab))
     if lab is not previous:
         result.notes += _even_size_notes(lab)
-        if [len(members) for members in lab.fleet.topology.clusters.values()] == [1]:
+        if len(lab.fleet.topology.meta_members) == 1:
             result.notes.append(
                 "In a cluster, JetStream is unavailable until a second server joins: %natslab add"
             )
-        if lab.fleet.certificates and lab.fleet.links:
+        if lab.fleet.certificates and lab.fleet.links and not lab.fleet.topology.imported:
             result.notes.append(
                 "Links between servers stay unencrypted so that views can inspect them; --no-wires "
                 "encrypts them."
@@ -253,13 +285,44 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     return result
 
 
+def _report_changes(started: Text, lab: Lab) -> Rows:
+    """Return the result of starting a lab from files, with a table of what the lab changed about them."""
+    from natslab.servers.deployment.topology import ImportedTopology
+
+    topology = lab.fleet.topology
+    assert isinstance(topology, ImportedTopology)
+    rows = [
+        [
+            change.setting,
+            change.effect,
+            "all" if len(change.servers) == len(lab.servers) else ", ".join(change.servers),
+        ]
+        for change in topology.changes
+    ]
+    fields = {
+        "changes": [change._asdict() for change in topology.changes],
+        "warnings": list(topology.warnings),
+    }
+    title = f"{started.words} It differs from your files as follows."
+    result = Rows(
+        title,
+        ["Setting", "In the lab", "Servers"],
+        [[escape_text(cell) for cell in row] for row in rows],
+        started.facts | fields,
+    )
+    others = " To act as another user, add --user NAME." if len(lab.fleet.accounts.users) > 3 else ""
+    login = f"Commands log in as {lab.login['user']}, in the account {topology.default_account}.{others}"
+    result.notes += [*started.notes, *map(escape_text, [login, *topology.warnings])]
+    return result
+
+
 def _even_size_notes(lab: Lab) -> list[str]:
     """Return a note for each cluster with an even number of servers, which adds no fault tolerance."""
     notes = []
     for cluster, members in lab.fleet.topology.clusters.items():
         size = len(members)
         suffix = f" of {cluster}" if len(lab.fleet.topology.clusters) > 1 else ""
-        if size % 2 == 0:
+        if size % 2 == 0 and all(map(lab.fleet.topology.has_jetstream, members)):
             tolerated = size // 2 - 1
             margin = f"no more than {tolerated} may be lost" if tolerated else "none may be lost"
             notes.append(

@@ -163,11 +163,13 @@ class LinkChange:
         The meta group spans all clusters.
         """
         fleet = current_lab().fleet
-        clusters = fleet.topology.clusters
+        clustered = set(fleet.topology.meta_members)
+        clusters = {
+            name: members for name, members in fleet.topology.clusters.items() if clustered & set(members)
+        }
         if len(clusters) < 2:
             return ""
         state_of, links = server_states(fleet), link_states(fleet)
-        clustered = {name for members in clusters.values() for name in members}
         quorum = len(clustered) // 2 + 1
         minority = [
             cluster

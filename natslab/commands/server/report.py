@@ -96,14 +96,16 @@ async def report_health(
 
 
 async def default_account(servers: Servers, stream: str | None) -> str | None:
-    """Request ACCOUNTZ and return the account to look for `stream` in: "A" if a server has it, else "$G".
+    """Request ACCOUNTZ and return the account to look for `stream` in: the lab's default one, or else "$G".
 
-    "A" is the learner's account. Returns None, without a request, if no stream is given.
+    Returns None, without a request, if no stream is given.
     """
     if not stream:
         return None
     accounts = [a.facts.get("accounts") or [] for a in await servers.request_raw("ACCOUNTZ")]
-    return "A" if any("A" in names for names in accounts) else "$G"
+    lab = None if servers.context.is_external else servers.context.session.lab
+    default = lab.fleet.topology.default_account if lab else "A"
+    return default if any(default in names for names in accounts) else "$G"
 
 
 def health_body(

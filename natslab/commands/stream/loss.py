@@ -2,6 +2,7 @@
 
 Measured on nats-server 2.15: with discard old, an update applies max_msgs and max_bytes at once, and with
 discard new it keeps the stored messages. max_msgs_per_subject and max_age apply with either policy.
+A first_seq above the stream's first message has no effect until a server restarts, which then empties it.
 """
 
 from __future__ import annotations
@@ -59,6 +60,8 @@ async def describe_loss(api: Api, before: Mapping[str, Any], wanted: Mapping[str
     age, old_age = int(wanted.get("max_age") or 0), int(config.get("max_age") or 0)
     if age > 0 and (not old_age or age < old_age) and _nanos_since(state["first_ts"]) > age:
         losses.append(f"every message older than {format_ns(age)} (max_age)")
+    if (first := int(wanted.get("first_seq") or 0)) > state["first_seq"]:
+        losses.append(f"every message when a server next restarts (first_seq {first})")
     return " and ".join(losses)
 
 

@@ -17,7 +17,7 @@ from natslab.errors import LabError
 from natslab.servers.cluster import rollout
 from natslab.servers.cluster.credentials import Credentials
 from natslab.servers.config import tenancy
-from natslab.servers.config.server import LAB, LEARNER, SYS, Account, Export, Import, Limits, User
+from natslab.servers.config.server import LAB, TRACES, Account, Export, Import, Limits, User
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.operator import LabOperator
@@ -49,9 +49,8 @@ class Accounts:
     @property
     def effective(self) -> tuple[Account, ...]:
         """All accounts as configured on the servers, including aliases and natslab's trace exports."""
-        return tuple(
-            tenancy.with_aliases(account, self.aliases) for account in tenancy.with_tracing(self._accounts)
-        )
+        accounts = tenancy.with_tracing(self._accounts, self._fleet.topology.internal_accounts)
+        return tuple(tenancy.with_aliases(account, self.aliases) for account in accounts)
 
     @property
     def tenants(self) -> dict[str, Account]:
@@ -59,7 +58,7 @@ class Accounts:
         return {
             name: replace(account, exports=tuple(export for export in account.exports if export.to != (LAB,)))
             for name, account in self._accounts.items()
-            if name not in (SYS, LAB)
+            if name not in self._fleet.topology.internal_accounts
         }
 
     @property
@@ -87,6 +86,7 @@ class Accounts:
                     f"{value!r} is not a valid value for {limit}.", "Use 1 or more, or -1 for no limit."
                 )
         async with self._transaction() as accounts:
+            _require_editable(accounts.get(name))
             accounts[name] = replace(
                 accounts.get(name, Account(name)), jetstream=jetstream, limits=Limits(**limits)
             )
@@ -96,7 +96,7 @@ class Accounts:
         """Remove an added account, its users and the exports to it. Raises LabError if it has streams."""
         tenancy.check_name(name, "account")
         async with self._transaction() as accounts:
-            del accounts[self._get_tenant(name).name]
+            del accounts[self._get_editable(name).name]
             if streams := await self._list_streams(name):
                 raise LabError(
                     f"The account {name} cannot be removed because it still has streams: "
@@ -134,7 +134,8 @@ class Accounts:
         )
         async with self._transaction() as accounts:
             current = self.users[name][0] if name in self.users else None
-            owner = self._get_tenant(account or current or LEARNER)
+            owner = self._get_tenant(account or current or self._fleet.topology.default_account)
+            _require_editable(self.user(name)[1] if current else None)
             if current not in (None, owner.name):
                 raise LabError(
                     f"User {name} already exists in account {current}, and a user can belong to only one "
@@ -150,6 +151,7 @@ class Accounts:
         """Remove an added user; the servers close its connections."""
         tenancy.check_name(name, "user")
         async with self._transaction() as accounts:
+            _require_editable(self.user(name)[1])
             owner = accounts[self.user(name)[0]]
             accounts[owner.name] = replace(owner, users=tuple(u for u in owner.users if u.name != name))
 
@@ -160,12 +162,15 @@ class Accounts:
         """
         check_subject(export.subject, wildcards=True)
         async with self._transaction() as accounts:
-            exporter = self._get_tenant(account)
+            exporter = self._get_editable(account)
             for name in export.to:
                 self._get_tenant(name)
             kept = [old for old in exporter.exports if old.subject != export.subject or old.to == (LAB,)]
             effective = next(candidate for candidate in self.effective if candidate.name == account)
-            for existing in (*kept, *(old for old in effective.exports if old.to == (LAB,))):
+            for existing in (
+                *kept,
+                *(old for old in effective.exports if (old.subject, old.to) == (TRACES, (LAB,))),
+            ):
                 if existing.kind == export.kind and overlaps(existing.subject, export.subject):
                     recipient = " to natslab for its views" if existing.to == (LAB,) else ""
                     raise LabError(
@@ -177,7 +182,7 @@ class Accounts:
     async def remove_export(self, account: str, subject: str) -> None:
         """Remove an account's export of `subject`. Raises LabError if it is missing or still imported."""
         async with self._transaction() as accounts:
-            exporter = self._get_tenant(account)
+            exporter = self._get_editable(account)
             if subject not in (offered := [export.subject for export in self.tenants[account].exports]):
                 raise LabError(
                     f"The account {account} does not export {subject[:60]!r}.", available_hint(offered)
@@ -210,7 +215,7 @@ class Accounts:
                 "An account cannot import from itself.", "Specify a different account to import from."
             )
         async with self._transaction() as accounts:
-            importer = self._get_tenant(account)
+            importer = self._get_editable(account)
             kind = tenancy.find_export(self._get_tenant(source), subject, account).kind
             added = Import(kind, source, subject, to=local, traced=True)
             kept = (old for old in importer.imports if (old.account, old.subject) != (source, subject))
@@ -220,7 +225,7 @@ class Accounts:
     async def remove_import(self, account: str, subject: str, source: str) -> None:
         """Remove an account's import of `subject` from `source`. Raises LabError if there is none."""
         async with self._transaction() as accounts:
-            importer = self._get_tenant(account)
+            importer = self._get_editable(account)
             kept = tuple(imp for imp in importer.imports if (imp.account, imp.subject) != (source, subject))
             if kept == importer.imports:
                 raise LabError(
@@ -261,7 +266,7 @@ class Accounts:
 
     def _get_tenant(self, name: str) -> Account:
         """Return the learner's or an added account. Raises LabError for a reserved or unknown name."""
-        if name in (SYS, LAB):
+        if name in self._fleet.topology.internal_accounts:
             raise LabError(
                 f"The account name {name} is reserved for natslab's own use.", available_hint(self.tenants)
             )
@@ -271,6 +276,12 @@ class Accounts:
                 f"{available_hint(self.tenants)} To add an account, run: %natslab account add NAME",
             )
         return self._accounts[name]
+
+    def _get_editable(self, name: str) -> Account:
+        """Return an account like `_get_tenant`, but raise LabError for one that the user's files define."""
+        account = self._get_tenant(name)
+        _require_editable(account)
+        return account
 
     @contextlib.asynccontextmanager
     async def _transaction(self) -> AsyncIterator[dict[str, Account]]:
@@ -314,6 +325,15 @@ class Accounts:
             listener()
         if self.after_change:
             await self.after_change()
+
+
+def _require_editable(entry: Account | User | None) -> None:
+    """Raise LabError if an account or a user is defined in the files that the lab was started from."""
+    if entry is not None and entry.imported:
+        raise LabError(
+            f"{entry.name} is defined in the files that this lab was started from.",
+            "Edit the files and start the lab again, or try the change with %%natslab conf.",
+        )
 
 
 def _validate_subjects(subjects: Iterable[str], *, queues: bool = False) -> tuple[str, ...]:

@@ -34,7 +34,7 @@ async def switch(fleet: Fleet, roles: set[str], clients: Iterable[Client]) -> No
     accounts = fleet.accounts
     roles = {role for role in roles if "user" in accounts.login(role)}  # nkeys have no names
     before = accounts.aliases
-    if roles == before:
+    if roles == before or fleet.topology.imported:  # there the lab's users always have their aliases
         return
     rollout.check_servers(fleet, fleet.operator)
     await accounts.set_aliases(before | roles)

@@ -31,7 +31,9 @@ class Credentials:
         in `logins`.
         """
         if user.name not in self.logins:
-            self.logins[user.name], self._verifiers[user.name] = self._create(user.name, user.password)
+            self.logins[user.name], self._verifiers[user.name] = self._create(
+                user.alias or user.name, user.password
+            )
         return dataclasses.replace(user, **self._verifiers[user.name])
 
     def _create(self, name: str, password: str) -> tuple[dict[str, str], dict[str, str]]:

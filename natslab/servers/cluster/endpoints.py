@@ -37,12 +37,21 @@ class Endpoint:
     @property
     def tls(self) -> ssl.SSLContext | None:
         """An SSL context that trusts the listener's certificate; None if it does not use TLS."""
-        return self._fleet.login().get("tls") if "tls" in self._find_server().settings[self._block] else None
+        return self._tls_for(self._fleet.login())
 
     @property
     def url(self) -> str:
         """The listener's URL, without credentials. Those of `lab.login` are valid here too."""
         return f"{self._scheme}{'s' if self.tls else ''}://127.0.0.1:{self.port}"
+
+    def _tls_for(self, login: dict[str, Any]) -> ssl.SSLContext | None:
+        """Return the SSL context of the user in `login`; None if this listener does not use TLS."""
+        certificates = self._fleet.certificates
+        if certificates is None or "tls" not in self._find_server().settings[self._block]:
+            return None
+        # The client port, which `login` is for, need not use TLS in an imported lab.
+        context: ssl.SSLContext = login.get("tls") or certificates.login(login["user"])["tls"]
+        return context
 
     def _port_of(self, server: Server) -> int:
         """Return the port of this listener in a server's settings; 0 if it has none."""
@@ -90,7 +99,7 @@ class WebSocket(Endpoint):
         from natslab.clients.websocket import WebSocketClient, handshake  # tornado is slow to load
 
         login = self._fleet.login(user)
-        client = WebSocketClient(await handshake(self.url, origin, self.tls and login["tls"]))
+        client = WebSocketClient(await handshake(self.url, origin, self._tls_for(login)))
         try:
             await client.log_in(name, {"token": token} if token else login)
         except BaseException:
@@ -130,7 +139,7 @@ class Mqtt(Endpoint):
         """
         login: dict[str, Any] = self._fleet.login(user)
         try:
-            streams = await asyncio.open_connection("127.0.0.1", self.port, ssl=self.tls and login["tls"])
+            streams = await asyncio.open_connection("127.0.0.1", self.port, ssl=self._tls_for(login))
         except OSError:
             raise ClientError(
                 "The MQTT listener is not responding.",
@@ -138,7 +147,9 @@ class Mqtt(Endpoint):
             ) from None
         client = MqttClient(name, *streams)
         try:
-            await client.log_in(name if token else user, token or login.get("password", ""), clean=clean)
+            await client.log_in(
+                name if token else login.get("user", user), token or login.get("password", ""), clean=clean
+            )
         except BaseException as e:
             streams[1].close()
             if token and isinstance(e, ClientError) and (reason := self._find_refusal(name)):

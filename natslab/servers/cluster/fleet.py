@@ -11,9 +11,10 @@ import shutil
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
+from urllib.parse import quote
 
 from natslab.errors import LabError, ServerError
-from natslab.servers.cluster import membership
+from natslab.servers.cluster import first_election, membership
 from natslab.servers.cluster.accounts import Accounts
 from natslab.servers.cluster.names import NameTranslator
 from natslab.servers.cluster.readiness import wait_for_servers
@@ -21,7 +22,7 @@ from natslab.servers.cluster.server_group import ServerGroup
 from natslab.servers.cluster.token_server import TokenServer
 from natslab.servers.config import callout
 from natslab.servers.config.endpoints import Endpoints
-from natslab.servers.config.server import LEARNER, Config, Passwords, lab_accounts
+from natslab.servers.config.server import LEARNER, Config, Passwords
 from natslab.servers.config.topology import LinkType, Topology
 from natslab.servers.process import binary, releases
 from natslab.servers.process import supervisor as supervisors
@@ -45,7 +46,7 @@ class Fleet(ServerGroup):
     ) -> None:
         super().__init__(topology, program, supervisor, folder, store)
         self._passwords = Passwords.generate()
-        self.accounts = Accounts(self, lab_accounts(self._passwords, topology.mappings))
+        self.accounts = Accounts(self, topology.initial_accounts(self._passwords))
         self.operator = self.accounts.operator = self._create_operator() if topology.auth == "jwt" else None
         self.names = NameTranslator(self.operator, self.accounts.credentials.nkeys)
         self.certificates = self._create_certificates() if topology.tls else None
@@ -117,7 +118,7 @@ class Fleet(ServerGroup):
         server; by default all servers of one cluster are listed, for failover, and no leafnode.
         Raises LabError for an unknown user or server.
         """
-        names = self.topology.default_servers if name is None else [name]
+        names = self.topology.servers_of(role) if name is None else [name]
         servers = [self.server(member) for member in names]
         # Running servers first: clients try them in order.
         servers.sort(key=lambda server: server.state not in ("up", "lame duck"))
@@ -130,7 +131,9 @@ class Fleet(ServerGroup):
         """
         server = next(iter(self.servers.values())) if name is None else self.server(name)
         login = self.accounts.login("app")
-        userinfo = f"{login['user']}:{login['password']}@" if "password" in login else ""
+        userinfo = (
+            f"{quote(login['user'], '')}:{quote(login['password'], '')}@" if "password" in login else ""
+        )
         return f"nats://{userinfo}127.0.0.1:{server.port}"
 
     # membership
@@ -200,11 +203,16 @@ class Fleet(ServerGroup):
         return Callout(self, self.accounts)
 
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
-        """Return the `nats.connect` options with which the user `role` connects to these servers."""
-        urls = [f"nats://127.0.0.1:{server.port}" for server in servers]
+        """Return the `nats.connect` options with which the user `role` connects to these servers.
+
+        A client cannot use TLS with only some of its servers, so those unlike the first are left out.
+        """
+        ports = {server.port: self.topology.uses_tls(server.name) for server in servers}
+        secure = next(iter(ports.values()))
+        urls = [f"nats://127.0.0.1:{port}" for port in ports if ports[port] == secure]
         service = self.callout if role == callout.USER else None
         login = service.login if service else self.accounts.login(role)
-        tls = self.certificates.login(login.get("user", role)) if self.certificates else {}
+        tls = self.certificates.login(login.get("user", role)) if self.certificates and secure else {}
         return {"servers": urls, **tls, **login}
 
     def _create_operator(self) -> LabOperator:
@@ -238,7 +246,8 @@ class Fleet(ServerGroup):
         starts: list[asyncio.Future[None]] = []
         try:
             await self.wiring.open(self.links.values())
-            starts = [asyncio.ensure_future(server.start()) for server in self.servers.values()]
+            servers = await first_election.prepare(self)
+            starts = [asyncio.ensure_future(server.start()) for server in servers]
             await asyncio.gather(*starts)
         except BaseException:
             for start in starts:

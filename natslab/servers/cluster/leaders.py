@@ -10,7 +10,6 @@ from natslab._util.text import available_hint, command, join_names
 from natslab._util.times import unix_time
 from natslab.errors import LabError, NobodyLeads, ServerError
 from natslab.servers.cluster.readiness import filter_running
-from natslab.servers.config.server import LEARNER
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
@@ -32,17 +31,20 @@ class RaftGroup:
 
 async def find_meta_group(fleet: Fleet) -> RaftGroup:
     """Return JetStream's meta group. Raises NobodyLeads, or LabError if the lab has no cluster."""
-    names = [name for members in fleet.topology.clusters.values() for name in members]
+    names = list(fleet.topology.meta_members)
     if not names:
         raise LabError(
-            "A standalone server has no JetStream meta group.",
+            "This lab has no JetStream meta group, because no cluster in it has JetStream."
+            if fleet.topology.clusters
+            else "A standalone server has no JetStream meta group.",
             "To start a cluster, run `%natslab down` and then `%natslab up --servers 3`.",
         )
     reports = await _query_all(fleet, filter_running(fleet, names), "raftz")
     claims = [
         (unix_time(group.get("leader_since")), name)
         for name, report in reports.items()
-        if (group := (report.get("SYS") or {}).get("_meta_", {})).get("state") == "LEADER"
+        if (group := (report.get(fleet.topology.system_account) or {}).get("_meta_", {})).get("state")
+        == "LEADER"
     ]
     if not claims:
         raise NobodyLeads("The meta group currently has no leader.", _ELECTION_HINT, "JetStream", names)
@@ -53,8 +55,8 @@ async def find_meta_group(fleet: Fleet) -> RaftGroup:
 async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> RaftGroup:
     """Return the RAFT group of a stream, or of one of its consumers.
 
-    Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains. Only
-    the learner's account is searched.
+    Raises NobodyLeads if it has no leader, and LabError if it does not exist or is in several domains. A
+    stream outside the default account is called NAME@ACCOUNT.
     """
     label = f"{stream} > {consumer}" if consumer else stream
     claims: list[tuple[float, str, tuple[str, ...], str]] = []
@@ -63,7 +65,7 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
     for name, report in (
         await _query_all(fleet, filter_running(fleet, list(fleet.servers)), "jsz", **_JSZ_DETAILS)
     ).items():
-        for info in _learner_streams(report):
+        for info in labelled_streams(fleet, report):
             stream_names.add(str(info["name"]))
             if info["name"] != stream:
                 continue
@@ -138,11 +140,15 @@ async def _query_all(
     return reports
 
 
-def _learner_streams(report: dict[str, Any]) -> list[dict[str, Any]]:
-    """Return the stream details of the learner's account in a jsz report."""
+def labelled_streams(fleet: Fleet, report: dict[str, Any]) -> list[dict[str, Any]]:
+    """Return the stream details of the lab's accounts in a jsz report, each with its `account`.
+
+    Each one's `name` is replaced by its name in views, which is NAME@ACCOUNT outside the default account.
+    """
+    tenants, label = fleet.accounts.tenants, fleet.topology.stream_label
     return [
-        stream
+        stream | {"name": label(account["name"], str(stream.get("name", ""))), "account": account["name"]}
         for account in report.get("account_details") or []
-        if account.get("name") == LEARNER
+        if account.get("name") in tenants
         for stream in account.get("stream_detail") or []
     ]

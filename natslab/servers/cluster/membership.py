@@ -50,7 +50,7 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
     if name in old.names:
         raise LabError(f"Server {name!r} already exists.", "Choose another name, or omit the name.")
     if target:
-        await _require_quorum(fleet, _no_leader_error(name, "join", "admit it"))
+        await _require_quorum(fleet, old.clusters[target][0], _no_leader_error(name, "join", "admit it"))
     new = old.with_server(name, target)
     fleet.topology = new
     try:
@@ -138,8 +138,10 @@ async def _leave_meta_group(fleet: ServerGroup, server: Server) -> None:
     Raises LabError if the group has no leader. If the removal fails, a server that was stopped here is
     started again.
     """
-    await _require_quorum(fleet, _no_leader_error(server.name))
-    clustered = [name for members in fleet.topology.clusters.values() for name in members]
+    clustered = next((list(group) for group in fleet.topology.meta_groups if server.name in group), None)
+    if clustered is None:  # it has no JetStream
+        return
+    await _require_quorum(fleet, server.name, _no_leader_error(server.name))
     remaining = filter_running(fleet, [name for name in clustered if name != server.name])
     size = max(
         [0, *[int((await query_meta_cluster(fleet, name)).get("cluster_size", 0)) for name in remaining]]
@@ -204,15 +206,14 @@ async def peer_remove(fleet: ServerGroup, name: str, remaining: list[str]) -> No
     raise _no_leader_error(name)
 
 
-async def _require_quorum(fleet: ServerGroup, error: LabError) -> None:
-    """Raise `error` unless a majority of the meta group's servers are up and can reach each other.
+async def _require_quorum(fleet: ServerGroup, member: str, error: LabError) -> None:
+    """Raise `error` unless most servers in `member`'s meta group are up and can reach each other.
 
     Never raises with fewer than two clustered servers.
     """
-    clustered = [name for members in fleet.topology.clusters.values() for name in members]
-    reachable = reachable_from(best_connected(fleet), server_states(fleet), link_states(fleet)) & set(
-        clustered
-    )
+    clustered = next((group for group in fleet.topology.meta_groups if member in group), ())
+    origin = best_connected(fleet, clustered)
+    reachable = reachable_from(origin, server_states(fleet), link_states(fleet)).intersection(clustered)
     size = max(
         [0, *[int((await query_meta_cluster(fleet, name)).get("cluster_size", 0)) for name in reachable]]
     )

@@ -68,16 +68,14 @@ def reachable_from(origin: str, states: Mapping[str, str], links: Iterable[LinkS
 def link_states(fleet: ServerGroup) -> list[LinkState]:
     """Return a snapshot of the lab's links.
 
-    With leafnodes, unlinked servers of different domains get a "leafnode" entry, which marks them as unable
-    to reach each other.
+    Unlinked servers that no routes and gateways connect get a "leafnode" entry, which marks them as unable to
+    reach each other.
     """
     links = [LinkState(link.a, link.b, link.type, link.state) for link in fleet.links.values()]
-    if fleet.topology.hubs:
-        linked = {frozenset((link.a, link.b)) for link in links}
-        domain = fleet.topology.domain_of
-        pairs = [(a, b) for a, b in itertools.combinations(fleet.servers, 2) if domain(a) != domain(b)]
-        links += [LinkState(a, b, "leafnode", "open") for a, b in pairs if frozenset((a, b)) not in linked]
-    return links
+    linked = {frozenset((link.a, link.b)) for link in links}
+    systems = {name: fleet.topology.system_of(name) for name in fleet.servers}
+    pairs = [(a, b) for a, b in itertools.combinations(systems, 2) if systems[a] != systems[b]]
+    return links + [LinkState(a, b, "leafnode", "open") for a, b in pairs if frozenset((a, b)) not in linked]
 
 
 def server_states(fleet: ServerGroup) -> dict[str, str]:
@@ -85,10 +83,14 @@ def server_states(fleet: ServerGroup) -> dict[str, str]:
     return {name: server.state for name, server in fleet.servers.items() if server.state != "removed"}
 
 
-def best_connected(fleet: ServerGroup) -> str:
-    """Return the name of the first server that reaches the most others; "" if there is no server.
+def best_connected(fleet: ServerGroup, among: Iterable[str] | None = None) -> str:
+    """Return the name of the first server, of all or `among`, that reaches the most others; "" without any.
 
     During a partition it is on the larger side.
     """
     servers, links = server_states(fleet), link_states(fleet)
-    return max(servers, key=lambda name: len(reachable_from(name, servers, links)), default="")
+    return max(
+        servers if among is None else among,
+        key=lambda name: len(reachable_from(name, servers, links)),
+        default="",
+    )

@@ -5,8 +5,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
+import re
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import TYPE_CHECKING, Any
 
 import nats.errors
@@ -23,6 +24,11 @@ POLL_INTERVAL = 0.01  # seconds; short, because nothing else runs during startup
 _STATS_TIMEOUT = 5.0  # seconds; measured 0.002, and 1.1 when a reload has closed the routes
 _ROUTE_TIMEOUT = 3.0  # seconds; a server redials a lost route after 1 s
 _RETRY_INTERVAL = 0.2  # seconds
+#: A log line about a leafnode connection (lid). The server logs the same reasons for its own clients (cid).
+_LEAF_REFUSAL = re.compile(
+    r"\blid:\d+ .*?(Authorization Violation|Loop detected|same cluster name|maximum account active)"
+)
+_SERVER_FULL = "maximum connections exceeded"  # in the log of a server at max_connections
 READY_TIMEOUT = 60.0  # seconds; measured 0.3 for 3 servers, 9 for two clusters
 
 
@@ -38,10 +44,11 @@ async def wait_for_servers(
     deadline = time.monotonic() + timeout
     reported = ""
     while True:
-        missing = await _describe_meta_problem(fleet) or await _describe_leaf_problem(fleet)
+        missing = await _describe_problem(fleet)
         if not missing:
             await _wait_for_routes(fleet)
-            await _exchange_stats(fleet)
+            for members in fleet.topology.meta_groups:
+                await _exchange_stats(fleet, members)
             return
         if missing != reported:
             reported = missing
@@ -67,17 +74,40 @@ async def query_meta_cluster(fleet: ServerGroup, name: str) -> dict[str, Any]:
     return {}
 
 
-def _reachable_members(fleet: ServerGroup) -> list[str]:
-    """Return the names of the running cluster members that are not cut off from the majority."""
-    clustered = [name for names in fleet.topology.clusters.values() for name in names]
-    reachable = reachable_from(best_connected(fleet), server_states(fleet), link_states(fleet))
-    return [name for name in filter_running(fleet, clustered) if name in reachable]
+def _reachable_members(fleet: ServerGroup, members: Sequence[str]) -> list[str]:
+    """Return those `members` of a supercluster that are running and not cut off from the majority."""
+    reachable = reachable_from(best_connected(fleet, members), server_states(fleet), link_states(fleet))
+    return [name for name in filter_running(fleet, list(members)) if name in reachable]
 
 
-async def _describe_meta_problem(fleet: ServerGroup) -> str:
-    """Return a phrase that says why JetStream's meta group is not ready; "" if it is."""
-    names = _reachable_members(fleet)
-    if sum(map(len, fleet.topology.clusters.values())) < 2 or not names:
+async def _describe_problem(fleet: ServerGroup) -> str:
+    """Return a phrase that names the first thing that is not ready; "" if everything is."""
+    for members in fleet.topology.meta_groups:
+        if problem := await _describe_meta_problem(fleet, members):
+            return problem
+    return await _describe_gateway_problem(fleet) or await _describe_leaf_problem(fleet)
+
+
+async def _describe_gateway_problem(fleet: ServerGroup) -> str:
+    """Return a phrase naming a server without JetStream whose gateways are not connected; else "".
+
+    With JetStream, the meta group proves that they are. A lab with a fault is not checked.
+    """
+    topology = fleet.topology
+    if fleet.has_fault():
+        return ""
+    for name in itertools.filterfalse(topology.has_jetstream, topology.names):
+        if peers := topology.gateway_peers(topology.cluster_of(name)):
+            connected = (await fleet.query(name, "gatewayz")).get("outbound_gateways") or {}
+            if not connected.keys() >= set(peers):
+                return f"the gateways of {name} are not connected yet"
+    return ""
+
+
+async def _describe_meta_problem(fleet: ServerGroup, members: Sequence[str]) -> str:
+    """Return a phrase that says why the meta group of these `members` is not ready; "" if it is."""
+    names = _reachable_members(fleet, members)
+    if len(members) < 2 or not names:
         return ""  # a one-server cluster never elects a meta leader
     leader = (await query_meta_cluster(fleet, names[0])).get("leader", "")
     if leader not in fleet.servers:
@@ -109,10 +139,11 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
     both connections as duplicates, and exchange no messages until they have dialled again. Polls routez, and
     returns silently after 3 s.
     """
-    up = [name for name in _reachable_members(fleet) if fleet.servers[name].state == "up"]
     deadline = time.monotonic() + _ROUTE_TIMEOUT
     for members in fleet.topology.clusters.values():
-        for a, b in itertools.combinations([name for name in members if name in up], 2):
+        reachable = _reachable_members(fleet, fleet.topology.system_of(members[0]))
+        up = [name for name in members if name in reachable and fleet.servers[name].state == "up"]
+        for a, b in itertools.combinations(up, 2):
             while time.monotonic() < deadline and await _lacks_route(fleet, a, b):
                 await asyncio.sleep(POLL_INTERVAL)
 
@@ -133,14 +164,14 @@ async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
     return False
 
 
-async def _exchange_stats(fleet: ServerGroup) -> None:
-    """Make all servers broadcast their statistics, and wait up to 5 s until the meta leader has them.
+async def _exchange_stats(fleet: ServerGroup, members: Sequence[str]) -> None:
+    """Make a meta group's servers broadcast their statistics, and wait up to 5 s until its leader has them.
 
     Servers do this periodically anyway, but until then the leader places nothing on a server that has just
     joined ("peer offline", measured). Timeouts and connection errors are ignored. Does nothing with fewer
     than two reachable members.
     """
-    names = _reachable_members(fleet)
+    names = _reachable_members(fleet, members)
     if len(names) < 2:
         return
     leader = (await query_meta_cluster(fleet, names[0])).get("leader", names[0])
@@ -189,10 +220,43 @@ async def _describe_leaf_problem(fleet: ServerGroup) -> str:
     for name in leafs:
         hubs = filter_running(fleet, list(fleet.topology.hubs[name]))
         if hubs and not await _has_exchanged_interest(fleet, name, hubs):
+            _check_leaf_login(fleet, name)
             late.append(name)
     return (
         f"{join_names(late)} {'is' if len(late) == 1 else 'are'} not connected to the hub yet" if late else ""
     )
+
+
+def explain_lockout(fleet: ServerGroup, error: BaseException) -> LabError | None:
+    """Return the error to raise instead if a limit in an imported lab's files caused `error` at startup."""
+    if not fleet.topology.imported:
+        return None
+    if isinstance(error, nats.errors.Error):
+        reason = str(error)
+    elif isinstance(error, ServerError) and any(  # nats-py retries a refused connection until its timeout
+        _SERVER_FULL in problem for server in fleet.servers.values() for problem in server.logged_problems(0)
+    ):
+        reason = _SERVER_FULL
+    else:
+        return None
+    return LabError(
+        f"A server closed or refused one of natslab's own connections ({reason}).",
+        "They count towards max_connections, max_subscriptions, max_payload and max_control_line. Raise the "
+        "limit in a copy of the file.",
+    )
+
+
+def _check_leaf_login(fleet: ServerGroup, leaf: str) -> None:
+    """Raise ServerError if the hub has refused an imported leafnode, since it always will."""
+    problems = fleet.servers[leaf].logged_problems(0) if fleet.topology.imported else []
+    if reason := next(filter(None, map(_LEAF_REFUSAL.search, problems)), None):
+        hint = (
+            "The leafnode connections of an account must form a tree. Remove a remote that closes the loop."
+            if reason[1] == "Loop detected"
+            else "Check the remote's user, password and account against the hub's. In a lab, links have no "
+            "TLS, so a certificate cannot identify a leafnode."
+        )
+        raise ServerError(f"The hub refuses the leafnode connection of {leaf}: {reason[1]}.", hint)
 
 
 async def _has_exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]) -> bool:
@@ -200,8 +264,10 @@ async def _has_exchanged_interest(fleet: ServerGroup, leaf: str, hubs: list[str]
 
     These arrive one round trip after the connection; until then a request across it gets no responders.
     """
-    links = (await fleet.query(leaf, "leafz")).get("leafs") or []
-    for hub in {link["name"] for link in links}.intersection(hubs):
+    links = [link for link in (await fleet.query(leaf, "leafz")).get("leafs") or [] if link["name"] in hubs]
+    if len(hubs) == len(fleet.topology.hubs[leaf]) and len(links) < fleet.topology.leaf_connections(leaf):
+        return False
+    for hub in {link["name"] for link in links}:
         links += [
             link for link in (await fleet.query(hub, "leafz")).get("leafs") or [] if link["name"] == leaf
         ]

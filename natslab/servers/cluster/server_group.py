@@ -172,6 +172,13 @@ class ServerGroup(abc.ABC):
         """
         return self.wiring.listen(listener)
 
+    def has_fault(self, *, ignore_delays: bool = False) -> bool:
+        """Return whether a server is not up, or a link is cut, held or, unless ignored, delayed."""
+        working = ("open", "delayed") if ignore_delays else ("open",)
+        return any(server.state != "up" for server in self.servers.values()) or any(
+            link.state not in working for link in self.links.values()
+        )
+
     async def sync_links(self) -> None:
         """Wait until link listeners have received every message that has crossed a link so far."""
         await self.wiring.carrier.sync()

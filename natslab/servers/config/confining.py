@@ -53,6 +53,10 @@ class ConfinedSettings:
         self.kept: list[str] = []
         self.notes: list[str] = []
         self._base, self._first = base, first
+        system = str(base.get("system_account"))
+        self._system = system if system in base.get("accounts", {}) else SYS
+        owners = {overlay.login_name(user): account for account, user in overlay.iter_users(base)}
+        self._home = owners.get(f"{overlay.ALIAS_PREFIX}app") or owners.get("app", LEARNER)
         self._fit_operator()
         self._fit_accounts()
         self._fit_users()
@@ -64,7 +68,7 @@ class ConfinedSettings:
         for name in _LINK_KEYS:
             if isinstance(self.settings.get(name), dict):
                 self._fit_listener(name)
-        _check_loopback_only(self.settings)
+        check_loopback_only(self.settings)
 
     def _drop_reserved(self, block: str, names: Iterable[str]) -> None:
         """Remove these keys from a block ("": top level); add those that differ from `base` to `kept`."""
@@ -100,7 +104,7 @@ class ConfinedSettings:
                 )
 
     def _fit_accounts(self) -> None:
-        """Normalize `accounts`, rename the system account to SYS, and copy top-level mappings to A.
+        """Normalize `accounts`, give the system account the lab's name, and copy top-level mappings to A.
 
         Changes `settings` in place and adds to `notes`. Raises LabError if `accounts` is neither a map of
         maps nor a list of names.
@@ -119,22 +123,22 @@ class ConfinedSettings:
             self.notes.append(
                 f"{LAB} is also natslab's own account, so its users can see the lab's message traces."
             )
-        system = str(settings.get("system_account", "$SYS"))
-        if system != SYS and system in accounts and SYS in accounts:
+        system, own = str(settings.get("system_account", "$SYS")), self._system
+        if system != own and system in accounts and own in accounts:
             self.notes.append(
-                f"In a lab, {SYS} is the system account, so {system} is an ordinary account. To make "
-                f"{system} the system account, give your account {SYS} a different name."
+                f"In a lab, {own} is the system account, so {system} is an ordinary account. To make "
+                f"{system} the system account, give your account {own} a different name."
             )
-        elif system != SYS and system in accounts:
-            _rename_account(settings, system, SYS)
+        elif system != own and system in accounts:
+            _rename_account(settings, system, own)
             settings.pop("system_account", None)
             self.notes.append(
-                f"In a lab, the system account {system} is renamed to {SYS} and keeps all its users."
+                f"In a lab, the system account {system} is renamed to {own} and keeps all its users."
             )
         if settings.get("mappings"):
-            learner = {LEARNER: {"mappings": settings["mappings"]}}
+            learner = {self._home: {"mappings": settings["mappings"]}}
             settings["accounts"] = overlay.merge(learner, settings.get("accounts", {}))
-            self.notes.append(f"Top-level mappings also apply to the lab's account {LEARNER}.")
+            self.notes.append(f"Top-level mappings also apply to the lab's account {self._home}.")
 
     def _fit_users(self) -> None:
         """Move a lone `authorization` user into a list, and let leaf users pass traces. Adds to `notes`.
@@ -149,7 +153,7 @@ class ConfinedSettings:
                 self.notes.append(
                     f"Users in the authorization block belong to the account {overlay.GLOBAL}, which has "
                     "no JetStream and is isolated from the lab's clients. To share an account with those "
-                    f"clients, list the users in accounts.{LEARNER}.users."
+                    f"clients, list the users in accounts.{self._home}.users."
                 )
         listeners = [self.settings, self.settings.get("websocket"), self.settings.get("mqtt")]
         if any(isinstance(listener, dict) and listener.get("no_auth_user") for listener in listeners):
@@ -166,7 +170,7 @@ class ConfinedSettings:
                 )
             leaf = name.partition("-")[0] == "leaf"
             if leaf:
-                _allow_traces(user)
+                allow_traces(user)
             if name in builtin and (leaf or (name, builtin[name]) == (callout.USER, callout.ACCOUNT)):
                 message = f"The lab's {'leafnodes log' if leaf else 'auth callout logs'} in as {name}"
                 if account != builtin[name]:
@@ -281,8 +285,8 @@ def _rename_account(settings: Settings, old: str, new: str) -> None:
         settings[name] = renamed(settings[name], name)
 
 
-def _allow_traces(user: Settings) -> None:
-    """Add the trace subjects to a leaf user's allow lists, in place.
+def allow_traces(user: Settings) -> None:
+    """Add the trace subjects to the allow lists of a leaf user or a cluster block, in place.
 
     A server drops an allowed message from a leafnode that may not publish to the trace destination.
     """
@@ -296,7 +300,7 @@ def _allow_traces(user: Settings) -> None:
             block[key] = [*(allowed if isinstance(allowed, list) else [allowed]), TRACES]
 
 
-def _check_loopback_only(settings: Settings) -> None:
+def check_loopback_only(settings: Settings) -> None:
     """Raise LabError if the settings make the server connect to a host other than loopback."""
     for path, url in _find_outbound_urls(settings, keys.TOP):
         if _host(url) not in _LOOPBACK:

@@ -12,6 +12,8 @@ import codecs
 import math
 import os
 import re
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
 from datetime import datetime
 from pathlib import Path
 from typing import Any, NoReturn
@@ -71,6 +73,18 @@ class Map(dict[str, Any]):
         self.variables: set[str] = set()
 
 
+@dataclass(frozen=True)
+class Environment:
+    """The variables and files that a configuration can use; by default those of this process.
+
+    `locate` maps a path in the configuration to a file on this machine, to the file's text, or to None.
+    """
+
+    variables: Mapping[str, str] = field(default_factory=lambda: os.environ, repr=False)
+    locate: Callable[[Path], Path | str | None] = lambda path: path
+    description: str = "the environment"  # where the variables come from, for errors
+
+
 class Reader:
     """Reads one configuration with its includes and environment variables, within shared limits.
 
@@ -78,13 +92,14 @@ class Reader:
     an error for the first text that parses but is probably a mistake, such as the key `accounts{`.
     """
 
-    def __init__(self, parser: type[Parser] | None = None) -> None:
+    def __init__(self, parser: type[Parser] | None = None, environment: Environment | None = None) -> None:
         self.parser = parser or Parser
+        self.environment = environment or Environment()
         self.warnings: list[str] = []
         self.typo: LabError | None = None
         self.text_size = self.sources = self.values = self.expanded_values = self.expanded_text = 0
         self.open_sources: list[str] = []
-        self.environment: dict[str, Any] = {}
+        self.parsed_variables: dict[str, Any] = {}
 
     def read_text(self, text: str, folder: Path | None = None) -> Map:
         """Parse `text`. Includes are in `folder`; without one, any path may be included. Raises LabError."""
@@ -105,10 +120,13 @@ class Reader:
 
         A file with a byte order mark is decoded accordingly, and adds to `warnings`.
         """
+        source = self.environment.locate(path)
+        if not isinstance(source, Path):
+            return source
         try:
-            if not path.is_file():
+            if not source.is_file():
                 return None
-            with path.open("rb") as file:
+            with source.open("rb") as file:
                 content = file.read(MAX_TEXT + 1)
             if len(content) > MAX_TEXT:
                 raise LimitError(f"{path.name!r} is larger than 4 MiB.", _LIMIT_HINT)
@@ -392,13 +410,13 @@ class Parser:
             if name in scope:
                 scope.variables.add(name)
                 return self._count_expansion(scope[name])
-        if name not in self._reader.environment:
-            if name not in os.environ:
+        variables, cache = self._reader.environment.variables, self._reader.parsed_variables
+        if name not in cache:
+            if name not in variables:
                 self._fail_undefined(name)
             # The server parses the variable's text as the value of a key in a file of its own.
-            parsed = self._parse_nested(f"pk={os.environ[name]}", Path(), f"${name}", f"${name}")
-            self._reader.environment[name] = parsed["pk"]
-        return self._count_expansion(self._reader.environment[name])
+            cache[name] = self._parse_nested(f"pk={variables[name]}", Path(), f"${name}", f"${name}")["pk"]
+        return self._count_expansion(cache[name])
 
     def _fail_undefined(self, name: str) -> NoReturn:
         """Raise LabError for the undefined variable `$name`."""
@@ -407,7 +425,8 @@ class Parser:
         if re.match(r"2[bxy]\$", name):
             self._fail("has a bcrypt hash that would be parsed as a variable", "Put it in quotation marks.")
         self._fail(
-            f"uses ${name[:30]}, which is not defined earlier in the same file or in the environment",
+            f"uses ${name[:30]}, which is not defined earlier in the same file or in "
+            + self._reader.environment.description,
             "Define the variable. If it is meant as a subject or a hash, put it in quotation marks.",
         )
 

@@ -60,6 +60,8 @@ class User:
     subscribe_deny: tuple[str, ...] = ()
     allow_responses: bool = False
     nkey: str = ""  # its public key, instead of name and password
+    imported: bool = False  # it is defined in the files that the lab was started from
+    alias: str = ""  # the name under which natslab logs in as it, if not its own
 
 
 @dataclass(frozen=True)
@@ -130,6 +132,7 @@ class Account:
     mappings: Mappings = field(default_factory=dict)
     jetstream: bool = False
     limits: Limits = Limits()
+    imported: bool = False  # it is defined in the files that the lab was started from
 
 
 @dataclass(frozen=True)
@@ -284,7 +287,7 @@ def unmask_passwords(text: str, passwords: Mapping[str, str]) -> str:
     return text
 
 
-_IN_URL = re.compile(r"(?P<key>://[^/@\s\"']*:)(?P<value>[^/@\s\"']+)(?=@)")
+_IN_URL = re.compile(r"(?P<key>://(?:[^/:\s\"']*:)?)(?P<value>[^/\s\"]+)(?=@)")  # a password, or a token
 _PASSWORD = re.compile(
     r"""(?ix) (?P<key> (?<![\w.]) (?: password | pass | token | seed | (?:prev_)? (?:encryption_)? key )
         "? (?: \s*[:=]\s* | \s+ ) )

@@ -11,7 +11,7 @@ from typing import Any, TypeAlias
 
 from natslab.errors import LabError
 from natslab.servers.config import keys
-from natslab.servers.config.parser import LimitError, Map, Reader
+from natslab.servers.config.parser import Environment, LimitError, Map, Reader
 from natslab.servers.config.quoting import quote, quote_key
 
 Settings: TypeAlias = dict[str, Any]
@@ -33,30 +33,30 @@ def parse(text: str, folder: Path | None = None) -> Settings:
     return dict(_without_variables(Reader().read_text(text, folder), keys.TOP))
 
 
-def load(source: str | Path) -> Configuration:
+def load(source: str | Path, environment: Environment | None = None) -> Configuration:
     """Read a user's configuration from text, or from the file at a Path. Raises LabError.
 
     Text that nats-server would refuse is accepted with a warning if its meaning is plain.
     """
-    parsed, warnings = _read(source)
+    parsed, warnings = _read(source, environment)
     settings = _without_variables(parsed, keys.TOP)
     warnings += keys.find_ambiguities(settings)
     return Configuration(keys.canonicalize(settings), list(dict.fromkeys(warnings)))
 
 
-def _read(source: str | Path) -> tuple[Map, list[str]]:
+def _read(source: str | Path, environment: Environment | None) -> tuple[Map, list[str]]:
     """Parse as the server does, and tolerantly if that fails or finds a typo; return (map, warnings).
 
     The tolerant result adds a warning. Raises LabError if both parsers fail.
     """
-    exact = Reader()
+    exact = Reader(environment=environment)
     parsed = _try_read(exact, source)
     objection = exact.typo or parsed
     if isinstance(objection, Map):
         return objection, exact.warnings
     from natslab.servers.config.tolerant import TolerantParser  # starting a lab does not need it
 
-    tolerant = Reader(TolerantParser)
+    tolerant = Reader(TolerantParser, environment)
     intended = _try_read(tolerant, source)
     if isinstance(intended, Map) and intended != parsed:
         warning = f"{objection.what} natslab accepts this, but nats-server itself would reject or misread it."

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
+from urllib.parse import quote, unquote
 
 from natslab._util.subjects import covers, overlaps
 from natslab._util.text import join_names
@@ -17,6 +18,7 @@ from natslab.servers.config.server import (
     LEARNER,
     SYS,
     TRACES,
+    WATCHED,
     Account,
     Export,
     Import,
@@ -82,7 +84,7 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
     A server refuses both in its configuration; in operator mode it accepts the JWT and skips the import.
     """
     for account in accounts.values():
-        for imp in account.imports if account.name != LAB else ():
+        for imp in account.imports if account.name != LAB and not account.imported else ():
             try:
                 find_export(accounts[imp.account], imp.subject, account.name, imp.kind)
             except (KeyError, LabError):
@@ -92,7 +94,7 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
                     f"'{imp.subject}' --from {imp.account} --rm",
                 ) from None
     for account in accounts.values():
-        for imp in account.imports:
+        for imp in () if account.imported else account.imports:
             for cycle in _find_cycles(accounts, (account.name,), imp):
                 raise LabError(
                     f"Importing {imp.subject} would create an import cycle: {' imports from '.join(cycle)}.",
@@ -120,17 +122,53 @@ def may_trace(user: User) -> bool:
     return not limited or any(covers(allowed, TRACES) for allowed in user.publish_allow)
 
 
-def with_tracing(accounts: Mapping[str, Account]) -> tuple[Account, ...]:
-    """Return the accounts with the traces of added ones exported to LAB, and hidden from tenant users."""
+def with_tracing(
+    accounts: Mapping[str, Account], internal: Collection[str] = (SYS, LAB)
+) -> tuple[Account, ...]:
+    """Return the accounts with their watched subjects exported to LAB, and traces hidden from users.
+
+    The accounts in `internal` are not watched.
+    """
     result = dict(accounts)
-    for name in (name for name in accounts if name not in (SYS, LAB)):
-        result[name] = replace(result[name], users=tuple(map(_deny_traces, result[name].users)))
-        if name != LEARNER:
-            result[name] = replace(
-                result[name], exports=(*result[name].exports, Export("stream", TRACES, (LAB,)))
-            )
-            result[LAB] = replace(result[LAB], imports=(*result[LAB].imports, Import("stream", name, TRACES)))
+    for name, account in accounts.items():
+        if name in internal:
+            continue
+        subjects = _find_unwatched(account)
+        exports = (*account.exports, *(Export("stream", subject, (LAB,)) for subject in subjects))
+        result[name] = replace(account, users=tuple(map(_deny_traces, account.users)), exports=exports)
+        imports = (
+            Import("stream", name, subject, "" if subject == TRACES else watch_prefix(name))
+            for subject in subjects
+        )
+        result[LAB] = replace(result[LAB], imports=(*result[LAB].imports, *imports))
     return tuple(result.values())
+
+
+def _find_unwatched(account: Account) -> list[str]:
+    """Return the watched subjects that an account does not export to LAB yet, and that it can export."""
+    subjects = WATCHED if account.jetstream else (TRACES,)
+    if account.imported:  # its exports are added to the user's settings
+        return list(subjects)
+    # An account's JWT cannot have overlapping exports, so those of the user take precedence.
+    return [
+        subject
+        for subject in subjects
+        if not any(
+            export.subject == subject or (export.kind == "stream" and overlaps(export.subject, subject))
+            for export in account.exports
+        )
+    ]
+
+
+def watch_prefix(account: str) -> str:
+    """Return the subject token under which LAB imports an account's acks and advisories."""
+    return quote(account, safe="$").replace(".", "%2E")
+
+
+def split_watched(subject: str) -> tuple[str, str]:
+    """Return (account, original subject) for an ack or advisory that LAB has received."""
+    prefix, _, original = subject.partition(".")
+    return unquote(prefix), original
 
 
 def _deny_traces(user: User) -> User:

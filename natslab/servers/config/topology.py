@@ -7,14 +7,23 @@ import itertools
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import Literal, TypeAlias, TypedDict, get_args
+from typing import ClassVar, Literal, TypeAlias, TypedDict, get_args
 
 from natslab._util.text import available_hint
 from natslab.errors import LabError
 from natslab.servers.config import endpoints, tenancy
 from natslab.servers.config import server as server_config
 from natslab.servers.config.links import RANDOM_PORT, Cluster, Gateway, LeafListener, LeafRemote
-from natslab.servers.config.server import BUILTIN_ACCOUNTS, Account, Config, Passwords, Target
+from natslab.servers.config.server import (
+    BUILTIN_ACCOUNTS,
+    LAB,
+    LEARNER,
+    SYS,
+    Account,
+    Config,
+    Passwords,
+    Target,
+)
 from natslab.servers.config.trust import Trust
 
 LinkType: TypeAlias = Literal["route", "gateway", "leafnode"]
@@ -63,6 +72,9 @@ class Topology:
     port. `max_payload` is bytes. `auth` is one of AUTH_MODES (None: passwords).
     """
 
+    #: Whether the servers run a user's own files; see `ImportedTopology`.
+    imported: ClassVar[bool] = False
+
     names: tuple[str, ...]
     port: int | None = None
     max_payload: int = server_config.MB
@@ -110,8 +122,9 @@ class Topology:
         ]
         gateways = [
             LinkSpec(a, b, "gateway")
-            for first, second in itertools.combinations(self.clusters.values(), 2)
-            for a, b in itertools.product(first, second)
+            for group in self.superclusters
+            for first, second in itertools.combinations(group, 2)
+            for a, b in itertools.product(self.clusters[first], self.clusters[second])
         ]
         leafs = [LinkSpec(leaf, hub, "leafnode") for leaf, hubs in self.hubs.items() for hub in hubs]
         return (*routes, *gateways, *leafs)
@@ -127,6 +140,76 @@ class Topology:
         first = next(iter(self.clusters.values()), self.names)
         return tuple(name for name in first if name not in self.hubs)
 
+    @property
+    def superclusters(self) -> tuple[tuple[str, ...], ...]:
+        """The names of the clusters in each group that gateways connect: one group with all of them."""
+        return (tuple(self.clusters),) if self.clusters else ()
+
+    @property
+    def meta_groups(self) -> tuple[tuple[str, ...], ...]:
+        """The servers of each JetStream meta group, that of the default servers first."""
+        systems = dict.fromkeys(self.system_of(name) for name in self.names if self.cluster_of(name))
+        groups = (tuple(filter(self.has_jetstream, members)) for members in systems)
+        return tuple(filter(None, groups))
+
+    @property
+    def meta_members(self) -> tuple[str, ...]:
+        """The servers of the first JetStream meta group; none without clustered JetStream."""
+        return next(iter(self.meta_groups), ())
+
+    @property
+    def default_account(self) -> str:
+        """The account of the default user."""
+        return LEARNER
+
+    @property
+    def system_account(self) -> str:
+        """The name of the system account."""
+        return SYS
+
+    @property
+    def internal_accounts(self) -> tuple[str, ...]:
+        """The accounts that views leave out: the system account, and natslab's own."""
+        return SYS, LAB
+
+    def gateway_peers(self, cluster: str) -> tuple[str, ...]:
+        """Return the names of the other clusters that gateways connect with this one."""
+        group = next((group for group in self.superclusters if cluster in group), ())
+        return tuple(other for other in group if other != cluster)
+
+    def system_of(self, name: str) -> tuple[str, ...]:
+        """Return the servers that routes and gateways connect with this one, including itself."""
+        group = next((group for group in self.superclusters if self.cluster_of(name) in group), ())
+        return tuple(member for cluster in group for member in self.clusters[cluster]) or (name,)
+
+    def has_jetstream(self, name: str) -> bool:
+        """Return whether JetStream is enabled on a server."""
+        return True
+
+    def uses_tls(self, name: str) -> bool:
+        """Return whether a server's client port uses TLS."""
+        return self.tls
+
+    def leaf_connections(self, name: str) -> int:
+        """Return how many connections a leafnode opens at least."""
+        return 1
+
+    def listens_for_leafnodes(self, name: str) -> bool:
+        """Return whether a server has a leafnode port."""
+        return any(name in hubs for hubs in self.hubs.values())
+
+    def servers_of(self, user: str) -> tuple[str, ...]:
+        """Return the servers that a user connects to by default."""
+        return self.default_servers
+
+    def stream_label(self, account: str, stream: str) -> str:
+        """Return a stream's name in views: its own in the default account (or ""), and else NAME@ACCOUNT."""
+        return stream if account in ("", self.default_account) else f"{stream}@{account}"
+
+    def initial_accounts(self, passwords: Passwords) -> tuple[Account, ...]:
+        """Return the accounts with which the lab starts."""
+        return server_config.lab_accounts(passwords, self.mappings)
+
     def cluster_of(self, name: str) -> str:
         """Return the name of a server's cluster; "" if it is in none."""
         return next((cluster for cluster, names in self.clusters.items() if name in names), "")
@@ -141,9 +224,9 @@ class Topology:
         types: list[LinkType] = []
         if cluster:
             types.append("route")
-        if cluster and len(self.clusters) > 1:
+        if self.gateway_peers(cluster):
             types.append("gateway")
-        if any(name in hubs for hubs in self.hubs.values()):
+        if self.listens_for_leafnodes(name):
             types.append("leafnode")
         return tuple(types)
 
@@ -194,7 +277,7 @@ class Topology:
         Without `store`, the store is `folder`/NAME/store. `accounts` defaults to the three built-in ones.
         """
         dial = dial or _no_dial_port
-        accounts = accounts or server_config.lab_accounts(passwords, self.mappings)
+        accounts = accounts or self.initial_accounts(passwords)
         added = tuple(account.name for account in accounts if account.name not in BUILTIN_ACCOUNTS)
         at_hub, at_edge = tenancy.for_hub(accounts, passwords.peer), tenancy.for_leafnode(accounts)
         configs = {}
@@ -233,11 +316,9 @@ class Topology:
 
     def _make_gateway(self, name: str, passwords: Passwords, dial: PortLookup, port: int) -> Gateway:
         """Return a server's Gateway settings: its own `port`, and the ports of all other clusters."""
-        local = self.cluster_of(name)
         remotes = {
-            cluster: tuple(dial("gateway", name, peer) for peer in names)
-            for cluster, names in self.clusters.items()
-            if cluster != local
+            cluster: tuple(dial("gateway", name, peer) for peer in self.clusters[cluster])
+            for cluster in self.gateway_peers(self.cluster_of(name))
         }
         return Gateway(passwords.peer, remotes, port, hidden=self.wires)
 

@@ -22,6 +22,8 @@ _LOGGED_WARNING = re.compile(
     "Maximum payloads over|default_js_domain|Default Domain|Block profiling|TLS certificate chain|OCSP"
     "|Authorization callout|Preloaded account|allowed origin|Error decrypting|(?i:feature flag)"
 )
+#: nats-server quotes a URL or a seed that it cannot parse, and such a value is too malformed to be redacted.
+_QUOTED_SECRET = re.compile(r'(?<= url) \[".*"\]|(?<= seed): ".*"')
 #: Keys that make `-t` read keys and certificates, or create folders.
 _TOUCH_FILES = ("tls", "resolver", "resolver_tls", "operator", "ocsp_cache")
 
@@ -44,7 +46,9 @@ def check_file(program: Path, path: Path) -> CheckResult:
     if process.returncode:
         output = re.sub(re.escape(str(path)) + r":(\d+)(?::\d+)?", r"line \1", process.stderr)
         for line in filter(None, output.removeprefix("nats-server: ").splitlines()):
-            (result.warnings if is_warning(line) else result.errors).append(redaction.redact(line))
+            (result.warnings if is_warning(line) else result.errors).append(
+                redaction.redact(_QUOTED_SECRET.sub("", line))
+            )
     return result
 
 
@@ -108,5 +112,9 @@ def _without_files(value: Any) -> Any:
     if isinstance(value, list):
         return list(map(_without_files, value))
     if isinstance(value, dict):
-        return {name: _without_files(item) for name, item in value.items() if name not in _TOUCH_FILES}
+        return {
+            name: item if name in ("accounts", "mappings") else _without_files(item)  # their keys are names
+            for name, item in value.items()
+            if name not in _TOUCH_FILES
+        }
     return value

@@ -1,0 +1,1 @@
+"""Commands that connect a lab with deployment files: `js apply` and `natslab generate`."""

@@ -1,0 +1,291 @@
+"""`js apply`: NACK resources are applied with NACK's defaults, completely or not at all."""
+
+from __future__ import annotations
+
+import json
+import re
+import subprocess
+import sys
+from pathlib import Path
+from typing import Any
+
+import pytest
+import yaml
+
+from natslab.commands.deploy import server_rules
+from natslab.errors import CommandError
+from natslab.lab import Lab
+from tests.kit.foreign import Foreign
+from tests.kit.nack import EVERY_FIELD, resource, resources
+from tests.kit.refusals import refused
+from tests.kit.streams import Bench, refusal
+from tests.kit.streams import go as run
+from tests.kit.waiting import wait_until
+from tests.kit.wording import mentions
+
+
+def stream(name: str = "{S}", **spec: Any) -> dict[str, Any]:
+    return resource("Stream", **{"name": name, "subjects": [name.lower() + ".>"], "storage": "file", **spec})
+
+
+def consumer(name: str = "work", **spec: Any) -> dict[str, Any]:
+    defaults = {"streamName": "{S}", "durableName": name, "ackPolicy": "explicit", "ackWait": "30s"}
+    return resource("Consumer", **defaults | spec)
+
+
+def actions(result: Any) -> list[str]:
+    return [record["action"] for record in result]
+
+
+def stored(go: Bench) -> list[Any]:
+    """Return the configuration and message count of every stream, and every consumer's configuration."""
+    return [
+        (info["config"], info["state"]["messages"], [c["config"] for c in consumers["consumers"]])
+        for info in go.api("STREAM.LIST")["streams"]
+        for consumers in [go.api(f"CONSUMER.LIST.{info['config']['name']}")]
+    ]
+
+
+def test_omitted_fields_have_the_defaults_of_nack(go: Bench) -> None:
+    body = resources(
+        resource("Consumer", streamName="{S}", durableName="plain"),
+        resource("Consumer", streamName="{S}", durableName="acked", ackPolicy="explicit"),
+        resource("Stream", name="{S}"),
+        resource("KeyValue", bucket="{S}"),
+    )
+    result = go("js apply", body)
+    assert go.api("STREAM.INFO.{S}")["config"]["storage"] == "memory"
+    assert go.api("STREAM.INFO.KV_{S}")["config"]["storage"] == "file"
+    assert go.info("plain")["config"]["ack_policy"] == "none"
+    assert go.info("acked")["config"]["ack_wait"] == 1
+    memory, no_acks, no_wait = result.notes
+    assert mentions(memory, go.stream, "memory")
+    assert mentions(no_acks, "plain", "ackPolicy")
+    assert mentions(no_wait, "acked", "1ns")
+    assert actions(go("js apply --dry-run", body)) == ["unchanged"] * 4
+
+
+def test_applying_again_sends_no_change(go: Bench) -> None:
+    assert set(actions(go("js apply", EVERY_FIELD))) == {"created"}
+    again = go("js apply --trace", EVERY_FIELD)
+    assert set(actions(again)) == {"unchanged"}
+    assert not [line for line in again.wire if ".CREATE." in line or ".UPDATE." in line]
+    config = go.api("STREAM.INFO.FULL")["config"]
+    assert (config["max_age"], config["allow_rollup_hdrs"]) == (168 * 3600 * 10**9 + 1, True)
+
+
+def test_dry_run_shows_the_changes_that_apply_makes(go: Bench) -> None:
+    go("js apply", resources(stream(maxMsgs=5), consumer()))
+    body = resources(stream(maxAge="1m"), consumer(maxDeliver=3, pauseUntil="2090-01-01T00:00:00Z"))
+    before, planned = stored(go), go("js apply --dry-run", body)
+    assert (stored(go), planned.exit_status) == (before, 1)
+    assert planned[0]["changes"]["max_msgs"] == [5, -1]
+    assert go("js apply", body).json() == planned.json()
+    assert go.info("work")["paused"]
+    assert go("js apply --dry-run", body).exit_status == 0
+
+
+def test_prevent_update_keeps_the_existing_stream(go: Bench) -> None:
+    go.make()
+    before = stored(go)
+    assert actions(go("js apply", resources(stream(storage="memory", preventUpdate=True)))) == ["skipped"]
+    assert stored(go) == before
+
+
+@pytest.mark.parametrize(
+    ("change", "facts"),
+    [
+        (stream(maxMsgs=1), ["2", "max_msgs"]),
+        (stream(maxBytes=50), ["50 B"]),
+        (stream(maxMsgsPerSubject=2), ["max_msgs_per_subject"]),
+        (stream(retention="interest"), ["interest"]),
+        (stream(firstSequence=2), ["firstSequence"]),
+        (stream(consumerLimits={"maxAckPending": 5}), ["work", "consumerLimits"]),
+        (stream(storage=None), ["storage", "memory"]),
+        (consumer(ackPolicy=None), ["ack_policy", "none"]),
+        (consumer(deliverSubject="out"), ["deliver_subject"]),
+        (consumer(streamName="MISSING"), ["MISSING"]),
+        (stream("OTHER", subjects=["{s}.a"]), ["OTHER"]),
+        (stream("OTHER", replicas=3), ["3"]),
+        (stream("OTHER", maxBytes=2**60), ["OTHER"]),  # only the server can refuse this one
+        (stream("OTHER", maxAge="7d"), ["maxAge", "168h"]),
+        (stream("OTHER", num_replicas=1), ["replicas"]),
+        (stream("OTHER", maxBytes="1Gi"), ["maxBytes"]),
+        (stream("{S}X"), ["Stream"]),
+        (resource("Streams", name="A"), ["Stream"]),
+        (resource("KeyValue", history=2), ["bucket"]),
+        ({**stream("OTHER"), "apiVersion": "jetstream.nats.io/v1beta1"}, ["v1beta2"]),
+    ],
+)
+def test_one_impossible_resource_changes_nothing(go: Bench, change: dict[str, Any], facts: list[str]) -> None:
+    go("js apply", resources(stream(), consumer()))
+    go.fill_with(3)
+    before = stored(go)
+    error = refusal("js apply --force", go.fill(resources(stream("{S}X", subjects=["x{s}"]), change)))
+    assert mentions(error, *facts)
+    assert stored(go) == before
+
+
+def test_bucket_history_and_interest_filters_keep_their_messages(go: Bench) -> None:
+    go(
+        "js apply",
+        resources(stream(retention="interest"), consumer(), resource("KeyValue", bucket="{S}", history=3)),
+    )
+    go.fill_with(1)
+    go("kv put {S} key 1")
+    go("kv put {S} key 2")
+    before = stored(go)
+    body = resources(consumer(filterSubject="{s}.b"), resource("KeyValue", bucket="{S}"))
+    refused("js apply", CommandError, "KeyValue", "Consumer", body=go.fill(body))
+    assert stored(go) == before
+
+
+def test_first_sequence_is_never_raised(go: Bench) -> None:
+    """The server accepts that update, and empties the stream when it restarts."""
+    go.make()
+    refused("js apply", CommandError, "firstSequence", body=go.fill(resources(stream(firstSequence=9))))
+    go.fill_with(1)
+    refused(go.fill("stream edit {S}"), CommandError, "first_seq", body="first_seq: 9")
+
+
+def test_consumer_limits_can_be_lowered_together_with_their_consumers(go: Bench) -> None:
+    for limit in (50, 5):
+        go("js apply", resources(stream(consumerLimits={"maxAckPending": limit}), consumer()))
+        assert go.info("work")["config"]["max_ack_pending"] == limit
+
+
+def test_a_bucket_republishes_the_whole_subject_by_default(go: Bench) -> None:
+    go("js apply", resources(resource("KeyValue", bucket="{S}", republish={"destination": "new{s}.>"})))
+    assert go.api("STREAM.INFO.KV_{S}")["config"]["republish"]["src"] == ">"
+
+
+def test_placement_and_replicas_cannot_change_together() -> None:
+    with Lab.start(2) as lab:
+        lab.run("js apply", resources(stream("A")))
+        with pytest.raises(CommandError, match="placement"):
+            lab.run("js apply --dry-run", resources(stream("A", replicas=2, placement={"cluster": "C1"})))
+        lab.run("js apply", resources(stream("A", replicas=2)))
+        wait_until(lambda: [peer.current for peer in lab.run("js stream info A").cluster.replicas] == [True])
+
+
+def test_a_late_refusal_removes_only_new_streams_that_are_empty(go: Bench) -> None:
+    go.make()
+    go("js apply", resources(stream("OLD", subjects=["old.a", "old.b"])))
+    subjects = ["$JS.EVENT.ADVISORY.STREAM.CREATED.>"]  # it stores an advisory when the next is created
+    body = resources(
+        stream("FILLED", subjects=subjects),
+        stream("EMPTY"),
+        stream("OLD", subjects=["old.a"]),
+        stream(maxBytes=2**60),
+    )
+    assert mentions(refusal("js apply", go.fill(body)), "FILLED", "OLD")
+    assert set(go.api("STREAM.NAMES")["streams"]) == {go.stream, "FILLED", "OLD"}
+
+
+def test_an_update_keeps_what_the_resources_do_not_manage(go: Bench) -> None:
+    go("js apply", resources(stream(denyDelete=True), consumer(pauseUntil="2090-01-01T00:00:00Z")))
+    go("kv add {S} --metadata team:shop")
+    body = resources(consumer(), resource("KeyValue", bucket="{S}"))
+    assert actions(go("js apply", body)) == ["unchanged"] * 2
+    refused("js apply --dry-run", CommandError, "deny_delete", body=go.fill(resources(stream())))
+
+
+def test_dry_run_checks_the_limits_of_an_account_and_selects_a_domain() -> None:
+    with Lab.start() as lab:
+        lab.configure("jetstream { domain: hub }")
+        lab.run("natslab account add SHOP --js-disk 1MB")
+        lab.run("natslab user add ann --account SHOP")
+        body = resources(*(stream(name, maxBytes=700_000, jsDomain=name) for name in ("hub", "edge")))
+        assert actions(lab.run("js apply --dry-run --user ann --js-domain hub", body)) == [
+            "created",
+            "ignored",
+        ]
+        with pytest.raises(CommandError, match="1,400,000"):
+            lab.run("js apply --dry-run --user ann", body.replace("jsDomain", "description"))
+
+
+def test_sealing_needs_force(go: Bench) -> None:
+    go.make()
+    body = go.fill(resources(stream(sealed=True)))
+    refused("js apply", CommandError, "--force", body=body)
+    assert actions(go("js apply --force", body)) + actions(go("js apply", body)) == ["updated", "unchanged"]
+
+
+@pytest.mark.parametrize(
+    "invalid",
+    [
+        [stream(maxAge="1m", duplicateWindow="2m")],
+        [stream(denyPurge=True, allowRollup=True)],
+        [stream(discardPerSubject=True)],
+        [stream(allowMsgCounter=True, discard="new")],
+        [stream(persistMode="async", storage="memory")],
+        [stream(mirror={"name": "A"})],
+        [stream(mirrorDirect=True)],
+        [stream(sources=[{"name": "{S}X"}]), stream("{S}X", subjects=["x{s}"], sources=[{"name": "{S}"}])],
+        [stream(sources=[{"name": "A", "externalApiPrefix": "$JS.API"}])],
+        [stream(republish={"destination": "again"})],
+        [stream(subjectTransform={"source": "{s}.*", "dest": "a.*"})],
+        [stream(subjects=["{s}.*", "{s}.a"])],
+        [stream(republish={"destination": "{s}.>"})],
+        [stream(), consumer(backoff=["1s", "2s"], maxDeliver=1)],
+        [stream(), consumer(filterSubjects=["{s}.*", "{s}.a"])],
+        [stream(), consumer(heartbeatInterval="1s")],
+        [stream(), consumer(deliverSubject="{s}.out")],
+        [stream(), consumer(deliverSubject="out", ackPolicy=None, maxAckPending=5)],
+        [stream(), consumer(deliverPolicy="lastPerSubject")],
+        [stream(), consumer(priorityPolicy="overflow")],
+        [stream(consumerLimits={"maxAckPending": 5}), consumer(maxAckPending=6)],
+        [stream(retention="workqueue"), consumer(ackPolicy="all")],
+        [stream(retention="workqueue"), consumer("a"), consumer("b")],
+        [stream(maxConsumers=1), consumer("a"), consumer("b")],
+    ],
+)
+def test_dry_run_refuses_what_the_server_refuses(
+    go: Bench, invalid: list[dict[str, Any]], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    body = go.fill(resources(*invalid))
+    refused("js apply --dry-run", CommandError, go.stream, body=body)
+    monkeypatch.setattr(server_rules, "_refuse_first", lambda rules: None)
+    assert re.search(r"\b10\d{3}\b", refusal("js apply", body).what)  # the server's error code
+
+
+def test_a_subject_can_move_to_a_new_stream(go: Bench) -> None:
+    go.make()
+    body = resources(stream("{S}X", subjects=["{s}.a"]), stream(subjects=["{s}.b"]))
+    assert actions(go("js apply", body)) == ["updated", "created"]
+
+
+def test_lists_folders_and_other_kinds(go: Bench, tmp_path: Path) -> None:
+    items = [stream(creds=str(tmp_path / "absent.creds")), {"apiVersion": "v1", "kind": "Secret"}]
+    listing = json.dumps({"apiVersion": "v1", "kind": "List", "items": items})
+    (tmp_path / "b.json").write_text(go.fill(listing), encoding="utf-16")
+    text = go.fill(resources(resource("Account", name="shop"), consumer())) + "---\n"
+    (tmp_path / "a.yaml").write_text(text, encoding="utf-8-sig", newline="\r\n")
+    assert actions(go(f"js apply {tmp_path}")) == ["created", "created", "ignored", "ignored"]
+    refused(f"stream add --config {tmp_path / 'a.yaml'}", CommandError, "2", "apply")
+
+
+def test_resources_of_two_accounts_are_not_merged(go: Bench) -> None:
+    body = go.fill(resources(stream(account="shop"), stream("BANK", account="bank")))
+    refused("js apply", CommandError, "shop", "bank", "--account", body=body)
+    assert actions(go("js apply --account shop", body)) == ["created", "ignored"]
+
+
+def test_terminal_reads_a_pipe(go: Bench) -> None:
+    command = [sys.executable, "-m", "natslab", "nats", "apply", "/dev/stdin", "--json", "-s", go.lab.url]
+    done = subprocess.run(
+        command, input=go.fill(resources(stream())), capture_output=True, text=True, check=True
+    )
+    assert actions(yaml.safe_load(done.stdout)) == ["created"]
+
+
+def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
+    body = resources(stream("AUDIT"))
+    with Foreign(tmp_path) as shop, shop.attach("app"):
+        refused("js apply", CommandError, "--force", body=body)
+        refused("js apply -f", CommandError, "-f", body=body)  # kubectl's flag for a file confirms nothing
+        assert actions(run("js apply --dry-run", body)) == ["created"]
+        assert actions(run("js apply --force", body)) == ["created"]
+        body = resources(stream("KEPT"), stream("HUGE", maxBytes=2**60))
+        refused("js apply --force", CommandError, "KEPT", "HUGE", body=body)
+        assert actions(run("js apply --dry-run", resources(stream("KEPT")))) == ["unchanged"]

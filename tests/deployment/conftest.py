@@ -1,0 +1,34 @@
+import contextlib
+import textwrap
+
+import pytest
+
+from natslab import Lab
+from natslab.servers.config.topology import single
+from natslab.servers.deployment.importer import import_files
+
+
+@pytest.fixture
+def write(tmp_path, monkeypatch):
+    """`write(name, text)` creates a file in the test's working directory, and returns its name."""
+    monkeypatch.chdir(tmp_path)
+
+    def create(name, text):
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(textwrap.dedent(text))
+        return name
+
+    return create
+
+
+@pytest.fixture
+def start():
+    """`start(*files, **options)` starts a lab that stops after the test."""
+    with contextlib.ExitStack() as labs:
+        yield lambda *files, **options: labs.enter_context(Lab.start(files=files, **options))
+
+
+@pytest.fixture
+def read():
+    """`read(*files)` returns the files' topology without starting a server."""
+    return lambda *files, **options: import_files(files, single(), **options)
