@@ -22,7 +22,8 @@ from natslab.session import current_session
 
 GRACE = 10.0  # seconds for a process or thread that is already ending
 #: natslab's event loop, its supervisor and the thread pools of asyncio last as long as the process.
-PERMANENT_THREADS = re.compile(r"natslab|asyncio_\d+|pytest_timeout .*")
+#: So does the thread of aiodns, which aiohttp uses if it is installed (JupyterHub depends on it).
+PERMANENT_THREADS = re.compile(r"natslab|asyncio_\d+|pytest_timeout .*|.*\(_run_safe_shutdown_loop\)")
 PERMANENT_PROCESS = "supervisor_child"
 
 #: Processes and threads that fixtures of the whole session started, such as the browser.

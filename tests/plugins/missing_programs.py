@@ -6,10 +6,13 @@
 import os
 import shutil
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
 import pytest
+
+from natslab.peers import catalogue
 
 NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"
 
@@ -32,11 +35,15 @@ PROGRAMS = {
     ),
     "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
     "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),
-    "node": Program(
-        lambda: shutil.which("node") if NODE_MODULES.is_dir() else None,
+    "typescript": Program(
+        lambda: catalogue.find("node") if NODE_MODULES.is_dir() else None,
         "the TypeScript tests",
         "install Node.js, then run `npm ci` in labextension/",
     ),
+    **{
+        name: Program(partial(catalogue.find, name), f"what uses {peer.description}", peer.installation)
+        for name, peer in catalogue.PEERS.items()
+    },
 }
 
 

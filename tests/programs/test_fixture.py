@@ -82,3 +82,15 @@ def test_failure_is_reported_whatever_state_the_lab_is_in(tmp_path, marker, acti
     if is_saved:
         assert {path.name for path in folder.iterdir()} == {"lab.tape", "lab.html", "server-n1.log"}
         assert (folder / "server-n1.log").read_text()
+
+
+def test_marker_starts_a_lab_from_files_beside_the_test(tmp_path):
+    (tmp_path / "suite").mkdir()
+    (tmp_path / "suite" / "edge.conf").write_text("max_payload: 2KB")
+    (tmp_path / "suite" / "test_edge.py").write_text(
+        "import pytest\n"
+        "@pytest.mark.natslab(files='edge.conf')\n"
+        "def test_limit(nats_lab):\n"
+        "    assert nats_lab.server('edge').report('varz')['max_payload'] == 2048\n"
+    )
+    assert "1 passed" in run_pytest(tmp_path)

@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 import psutil
 import pytest
 
-from natslab import CommandError, Lab, LabError, Timeout
+from natslab import CommandError, LabError, Timeout
 from natslab.servers.programs.output import MAX_KEPT
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
@@ -200,11 +200,6 @@ def test_program_started_elsewhere_gets_an_address_and_can_be_disconnected(nats_
             nats_lab.run(f"natslab {verb} debugger")
     with pytest.raises(LabError, match=str(urlsplit(url).port)):
         nats_lab.program("second", port=urlsplit(url).port)
-
-
-def test_lab_with_tls_refuses_programs():
-    with Lab.start(tls=True) as lab, pytest.raises(LabError, match="TLS"):
-        lab.program("billing")  # no command: the error for a failed connection also mentions TLS
 
 
 def test_program_gets_the_users_umask_and_a_password_that_starts_with_a_letter(nats_lab):

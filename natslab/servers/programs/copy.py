@@ -10,6 +10,7 @@ import signal
 import time
 from typing import Literal
 
+from natslab._util.text import command
 from natslab.clients import records
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import LabError, ServerError
@@ -230,13 +231,18 @@ class Copy:
         self._proxy.statuses.pop(self.label, None)
 
     async def wait_ready(self, timeout: float) -> None:
-        """Wait until it is `ready`. Raises LabError if it exits, or has not connected after `timeout` s."""
+        """Wait until it is `ready`.
+
+        Raises LabError if it exits, if its TLS handshake fails, or if it has not connected after `timeout` s.
+        """
         deadline = time.monotonic() + timeout
         while not self.ready:
             if self.state == "exited":
                 await self._proxy.sync(1.0)  # its last frames may not have been reported yet
                 if not self.finished:
                     raise self.explain_exit()
+            elif not self.status.connected and (error := self.explain_tls_failure()):
+                raise error
             elif time.monotonic() > deadline + (_MAX_IDLE if self.status.connected else 0):
                 raise self.explain_silence(timeout)
             await asyncio.sleep(POLL_INTERVAL)
@@ -248,8 +254,25 @@ class Copy:
         line = self.output.find_error()
         return f" Its output includes: {line}" if line else ""
 
+    def explain_tls_failure(self) -> LabError | None:
+        """Return the error that its last TLS handshake has failed; None if there is no such failure."""
+        status = self.status
+        if not status.tls_error:
+            return None
+        return LabError(
+            f"{self.label} cannot connect, because the proxy's TLS handshake with {status.tls_server} "
+            f"failed: {status.tls_error}.",
+            command(
+                "To give the server a valid certificate, run `%natslab cert issue renewed`, and then: "
+                "%natslab cert rotate renewed",
+                status.tls_server,
+            ),
+        )
+
     def explain_exit(self) -> LabError:
         """Return the error that its process has exited too early."""
+        if error := self.explain_tls_failure():
+            return error
         code = self.exit_code or 0
         ending = f"exited with code {code}" if code >= 0 else f"was ended by signal {-code}"
         when = "after" if self.status.connected else "without"

@@ -14,7 +14,7 @@ from natslab.auth.creds_file import parse_creds
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import may_trace
-from natslab.servers.programs.messages import Identity
+from natslab.servers.programs.messages import Identity, TlsOptions
 
 CommandLike = str | Sequence[str | os.PathLike[str]]
 
@@ -111,4 +111,12 @@ def find_identity(fleet: Fleet, name: str) -> Identity:
         password=login.get("password", ""),
         jwt=jwt,
         seed=seed,
+        tls=_find_tls_options(fleet, login.get("user", name)),
     )
+
+
+def _find_tls_options(fleet: Fleet, user: str) -> TlsOptions | None:
+    """Return the TLS options for a login name, issuing its certificate on first use; None without TLS."""
+    if fleet.certificates is None:
+        return None
+    return TlsOptions(first=fleet.topology.tls_first, **fleet.certificates.login(user)["tls"].files)

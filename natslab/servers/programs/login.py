@@ -8,6 +8,7 @@ import os
 import sys
 from typing import Any
 
+from natslab._util.sockets import sockets_of
 from natslab.servers.programs.messages import Identity
 
 _CREDENTIAL_FIELDS = ("user", "pass", "auth_token", "jwt", "nkey", "sig")
@@ -44,7 +45,7 @@ def _is_open_in_own_process(peer_port: int, own_port: int) -> bool:
     for process in sorted(psutil.process_iter(), key=lambda process: -process.pid):
         with contextlib.suppress(psutil.Error):
             if process.uids().effective == os.geteuid() and any(
-                (connection.laddr, connection.raddr) == ends for connection in process.net_connections("tcp4")
+                (connection.laddr, connection.raddr) == ends for connection in sockets_of(process, "tcp4")
             ):
                 return True
     return False

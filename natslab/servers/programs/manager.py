@@ -7,7 +7,7 @@ import re
 
 from natslab._util.text import command
 from natslab.clients.registry import ClientRegistry
-from natslab.errors import CommandError, LabError
+from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.programs.copy import Copy
 from natslab.servers.programs.launch import Launch
@@ -74,13 +74,8 @@ class Programs:
         return copies
 
     def _check(self, name: str, launch: Launch | None, count: int, port: int) -> None:
-        """Raise CommandError or LabError if a program cannot be added with these arguments."""
+        """Raise CommandError if a program cannot be added with these arguments."""
         check_name(name)
-        if self._fleet.topology.tls:
-            raise LabError(
-                "Programs cannot be added to a lab with TLS, because the proxy must read their messages.",
-                "Start a lab without TLS, or connect the program directly with lab.login.",
-            )
         if name in self.copies:
             remedy = command("Remove it first: %natslab program rm", name)
             raise CommandError(f"This lab already has a program called {name}.", remedy)

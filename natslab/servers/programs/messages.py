@@ -12,6 +12,15 @@ from natslab.clients import records
 T = TypeVar("T")
 
 
+class TlsOptions(msgspec.Struct, frozen=True):
+    """How the proxy connects with TLS: the paths of PEM files, and whether the handshake precedes INFO."""
+
+    ca: str
+    first: bool
+    cert: str = ""
+    key: str = ""
+
+
 class Identity(msgspec.Struct, frozen=True):
     """The lab user that a program logs in as, unless it brings credentials of its own."""
 
@@ -22,6 +31,7 @@ class Identity(msgspec.Struct, frozen=True):
     password: str = ""
     jwt: str = ""
     seed: str = ""
+    tls: TlsOptions | None = None  # None in a lab without TLS
 
 
 class Fault(msgspec.Struct, frozen=True, tag=True):
@@ -64,6 +74,8 @@ class Status(msgspec.Struct, tag=True):
     published: bool = False
     changed: float = 0.0  # its last step of setting up
     error: str = ""  # the server's last -ERR
+    tls_error: str = ""  # why the last TLS handshake failed, unless a login has succeeded since
+    tls_server: str = ""  # the server of that handshake
 
 
 class Step(msgspec.Struct, tag=True):

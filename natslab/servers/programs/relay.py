@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import json
 import select
@@ -16,8 +17,9 @@ from natslab.clients.header_block import find_refused_trace
 from natslab.servers.programs import faults, login
 from natslab.servers.programs.conversation import Meaning, load_object, text
 from natslab.servers.programs.frames import Frame
-from natslab.servers.programs.messages import Fault, Step
+from natslab.servers.programs.messages import Fault, Step, TlsOptions
 from natslab.servers.programs.observer import Observer
+from natslab.servers.programs.tls import TlsLayer
 
 if TYPE_CHECKING:
     from natslab.servers.programs.endpoint import Endpoint
@@ -57,8 +59,8 @@ class _ServerSide(asyncio.Protocol):
 class Relay(asyncio.Protocol):
     """The protocol of a program's connection, which dials `server` or, if that is down, another one.
 
-    It changes only INFO (the addresses), CONNECT (the credentials) and the trace header. Reports are written
-    to the kernel before their frames are passed on, so the kernel has them before their effects.
+    It changes only INFO (the addresses and TLS), CONNECT (the credentials) and the trace header. Reports are
+    written to the kernel before their frames are passed on, so the kernel has them before their effects.
     """
 
     program: asyncio.Transport
@@ -97,10 +99,28 @@ class Relay(asyncio.Protocol):
         for name in sorted(self.shared.running, key=lambda name: name != self._preferred):
             with contextlib.suppress(OSError, KeyError):
                 await asyncio.get_running_loop().create_connection(
-                    lambda: _ServerSide(self), "127.0.0.1", self.shared.ports[name]
+                    functools.partial(self._make_server_side, name), "127.0.0.1", self.shared.ports[name]
                 )
                 return
         self.disconnect("no server is running")
+
+    def _make_server_side(self, server: str) -> asyncio.Protocol:
+        """Return the protocol for a connection to `server`, with a TLS layer if the lab uses TLS."""
+        options = self.endpoint.identity.tls
+        if options is None:
+            return _ServerSide(self)
+        if not self._trusted:  # with verify_and_map, the certificate alone could log another OS user in
+            options = TlsOptions(options.ca, options.first)
+        return TlsLayer(_ServerSide(self), options, functools.partial(self._handle_tls_error, server))
+
+    def _handle_tls_error(self, server: str, reason: str) -> None:
+        """Close the connection. If the handshake failed, report why to the kernel and to the program."""
+        if not (self.closed or self.logged_in):
+            if self._trusted:
+                self.endpoint.status.tls_server, self.endpoint.status.tls_error = server, reason
+                self.endpoint.report_status()
+            self._to_program.append(f"-ERR 'TLS handshake with {server} failed: {reason}'\r\n".encode())
+        self.disconnect(f"TLS failed: {reason}", flush=True)
 
     def attach_server(self, transport: asyncio.Transport) -> None:
         """Start relaying, now that the server has accepted the connection."""
@@ -330,6 +350,7 @@ class Relay(asyncio.Protocol):
             future.set_result(None)
         if not self.logged_in:
             self.logged_in = True
+            self.endpoint.status.tls_error = ""
             self.endpoint.status.connected = self.endpoint.status.connected or time.time()
             self.endpoint.report_status()
         if not self._announced:
@@ -337,11 +358,13 @@ class Relay(asyncio.Protocol):
             self.release()
 
     def _rewrite_info(self, frame: Frame) -> Frame:
-        """Return an INFO that lists the proxy's addresses; the servers' own would let clients bypass it."""
+        """Return an INFO without TLS, and with the proxy's addresses, so that clients cannot bypass it."""
         info: dict[str, Any] = load_object(frame.line[len(b"INFO") :])
         if not self._info:
             self._info = info
             self.observer.server, self.observer.cid = info.get("server_name", ""), info.get("client_id", 0)
+        for field in ("tls_required", "tls_available", "tls_verify"):
+            info.pop(field, None)
         if "connect_urls" in info:
             listed = {url.rpartition(":")[2] for url in info["connect_urls"]}
             info["connect_urls"] = [

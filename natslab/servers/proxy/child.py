@@ -16,6 +16,7 @@ import os
 import time
 from typing import Any
 
+from natslab.servers.proxy.gate import StartGate
 from natslab.servers.proxy.ipc import AB, BA, FrameDecoder, encode_control, encode_message
 from natslab.servers.proxy.relay import Relay
 from natslab.servers.proxy.sampling import WINDOW, Sampler
@@ -153,13 +154,17 @@ class ControlProtocol(asyncio.BufferedProtocol):
     def _handle_request(self, kind: int, link: int, at: float, line: bytes, body: bytes, count: int) -> None:
         """Handle the JSON request in `line`; the other arguments are unused.
 
-        "lay" creates a relay, "dialled" resolves a port request, and "want" sets a relay's prefixes and
-        sampling. "turn" (set the state, in a background task), "sync" and "counts" send a reply.
+        "lay" creates a relay, "gate" a StartGate, "dialled" resolves a port request, and "want" sets a
+        relay's prefixes and sampling. "turn" (set the state, in a background task), "sync" and "counts" send
+        a reply.
         """
         request = json.loads(line)
         request_id, op, link_id = request.pop("id"), request.pop("op"), request.pop("link")
         if op == "lay":
             self._add_relay(link_id, request["names"], request["ports"], request["once"])
+        elif op == "gate":
+            name = request["candidate"]
+            StartGate(name, (relay for relay in self._relays.values() if name in (relay.a, relay.b)))
         elif op == "dialled":
             reply = self._port_requests.get(request["dial"])
             if reply is not None and not reply.done():

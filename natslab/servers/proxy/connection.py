@@ -137,6 +137,8 @@ class ConnectionEnd(asyncio.BufferedProtocol):
             if self._queued_bytes > _MAX_QUEUED:
                 self.pause("waiting")
             self.pump()
+            if self.relay.gate is not None and self.name != self.relay.gate.candidate:
+                self.relay.gate.inspect(self.relay, data)
         if not self.unparsable:
             try:
                 self.framer.feed(data, self.relay.prefixes, self._on_message)
@@ -178,15 +180,17 @@ class ConnectionEnd(asyncio.BufferedProtocol):
     def pump(self) -> None:
         """Forward the queued data that is due, and schedule the rest. A close is forwarded last.
 
-        Forwards nothing while the link is held or cut. Once the queue is empty, resumes reading that a full
-        queue paused, and turns `passthrough` on if the link is open. When both ends are lost, removes the
-        connection from the relay.
+        Forwards nothing while the link is held or cut, or a gate withholds it. Once the queue is empty,
+        resumes reading that a full queue paused, and turns `passthrough` on if the link is open. When both
+        ends are lost, removes the connection from the relay.
         """
         relay, out = self.relay, self.other.transport
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
         if self.passthrough or out is None or relay.state in ("held", "cut", "removed"):
+            return
+        if relay.gate is not None and self.name != relay.gate.candidate:
             return
         if self.other.lost:
             self._queue.clear()

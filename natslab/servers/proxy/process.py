@@ -116,6 +116,15 @@ class ProxyProcess(asyncio.BufferedProtocol):
             prefixes = [prefix.decode() for prefix in link.prefixes]
             self._send(0, "want", self._link_ids[link], want=prefixes, sampled=link.sampled)
 
+    async def add_gate(self, candidate: str) -> None:
+        """Put a `StartGate` on the links of a server that has not started yet. Raises ServerError.
+
+        Does nothing if the proxy is not running.
+        """
+        if self._transport is not None:
+            self._send(0, "gate", 0, candidate=candidate)
+            await self._request("sync")
+
     async def close(self) -> None:
         """Kill the proxy process permanently, which closes all its connections; cancel background tasks."""
         self._closed = True

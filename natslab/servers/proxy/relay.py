@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from typing import Literal, TypeAlias
 
 from natslab.servers.proxy.connection import ConnectionEnd, ProxiedConnection
+from natslab.servers.proxy.gate import StartGate
 from natslab.servers.proxy.port import LOCALHOST, PortListener
 
 State: TypeAlias = Literal["open", "cut", "held", "delayed", "removed"]
@@ -58,6 +59,7 @@ class Relay:
         # Shared, since each read is consumed at once. Without it asyncio allocates 256 kB per read
         # (measured).
         self.buffer = memoryview(bytearray(_READ_SIZE))
+        self.gate: StartGate | None = None  # only while a new cluster forms
         self.connections: set[ProxiedConnection] = set()
         self._find_port = find_port
         self._on_change = on_change
@@ -108,7 +110,8 @@ class Relay:
     async def connect_target(self, connection: ProxiedConnection) -> None:
         """Connect an accepted connection on to its target server, or reset it if that fails.
 
-        With `serialize`, other dials wait until this one has settled, for at most 0.25 s.
+        With `serialize`, other dials wait until this one has settled, for at most 0.25 s after any
+        `gate` has opened.
         """
         try:
             if self._dial_lock is None:
@@ -116,6 +119,8 @@ class Relay:
                 return
             async with self._dial_lock:
                 if await self._try_connect(connection):
+                    if self.gate is not None:
+                        await self.gate.wait()
                     with contextlib.suppress(TimeoutError):
                         async with asyncio.timeout(_HANDSHAKE_TIMEOUT):
                             await connection.settled.wait()

@@ -1,0 +1,1 @@
+"""Peers: the optional programs and libraries that some lessons run beside NATS, such as Go, Helm or Redis."""
