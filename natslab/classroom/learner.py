@@ -69,19 +69,24 @@ class Learner(Member):
         self._votes[bet.id, bet.text] = Vote(bet.id, bet.text, list(bet.guess), time.time())
 
     async def connect(self) -> None:
-        """Start the leafnode, which reconnects to the hub by itself; connect and subscribe. Raises
-        ServerError.
-        """
+        """Connect to the teacher's servers or through a leafnode, and subscribe. Raises NatslabError."""
+        if self._remote:
+            self.client = await self._remote.connect(as_teacher=False)
+        else:
+            await self._connect_through_leafnode()
+        await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
+
+    async def _connect_through_leafnode(self) -> None:
+        """Start the leafnode, which reconnects to the hub by itself, and connect. Raises ServerError."""
         port, password = free_port(), secrets.token_hex(16)
         if not await self._broker.start(broker.leaf_config(self.ticket, port, password)):
             raise ServerError(
                 "The leafnode that connects you to the class did not start.", "Run the command again."
             )
         await self._connect_client(port, password)
-        await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
     async def _join(self) -> None:
-        """Connect, and wait for the teacher. Raises LabError if the code is wrong or no hub answers.
+        """Connect, and wait for the teacher. Raises NatslabError if the code is wrong or no class answers.
 
         It gives up after _JOIN_TIMEOUT.
         """
@@ -93,7 +98,12 @@ class Learner(Member):
         await wait_until(lambda: self.connected or logged(_REFUSED) or logged(_NO_HUB), _JOIN_TIMEOUT)
         if self.connected:
             return
-        address = f"{self.ticket.host}:{self.ticket.port}"
+        address = self.ticket.address
+        if self._remote:
+            raise LabError(
+                f"The server at {address} accepted your code, but the teacher is not connected to it.",
+                "Run the command again when the teacher has opened the class.",
+            )
         if logged(_REFUSED):
             raise LabError(
                 f"The class at {address} rejected your join code.",

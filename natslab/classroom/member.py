@@ -19,6 +19,7 @@ from natslab._util import redaction
 from natslab._util.listeners import Listeners
 from natslab.classroom import protocol, ticket
 from natslab.classroom.broker import USER
+from natslab.classroom.remote import RemoteServers
 from natslab.classroom.ticket import Ticket
 from natslab.loop import loop
 from natslab.servers.process.standalone import StandaloneServer
@@ -37,11 +38,13 @@ class Member(ABC):
         self.ticks: Listeners[[]] = Listeners()
         self.client = Client()
         self._broker = StandaloneServer()
+        self._remote = RemoteServers(own_ticket) if own_ticket.servers else None
         redaction.register_secret(own_ticket.code)
+        redaction.register_secret(own_ticket.seed)
 
     @abstractmethod
     async def connect(self) -> None:
-        """Start the server if needed, connect to it and subscribe."""
+        """Start a local server if needed, connect to it and subscribe."""
 
     @abstractmethod
     async def _tick(self, heartbeat: bool) -> None:

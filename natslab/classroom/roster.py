@@ -1,4 +1,4 @@
-"""The class roster: the learners and their votes, built from their reports and kept only in memory."""
+"""The class roster: the learners and their votes, built from their reports."""
 
 from __future__ import annotations
 
@@ -48,6 +48,7 @@ class Roster:
 
     def __init__(self) -> None:
         self._people: dict[str, Person] = {}
+        self.revision = 0  # increases whenever a name or a vote changes
 
     def add_report(self, report: Report) -> None:
         """Add or update a learner from a report: name, time, fault outcome and any newer votes.
@@ -55,20 +56,45 @@ class Roster:
         One who leaves is removed with all votes, so cannot vote twice.
         """
         if report.left:
-            self._people.pop(report.learner, None)
+            self.revision += self._people.pop(report.learner, None) is not None
             return
-        person = self._people.setdefault(report.learner, Person(report.name, report.joined))
-        person.name = report.name
+        person = self._people.get(report.learner)
+        if person is None or person.name != report.name:
+            # They go to the end, so that a name stays with the learner who had it first.
+            person = self._people.pop(report.learner, Person(report.name, report.joined))
+            person.name, self._people[report.learner] = report.name, person
+            self.revision += 1
         person.kernels[report.kernel] = time.monotonic(), report.outcome
         for vote in report.votes:
             key = vote.bet, vote.question
-            if vote.at >= person.votes.get(key, vote).at:
+            earlier = person.votes.get(key)
+            if earlier is None or (vote != earlier and vote.at >= earlier.at):
                 person.votes[key] = vote
+                self.revision += 1
+
+    def to_reports(self) -> list[Report]:
+        """Return one report for each learner, with the name and all votes."""
+        return [
+            Report(learner, "", person.name, person.joined, list(person.votes.values()))
+            for learner, person in self._people.items()
+        ]
+
+    def restore(self, reports: list[Report]) -> None:
+        """Replace all names and votes with the result of `to_reports`. Learners who are present stay so."""
+        self._people = {
+            report.learner: Person(
+                report.name,
+                report.joined,
+                known.kernels if (known := self._people.get(report.learner)) else {},
+                {(vote.bet, vote.question): vote for vote in report.votes},
+            )
+            for report in reports
+        }
 
     def people(self) -> dict[str, Person]:
         """Return the learners by name, in the order of joining; a duplicate name becomes "NAME (2)"."""
         named: dict[str, Person] = {}
-        for person in sorted(self._people.values(), key=lambda learner: learner.joined):
+        for person in list(self._people.values()):
             name, number = person.name, 1
             while name in named:
                 number += 1

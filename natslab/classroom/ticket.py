@@ -20,7 +20,10 @@ LIFETIME = 12 * 3600  # seconds
 
 
 class Ticket(msgspec.Struct, frozen=True):
-    """The hub's leafnode address, the class's password (`code`), and this member's identity."""
+    """Where a class is, its password (`code`), and this member's identity.
+
+    A class is either on a hub, whose leafnode address is `host` and `port`, or on the URLs in `servers`.
+    """
 
     host: str
     port: int
@@ -29,6 +32,19 @@ class Ticket(msgspec.Struct, frozen=True):
     issued: float
     name: str = ""  # of a learner
     teacher_port: int = 0  # the hub's port for clients; only the teacher has it
+    servers: str = ""  # separated by commas
+    ca: str = ""  # the absolute path of the CA to trust instead of the system's
+    seed: str = ""  # the nkey seed for `servers`; only the teacher has it
+
+    @property
+    def is_teacher(self) -> bool:
+        """Whether this is the teacher's ticket."""
+        return bool(self.teacher_port or self.seed)
+
+    @property
+    def address(self) -> str:
+        """The address of the class, as learners pass it to `class join`."""
+        return self.servers or f"{self.host}:{self.port}"
 
 
 def ticket_path() -> Path:
@@ -37,12 +53,20 @@ def ticket_path() -> Path:
     return home / "natslab" / "classes" / f"{hashlib.sha256(os.getcwdb()).hexdigest()[:16]}.json"
 
 
+def roster_path(path: Path) -> Path:
+    """Return the path of the saved roster that belongs to the ticket at `path`."""
+    return path.with_suffix(".roster")
+
+
 def read(path: Path) -> Ticket | None:
-    """Return the ticket in a file; None if it is missing or invalid. An expired one is deleted."""
+    """Return the ticket in a file; None if it is missing or invalid. An expired one is deleted, and so is
+    its roster.
+    """
     try:
         ticket = msgspec.json.decode(path.read_bytes(), type=Ticket)
         if time.time() - ticket.issued < LIFETIME:
             return ticket
+        roster_path(path).unlink(missing_ok=True)
         path.unlink()
     except (OSError, ValueError, msgspec.DecodeError, RecursionError):
         pass

@@ -10,13 +10,18 @@ import pytest
 from jupyter_client.manager import start_new_kernel
 
 from natslab import Lab
+from natslab.classroom.protocol import FROM_LEARNERS, Report, Vote
+from natslab.classroom.ticket import ticket_path
+from natslab.commands.learning import attendance
 from natslab.errors import LabError
+from natslab.loop import run
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import go, until
 from tests.manual import ROOT
 
 PAGE = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
-SECTION = PAGE.partition("## A live class")[2].partition("\n## ")[0]
+SECTION = PAGE.partition("## A live class")[2].partition("\n#")[0]
+PRESENT = "sum(person.is_present for person in room.member.roster.people().values())"
 
 
 @pytest.fixture
@@ -51,6 +56,11 @@ def test_documented_class_survives_lab_and_kernel_restarts(kernel, forward, tmp_
     go("natslab predict page", "How many?").say("5")
     with pytest.raises(LabError, match="Only the teacher"):
         go(lines["close"])
+    # This learner's kernel ends after the vote, so only the saved roster can bring the vote back.
+    roster = until(lambda: next(ticket_path().parent.glob("*.roster"), None))
+    gone = Report("gone", "kernel", "last row", 0.0, [Vote("page", "How many?", ["1"], 0.0)])
+    learner = attendance.current_member()
+    until(lambda: run(learner._send(FROM_LEARNERS, gone)) or "last row" in roster.read_text())
 
     manager.restart_kernel(now=True)
     client.wait_for_ready(60)
@@ -61,13 +71,16 @@ def test_documented_class_survives_lab_and_kernel_restarts(kernel, forward, tmp_
     teacher(f"%natslab up\n{lines.pop('show')}\n%natslab down\n%natslab up")
     card = go(lines.pop("follow"))
     until(lambda: 'data-view="topology"' in card.html(True))
-    until(lambda: teacher("room = %natslab class status", "len(room.member.roster.people())") == "1")
+    until(lambda: teacher("room = %natslab class status", PRESENT) == "1")
     with Lab.up(servers=3) as lab:
         teacher(lines.pop("push"))
         until(lambda: lab.servers["n2"].state == "down")
     teacher(lines.pop("save"))
     saved = json.loads((tmp_path / "teacher" / "votes.json").read_text())
-    assert saved["votes"] == {"first row": [{"bet": "page", "question": "How many?", "said": ["5"]}]}
+    assert saved["votes"] == {
+        name: [{"bet": "page", "question": "How many?", "said": [answer]}]
+        for name, answer in (("first row", "5"), ("last row", "1"))
+    }
     go(lines.pop("leave"))
     teacher(lines.pop("close"))
     assert not lines and not list(card.member.path.parent.iterdir())

@@ -75,6 +75,6 @@ def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
     from natslab.classroom.learner import Learner
     from natslab.classroom.teacher import Teacher
 
-    if own_ticket.teacher_port:
+    if own_ticket.is_teacher:
         return Teacher(path, own_ticket)
     return Learner(path, own_ticket, lambda line: parse(line, python=False).run())

@@ -13,6 +13,11 @@ from natslab.session import current_session
 if TYPE_CHECKING:
     from natslab.playback.card import CardWidget
 
+#: An asterisk after a letter, digit or dot starts nothing: it belongs to a subject or to arithmetic.
+_INLINE_MARKUP = re.compile(
+    r"`(?P<code>[^`]+)`|(?<![\w.*])(?P<stars>\*\*?)(?![\s.])(?P<text>(?:`[^`]+`|[^*`])+)(?<!\s)(?P=stars)"
+)
+
 
 class Card(Result):
     """A result shown as a widget, with buttons that make a choice or run a command.
@@ -76,14 +81,16 @@ class Card(Result):
 
 
 def inline_markdown(text: str) -> str:
-    """Return the text as escaped HTML, with only Markdown's `code` and *emphasis* converted."""
-    parts = re.split(r"(`[^`]+`|\*[^*\s](?:[^*]*[^*\s])?\*)", text)
-    return "".join(
-        f"<code>{html.escape(part[1:-1])}</code>" if part[:1] == "`" and part[1:]
-        else f"<em>{html.escape(part[1:-1])}</em>" if part[:1] == "*" and len(part) > 2
-        else html.escape(part)
-        for part in parts
-    )  # fmt: skip
+    """Return the text as escaped HTML, with only Markdown's `code`, *emphasis* and **bold** converted."""
+    return _INLINE_MARKUP.sub(_convert_markup, html.escape(text))
+
+
+def _convert_markup(match: re.Match[str]) -> str:
+    """Return the HTML element for a match of `_INLINE_MARKUP`."""
+    if match["code"]:
+        return f"<code>{match['code']}</code>"
+    tag = "strong" if match["stars"] == "**" else "em"
+    return f"<{tag}>{_INLINE_MARKUP.sub(_convert_markup, match['text'])}</{tag}>"
 
 
 def heading_html(title: str, subtitle: str = "") -> str:

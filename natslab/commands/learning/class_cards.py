@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import re
+import shlex
 from html import escape
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.text import pluralize
@@ -35,7 +37,8 @@ class ClassCard(Card):
     def line(self) -> str:
         """The `%natslab class join` command for learners, with the address and the code."""
         ticket = self.member.ticket
-        return f"%natslab class join {ticket.host}:{ticket.port} {ticket.code} {NAME_PLACEHOLDER}"
+        trust = f"--tlsca {shlex.quote(Path(ticket.ca).name)} " if ticket.ca else ""
+        return f"%natslab class join {ticket.address} {ticket.code} {trust}{NAME_PLACEHOLDER}"
 
     def text(self) -> str:
         """Return a fixed description for the teacher or the learner, without the code or any names."""
@@ -70,12 +73,14 @@ class ClassCard(Card):
         people = teacher.roster.people()
         present = [name for name, person in people.items() if person.is_present]
         absent = [name for name in people if name not in present]
-        state = pluralize(len(present), "learner") if teacher.client.is_connected else "waiting for its hub"
+        state = pluralize(len(present), "learner") if teacher.client.is_connected else "connecting"
+        error = teacher.roster_file.error
         return (
             f'{heading_html("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'
             + (f"<p>{_names_html(present)}</p>" if present else "")
             + (f'<p class="nl-soft">Away: {_names_html(absent)}</p>' if absent else "")
+            + (f"<p>The votes cannot be stored ({escape(error)}), so keep this kernel.</p>" if error else "")
         )
 
     def _learner_html(self, learner: Learner) -> str:

@@ -1,4 +1,4 @@
-"""`%natslab class`: a live class, with the teacher as the hub and learners as its leafnodes."""
+"""`%natslab class`: a live class, on this machine or on a server that the teacher provides."""
 
 from __future__ import annotations
 
@@ -15,14 +15,17 @@ import msgspec
 from natslab._util.files import rewriting
 from natslab._util.text import join_names, pluralize
 from natslab.classroom import ticket
+from natslab.classroom.credentials import class_code
 from natslab.classroom.protocol import FAULTS, MAX_NAME_LENGTH, Fault
+from natslab.classroom.remote import parse_servers
 from natslab.classroom.teacher import Teacher
 from natslab.classroom.ticket import Ticket
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import Number, flag, require_force, switch
+from natslab.commands.common.flags import FILE, Number, flag, multi_flag, require_force, switch
+from natslab.commands.common.locations import read_file
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.learning import attendance
+from natslab.commands.learning import attendance, class_server
 from natslab.commands.learning.class_cards import NAME_PLACEHOLDER, ClassCard
 from natslab.commands.run import parse
 from natslab.drawing.scene import Scene
@@ -38,7 +41,7 @@ CLASS = NATSLAB.group(
     "labs.",
 )
 
-_CODE_ALPHABET = "abcdefghjkmnpqrstuvwxyz23456789"  # without those that look alike on a projector
+_TLSCA = flag("--tlsca", type=FILE, help="the CA of the server's certificate, unless it is a public one")
 _COPY_HINT = "Copy the join command from the teacher's notebook, and put your name at the end."
 
 
@@ -48,38 +51,122 @@ _COPY_HINT = "Copy the join command from the teacher's notebook, and put your na
     type=Number(1024, 65535),
     help="the port on 127.0.0.1 that learners connect to (default: any free port)",
 )
-def open_(context: Context, port: int | None) -> ClassCard:
-    """Open a class for the notebooks in this folder, and show the command that learners use to join."""
+@flag("--server", "-s", metavar="URL", help="hold the class on these servers (comma-separated)")
+@flag("--nkey", type=FILE, help="the teacher's key for --server (default: the one from `class config`)")
+@_TLSCA
+def open_(
+    context: Context, port: int | None, server: str | None, nkey: Path | None, tlsca: Path | None
+) -> ClassCard:
+    """Open a class for the notebooks in this folder, and show the command that learners use to join.
+
+    By default, the class runs on 127.0.0.1. For learners on other machines or on Binder, set up a server with
+    `class config`, and pass its URL with --server.
+    """
+    if server is not None and port is not None:
+        raise CommandError("--port cannot be combined with --server.", "Put the port in the server's URL.")
+    if server is None and (nkey or tlsca):
+        raise CommandError("--nkey and --tlsca apply only to your own server.", "Add --server URL.")
+    servers = "" if server is None else _normalize_urls(server)
     if attendance.current_member() is not None:
         teacher = _require_teacher()
-        if port not in (None, teacher.ticket.port):
+        if port not in (None, teacher.ticket.port) or servers not in ("", teacher.ticket.servers):
             raise LabError(
-                "The class is already open on another port.", "To close it, run: %natslab class close"
+                f"The class is already open on another {'server' if servers else 'port'}.",
+                "To close it, run: %natslab class close",
+            )
+        if nkey and class_server.read_teacher_seed(nkey) != teacher.ticket.seed:
+            raise LabError(
+                "The class is already open with another key.", "To close it, run: %natslab class close"
             )
         return ClassCard(teacher)
-    code = "-".join("".join(secrets.choice(_CODE_ALPHABET) for _ in range(4)) for _ in range(3))
-    password = secrets.token_hex(16)
-    new_ticket = Ticket(
-        "127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port()
-    )
+    if servers:
+        seed = class_server.read_teacher_seed(nkey)
+        new_ticket = Ticket(
+            "", 0, class_code(seed), "", time.time(), servers=servers, ca=_locate_ca(tlsca), seed=seed
+        )
+    else:
+        password = secrets.token_hex(16)
+        code = class_code(password)
+        new_ticket = Ticket(
+            "127.0.0.1", port or free_port(), code, password, time.time(), teacher_port=free_port()
+        )
     return ClassCard(attendance.enter(new_ticket))
+
+
+def _normalize_urls(urls: str) -> str:
+    """Return a list of server URLs, each with its scheme and port. Raises NatslabError."""
+    return ",".join(address.url for address in parse_servers(urls))
+
+
+def _locate_ca(path: Path | None) -> str:
+    """Return the absolute path of a CA's file; "" for None. Raises NatslabError if it cannot be read."""
+    if path is None:
+        return ""
+    read_file(path)
+    return str(path.absolute())
+
+
+@CLASS.verb(
+    "config", example="%natslab class config class-server --server wss://nats.example.org", records=""
+)
+@click.argument("folder", type=FILE)
+@flag(
+    "--server",
+    "-s",
+    metavar="URL",
+    required=True,
+    help="the wss:// or tls:// URL at which learners will reach the server; several (comma-separated) form a "
+    "cluster",
+)
+@flag("--tlscert", metavar="PATH", help="the path of the server's certificate, on the server")
+@flag("--tlskey", metavar="PATH", help="the path of that certificate's private key, on the server")
+@multi_flag(
+    "--cluster-port", type=Number(1, 65535), help="the route port of all servers or of each (default: 6222)"
+)
+@flag("--nkey", type=FILE, help="the teacher's key, which is created if it does not exist")
+@switch("--force", "-f", help="replace existing files in the folder")
+def config(
+    context: Context,
+    folder: Path,
+    server: str,
+    tlscert: str | None,
+    tlskey: str | None,
+    cluster_port: tuple[int, ...],
+    nkey: Path | None,
+    force: bool,
+) -> Text:
+    """Write the nats-server configuration for a class across machines. No server is started.
+
+    The server requires TLS, and learners can only report to the teacher and receive the teacher's messages.
+    Without --tlscert, natslab issues a certificate for one year from a new CA, which learners must be given.
+    """
+    if bool(tlscert) != bool(tlskey):
+        raise CommandError("--tlscert and --tlskey belong together.", "Pass both, or neither.")
+    certificate = (tlscert, tlskey) if tlscert and tlskey else None
+    return class_server.write_configuration(folder, server, nkey, cluster_port, certificate, force)
 
 
 @CLASS.verb("join", example="%natslab class join 127.0.0.1:7422 CODE YOUR-NAME", records="")
 @click.argument("address")
 @click.argument("code")
 @click.argument("name", nargs=-1)
-def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> ClassCard:
+@_TLSCA
+def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca: Path | None) -> ClassCard:
     """Join a live class from all the notebooks in this folder.
 
     The teacher sees your name and votes, and can inject faults into your lab.
     """
     full_name, code = " ".join(" ".join(name).split()), code.lower()
+    host, port, servers = "", 0, ""
     match = re.fullmatch(r"([A-Za-z0-9.-]+|\[[0-9A-Fa-f:]+\]):([0-9]{1,5})", address)
-    if match is None or not 0 < int(match[2]) < 65536:
-        raise CommandError(
-            "The first argument must be the class address, in the format HOST:PORT.", _COPY_HINT
-        )
+    if "://" in address:
+        servers = _normalize_urls(address)
+    elif match is None or not 0 < int(match[2]) < 65536:
+        raise CommandError("The first argument must be the class address: a URL, or HOST:PORT.", _COPY_HINT)
+    elif tlsca:
+        raise CommandError("--tlsca applies only to a wss:// or tls:// URL.", _COPY_HINT)
+    else:
+        host, port = match[1], int(match[2])
     if not re.fullmatch(r"[a-z0-9]{4}(-[a-z0-9]{4}){2}", code):
         raise CommandError(
             "The class code is invalid: it must be three groups of four characters, separated by hyphens.",
@@ -97,13 +184,15 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...]) -> Cl
             "You cannot join a class from this folder, because you are already hosting one here.",
             "Join from a notebook in another folder.",
         )
-    new_ticket = Ticket(match[1], int(match[2]), code, secrets.token_hex(16), time.time(), full_name)
+    new_ticket = Ticket(
+        host, port, code, secrets.token_hex(16), time.time(), full_name, servers=servers, ca=_locate_ca(tlsca)
+    )
     # the same learner, who must not get a second vote
     if member is not None and member.ticket.code == code:
         new_ticket = msgspec.structs.replace(
             new_ticket, secret=member.ticket.secret, issued=member.ticket.issued
         )
-        if (new_ticket.host, new_ticket.port) == (member.ticket.host, member.ticket.port):
+        if (new_ticket.address, new_ticket.ca) == (member.ticket.address, member.ticket.ca):
             ticket.write(member.path, new_ticket)
             return ClassCard(member)
     return ClassCard(attendance.enter(new_ticket))
@@ -183,9 +272,14 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
 @switch("--force", "-f", help="overwrite the file if it exists")
 def save(context: Context, file: str, force: bool) -> Text:
     """Write the learners' names and votes to a JSON file."""
+    teacher, warnings = _require_teacher(), []
+    try:
+        run(teacher.people())
+    except LabError as e:  # the votes must not be lost with the server
+        warnings.append(f"{e.what} Votes that were cast since the connection was lost are missing.")
     votes = {
         name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
-        for name, person in run(_require_teacher().people()).items()
+        for name, person in teacher.roster.people().items()
     }
     try:
         path = Path(file).expanduser()
@@ -194,7 +288,9 @@ def save(context: Context, file: str, force: bool) -> Text:
             out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
     except OSError as e:
         raise LabError(f"Could not write to {file}: {e.strerror}.", "Choose another path.") from None
-    return Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
+    result = Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
+    result.warn(*warnings)
+    return result
 
 
 @CLASS.verb("leave", example="%natslab class leave", records="")
