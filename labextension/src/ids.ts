@@ -6,6 +6,8 @@ export const COMMANDS = {
   panel: 'natslab:open',
   lessons: 'natslab:open-lessons',
   resume: 'natslab:resume',
+  download: 'natslab:download-work',
+  restore: 'natslab:restore-work',
   newLab: 'natslab:new-lab',
   newCluster: 'natslab:new-cluster',
   up: 'natslab:up',

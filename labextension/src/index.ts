@@ -8,6 +8,7 @@ import { resumePlugin } from './resume/plugin';
 import { startPlugin } from './start';
 import { statusPlugin } from './status';
 import { stillPlugin } from './still';
+import { workPlugin } from './work/plugin';
 import { workbenchPlugin } from './workbench';
 
-export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, resumePlugin];
+export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, resumePlugin, workPlugin];

@@ -53,9 +53,9 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
       }
     });
 
-    /** Create an untitled Python notebook with these code cells in the folder `cwd`, and open it. */
+    /** Create an untitled Python notebook with these code cells in the folder `cwd` or else beside the lessons, and open it. */
     const createNotebook = async (cells: string[], cwd: unknown): Promise<void> => {
-      const path = typeof cwd === 'string' ? cwd : '';
+      const path = typeof cwd === 'string' ? cwd : await lessons.refresh().then(() => lessons.folder ?? '');
       const { contents, kernelspecs } = serviceManager;
       await kernelspecs.ready;
       const model = await contents.newUntitled({ path, type: 'notebook' });

@@ -14,6 +14,7 @@ from natslab import __version__
 from natslab._util.escaping import escape_controls, escape_line
 from natslab.authoring import commands as authoring
 from natslab.cli import lazy_imports
+from natslab.cli.work import work
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
 if TYPE_CHECKING:
@@ -96,7 +97,10 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     import subprocess
     import tempfile
 
+    from jupyter_core.paths import jupyter_runtime_dir
+
     from natslab._util.files import write_atomic
+    from natslab.authoring.kernels import jupyter_server_config
     from natslab.learning import outline
     from natslab.learning.lessons import lay_out, shipped
 
@@ -118,6 +122,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         defaults = Path(config) / "labconfig" / "default_setting_overrides.json"
         defaults.parent.mkdir()
         write_atomic(defaults, json.dumps(_SETTINGS))
+        server_config = jupyter_server_config(Path(jupyter_runtime_dir()))
+        write_atomic(Path(config) / "jupyter_server_config.json", json.dumps(server_config))
         path = os.pathsep.join(p for p in (config, os.environ.get("JUPYTER_CONFIG_PATH", "")) if p)
         process = subprocess.Popen(
             [*command, *jupyter], cwd=folder, env={**os.environ, "JUPYTER_CONFIG_PATH": path}
@@ -131,6 +137,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
 
 for _command in authoring.COMMANDS:
     main.add_command(_command)
+main.add_command(work)
 
 
 # --- run -----------------------------------------------------------------------------------------
@@ -253,7 +260,7 @@ def test(
 def progress(folders: tuple[Path, ...]) -> None:
     """Show each learner's progress on predictions and tasks, and the questions on which learners disagreed.
 
-    Pass one folder of lessons per learner.
+    Pass one folder of lessons per learner, or the zip files from "Download my work".
     """
     from natslab.commands.common.results import one_line
     from natslab.commands.learning.roster_report import format_report

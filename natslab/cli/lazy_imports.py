@@ -1,4 +1,4 @@
-"""Import `nats.js` and aiohttp lazily to speed up CLI startup."""
+"""Import `nats.js` lazily to speed up CLI startup."""
 
 from __future__ import annotations
 
@@ -8,9 +8,9 @@ from importlib.machinery import ModuleSpec, PathFinder
 from importlib.util import LazyLoader
 from types import ModuleType
 
-#: nats-py imports these at once. `nats.js` takes as long as the rest of it, and natslab's commands have their
-#: own JetStream client. aiohttp, if installed for WebSocket, takes longer still.
-LAZY_MODULES = {"nats.js", "aiohttp", "multidict"}
+#: nats-py imports `nats.js` at once. It takes as long as the rest of nats-py, and natslab's commands have
+#: their own JetStream client. For aiohttp, see `natslab._util.lazy_aiohttp`.
+LAZY_MODULES = {"nats.js"}
 
 
 class LazyFinder:

@@ -5,8 +5,9 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import json
+import os
 import re
-from collections.abc import Mapping
+from collections.abc import Container, Mapping
 from pathlib import Path
 from typing import Any
 
@@ -217,8 +218,8 @@ def stage_copies(
             continue
         # A truncated copy holds nothing that a complete one lacks.
         if content is not None and not (fresh and fresh.startswith(content) and _is_damaged(content)):
-            digest = _digest(content)
-            if fresh is not None and digest == _digest(fresh):
+            digest = digest_notebook(content)
+            if fresh is not None and digest == digest_notebook(fresh):
                 copied[name] = digest
                 continue
             if copied.get(name) not in (digest, hashlib.sha256(content).hexdigest()):
@@ -230,7 +231,7 @@ def stage_copies(
                 continue
         if fresh is not None:
             batch.write(target, fresh)
-            copied[name] = _digest(fresh)
+            copied[name] = digest_notebook(fresh)
         elif content is not None:
             batch.remove(target)
             copied.pop(name, None)
@@ -262,11 +263,13 @@ def reset_lesson(target: Path) -> Path | None:
     try:
         with writing_together() as batch:
             if target.exists() and (content := _read_content(target)) != fresh:
-                backup = _backup_path(target)
+                backup = backup_path(target)
                 batch.write(backup, content)
             batch.write(target, fresh)
             _write_manifest(
-                batch, target.parent, {**_read_manifest(target.parent, []), target.name: _digest(fresh)}
+                batch,
+                target.parent,
+                {**_read_manifest(target.parent, []), target.name: digest_notebook(fresh)},
             )
     except OSError as e:
         raise CommandError(
@@ -275,12 +278,28 @@ def reset_lesson(target: Path) -> Path | None:
     return backup
 
 
-def _backup_path(target: Path) -> Path:
-    """Return the first unused path `mine-N-<name>` beside `target`."""
+def backup_path(target: Path, reserved: Container[Path] = ()) -> Path:
+    """Return the first path `mine-N-<name>` beside `target` that is neither in use nor `reserved`."""
     number = 1
-    while (backup := target.with_name(f"{BACKUP_PREFIX}-{number}-{target.name}")).exists():
+    while True:
+        backup = target.with_name(f"{BACKUP_PREFIX}-{number}-{target.name}")
+        if backup not in reserved and not os.path.lexists(backup):
+            return backup
         number += 1
-    return backup
+
+
+def is_untouched(folder: Path, name: str, content: bytes) -> bool:
+    """Return whether the file `name` in `folder`, with this content, holds no work of the learner.
+
+    That is a lesson's copy that was neither changed nor run, or a file that is shipped with the lessons.
+    """
+    with contextlib.suppress(OSError, ValueError):
+        if (shipped() / name).is_file() and read_bytes(shipped() / name) == content:
+            return True
+        if course.LESSON_NAME.fullmatch(name) and not notebook_file.cells_run(notebook_file.parse(content)):
+            digests = digest_notebook(content), hashlib.sha256(content).hexdigest()
+            return _read_manifest(folder, []).get(name) in digests
+    return False
 
 
 def _read_content(path: Path) -> bytes:
@@ -325,7 +344,7 @@ def _write_manifest(batch: Batch, folder: Path, copied: dict[str, str]) -> None:
     batch.write(folder / MANIFEST, json.dumps(copied, indent=1, sort_keys=True))
 
 
-def _digest(content: bytes) -> str:
+def digest_notebook(content: bytes) -> str:
     """Return the hex SHA-256 of a notebook's cells and outputs; of the raw bytes if it cannot be parsed.
 
     The rest is ignored because JupyterLab rewrites an open notebook. Earlier releases hashed the whole file.

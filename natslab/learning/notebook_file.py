@@ -68,3 +68,9 @@ def tags_of(cell: dict[str, Any]) -> list[str]:
     """Return the tags of a cell; [] if it has none."""
     tags = cell.get("metadata", {}).get("tags", [])
     return tags if isinstance(tags, list) else []
+
+
+def cells_run(notebook: dict[str, Any]) -> list[str]:
+    """Return the ids of the cells that the workbench recorded as run; their outputs may be cleared."""
+    ran = notebook["metadata"].get("natslab", {}).get("ran")
+    return [id for id in ran if isinstance(id, str)] if isinstance(ran, list) else []

@@ -6,8 +6,9 @@ import json
 import os
 import re
 import time
+from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 from typing import Any, Literal
 
@@ -30,6 +31,7 @@ FILE = "natslab-progress.jsonl"
 FORMAT = 1
 MAX_SIZE = 4 * MB
 
+_HEADER = json.dumps({"kind": "progress", "format": FORMAT})
 _CONTENT = re.compile(r"[^\s\ufeff].*")  # a line without its indentation
 
 Standing = Literal["sure", "shaky", "new"]
@@ -71,18 +73,36 @@ def append_record(folder: Path, record: Record) -> str:
     A new file gets a header, and a record without a time is written with the current one.
     """
     path = folder / FILE
-    fields = {k: v for k, v in vars(record).items() if v not in ("", [])} | {
-        "t": round(record.t or time.time(), 3)
-    }
     try:
         read_records(folder)
-        header = json.dumps({"kind": "progress", "format": FORMAT})
-        append_line(path, json.dumps(fields, ensure_ascii=False), header)
+        append_line(path, _format_record(replace(record, t=round(record.t or time.time(), 3))), _HEADER)
     except CommandError as e:
         return f"Your progress was not saved: {e}"
     except OSError as e:
         return f"Your progress was not saved, because {path} cannot be written: {e.strerror}."
     return ""
+
+
+def _format_record(record: Record) -> str:
+    """Return a record's line of JSON, without its empty fields."""
+    return json.dumps({k: v for k, v in asdict(record).items() if v not in ("", [])}, ensure_ascii=False)
+
+
+def format_records(records: list[Record]) -> str:
+    """Return the text of a progress file that has these records."""
+    return "".join(f"{line}\n" for line in [_HEADER, *map(_format_record, records)])
+
+
+def merge_records(records: list[Record], others: list[Record]) -> list[Record]:
+    """Return `records` and those of `others` that they lack, oldest first."""
+    unmatched = Counter(map(_format_record, records))
+    merged = list(records)
+    for record in others:
+        line = _format_record(record)
+        unmatched[line] -= 1
+        if unmatched[line] < 0:
+            merged.append(record)
+    return sorted(merged, key=lambda record: record.t)
 
 
 def read_records(folder: Path, problems: list[str] | None = None) -> list[Record]:
@@ -93,7 +113,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
     """
     path = folder / FILE
     try:
-        text = decode_text(read_bytes(path, MAX_SIZE), "replace")
+        content = read_bytes(path, MAX_SIZE)
     except FileNotFoundError:
         return []
     except OSError as e:
@@ -104,13 +124,20 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
         raise CommandError(
             f"{path} cannot be read: {e}.", "Remove the file, or restore it from a backup."
         ) from None
+    return parse_records(content, str(path), problems)
+
+
+def parse_records(content: bytes, label: str, problems: list[str] | None = None) -> list[Record]:
+    """Return the records in a progress file's content, like `read_records`. Messages call it `label`."""
+    if len(content) > MAX_SIZE:
+        raise CommandError(f"{label} is larger than {MAX_SIZE // MB} MB.", "Remove the file.")
     records = []
     damaged: list[int] = []
-    for number, fields in _json_objects(text):
+    for number, fields in _json_objects(decode_text(content, "replace")):
         if fields.get("kind") == "progress" and isinstance(fields.get("format"), int):
             if fields["format"] > FORMAT:
                 raise CommandError(
-                    f"{path} was written by a newer version of natslab (format {fields['format']}).",
+                    f"{label} was written by a newer version of natslab (format {fields['format']}).",
                     "To upgrade natslab, run: pip install --upgrade natslab",
                 )
         elif (record := _parse_record(fields)) is not None:
@@ -121,7 +148,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
             break
     if damaged and problems is not None:
         rest = ", and everything after that" if len(damaged) == MAX_DAMAGED_LINES else ""
-        problems.append(f"{path} is damaged; skipped: {describe_lines(sorted(set(damaged)))}{rest}.")
+        problems.append(f"{label} is damaged; skipped: {describe_lines(sorted(set(damaged)))}{rest}.")
     return records
 
 

@@ -1,4 +1,4 @@
-"""The progress of several learners, read from the notebooks and progress files in their folders."""
+"""The progress of several learners, read from the notebooks and progress files in their folders or zips."""
 
 from __future__ import annotations
 
@@ -9,10 +9,12 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 from pathlib import Path
+from typing import Any
 
+from natslab._util.files import read_bytes
 from natslab._util.text import natural_key
 from natslab.errors import CommandError
-from natslab.learning import editions, notebook_file, progress
+from natslab.learning import editions, notebook_file, progress, work_archive
 
 _MIN_BREAK = 20 * 60  # seconds between two answers that count as a break
 
@@ -97,7 +99,7 @@ class Roster:
 def read_roster(folders: Sequence[Path]) -> Roster:
     """Return the roster of these learners' folders, or of the learners' folders inside them.
 
-    Raises CommandError if there are none.
+    A zip file from "Download my work" counts as a learner's folder. Raises CommandError if there are none.
     """
     roster, all_homes = Roster(), set()
     for folder in folders:
@@ -110,12 +112,22 @@ def read_roster(folders: Sequence[Path]) -> Roster:
             roster.unread[0], "Specify the learners' folders, for example: natslab progress class/*"
         )
     for home in sorted(all_homes, key=lambda home: natural_key(str(home))):
-        roster.learners[_learner_name(home, all_homes)] = _read_work(home, roster.unread, roster.partly_read)
+        name = _learner_name(home, all_homes)
+        try:
+            files = work_archive.read_work(home, []) if _is_download(home) else None
+        except CommandError as e:
+            roster.unread.append(e.what)
+            continue
+        if files is not None and not any(path == home.with_suffix("") for path in all_homes):
+            name = name.removesuffix(home.suffix)
+        roster.learners[name] = _read_work(home, files, roster.unread, roster.partly_read)
     return roster
 
 
 def _find_homes(folder: Path, depth: int) -> list[Path]:
     """Return the learners' folders in `folder`, up to `depth` levels down: those with progress or lessons."""
+    if _is_download(folder):
+        return [folder]
     try:
         entries = [entry for entry in folder.iterdir() if not entry.name.startswith(".")]
     except OSError:
@@ -123,7 +135,14 @@ def _find_homes(folder: Path, depth: int) -> list[Path]:
     below = [home for entry in entries for home in _find_homes(entry, depth - 1)] if depth else []
     if folder / progress.FILE in entries:
         return [folder, *(home for home in below if (home / progress.FILE).exists())]
-    return below or ([folder] if any(re.match(r"\d\d-.*\.ipynb$", entry.name) for entry in entries) else [])
+    if any(re.match(r"\d\d-.*\.ipynb$", entry.name) for entry in entries):
+        return [home for home in below if not _is_download(home)] or [folder]
+    return below
+
+
+def _is_download(path: Path) -> bool:
+    """Return whether `path` is a zip file, judging by its name."""
+    return path.suffix.lower() == ".zip" and os.path.isfile(path)
 
 
 def _learner_name(home: Path, homes: set[Path]) -> str:
@@ -134,17 +153,28 @@ def _learner_name(home: Path, homes: set[Path]) -> str:
     return str(relative.parent if all(path.name == home.name for path in homes) else relative)
 
 
-def _read_work(home: Path, unread: list[str], partly_read: list[str]) -> dict[str, Work]:
-    """Return a learner's work by lesson number; describe bad files in `unread` and `partly_read`."""
+def _read_work(
+    home: Path, files: dict[str, work_archive.WorkFile] | None, unread: list[str], partly_read: list[str]
+) -> dict[str, Work]:
+    """Return a learner's work by lesson number; describe bad files in `unread` and `partly_read`.
+
+    If `home` is a zip file, `files` is its content.
+    """
     works: dict[str, Work] = {}
-    for path in sorted(home.glob("*.ipynb")):
+    paths = home.glob("*") if files is None else (home / name for name in files if "/" not in name)
+    for path in sorted(path for path in paths if path.name.endswith(".ipynb")):
         try:
-            _add_notebook(path, works)
+            content = read_bytes(path) if files is None else files[path.name].content
+            _add_notebook(notebook_file.parse(content), works)
         except (OSError, ValueError, LookupError, TypeError, AttributeError, CommandError):
             unread.append(f"{path} cannot be read as a lesson.")
     try:
         damage: list[str] = []
-        records = progress.read_records(home, damage)
+        if files is None:
+            records = progress.read_records(home, damage)
+        else:
+            content = files[progress.FILE].content if progress.FILE in files else b""
+            records = progress.parse_records(content, str(home / progress.FILE), damage)
         (partly_read if records else unread).extend(damage)
         for record in records:
             work = works.setdefault(record.lesson, Work())
@@ -155,19 +185,16 @@ def _read_work(home: Path, unread: list[str], partly_read: list[str]) -> dict[st
     return works
 
 
-def _add_notebook(path: Path, works: dict[str, Work]) -> None:
+def _add_notebook(notebook: dict[str, Any], works: dict[str, Work]) -> None:
     """Add a notebook's code cells, run cells, bets and tasks to its lesson's entry in `works`.
 
     The entry is created if needed. Only cells whose id starts with a lesson number count; without any,
     nothing is added.
     """
-    notebook = notebook_file.read(path)
     cells = [c for c in notebook["cells"] if c["cell_type"] == "code" and re.match(r"\d\d-", c.get("id", ""))]
     if cells:
         work = works.setdefault(cells[0]["id"][:2], Work())
-        recorded = (
-            notebook["metadata"].get("natslab", {}).get("ran", [])
-        )  # by the workbench; outputs may be cleared
+        recorded = notebook_file.cells_run(notebook)
         work.cells |= {cell["id"] for cell in cells}
         work.ran |= {cell["id"] for cell in cells if cell.get("execution_count") or cell["id"] in recorded}
         work.exercises |= dict.fromkeys(

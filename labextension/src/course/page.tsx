@@ -11,6 +11,8 @@ export interface PageProps {
   lessons: Lessons;
   /** Open a lesson; with `resume`, at the cell after the last one that ran. */
   open(lesson: Lesson, resume: boolean): void;
+  downloadWork(): void;
+  restoreWork(): void;
 }
 
 /** Format the time for some lessons, without and with their optional sections: "20–30 min", or "4–5.5 hours". */
@@ -171,7 +173,17 @@ export function CoursePage(props: PageProps & { track: string; selectTrack(title
       {lessons.ready && !lessons.outline && (
         <p role="alert">{trans.__('The course outline cannot be read. To write it again, run %1 for this folder.', 'natslab lessons')}</p>
       )}
-      <NextStep {...props} candidates={members} />
+      <div className="nlc-actions">
+        <NextStep {...props} candidates={members} />
+        <p className="nlc-work">
+          <button type="button" title={trans.__('Save your notebooks, files and progress as one zip file')} onClick={props.downloadWork}>
+            {trans.__('Download my work')}
+          </button>
+          <button type="button" title={trans.__('Continue from a zip file that you downloaded earlier')} onClick={props.restoreWork}>
+            {trans.__('Restore my work')}
+          </button>
+        </p>
+      </div>
       {tracks.length > 0 && <h2>{trans.__('Choose a track')}</h2>}
       <div className="nlc-tracks">
         {tracks.map(track => (

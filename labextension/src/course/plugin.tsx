@@ -84,7 +84,13 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
         await selectResumeCell(panel);
       }
     };
-    const props: PageProps = { trans, lessons, open: ({ path }, resume) => runInBackground(openLesson(path, resume), trans.__('Open %1', path)) };
+    const props: PageProps = {
+      trans,
+      lessons,
+      open: ({ path }, resume) => runInBackground(openLesson(path, resume), trans.__('Open %1', path)),
+      downloadWork: () => runInBackground(app.commands.execute(COMMANDS.download)),
+      restoreWork: () => runInBackground(app.commands.execute(COMMANDS.restore))
+    };
     let isStartPage = window.location.pathname.endsWith(OUTLINE_FILE);
     /** Replace the file browser, which JupyterLab opens for a URL and which clips the lessons' names, with the panel. */
     const showPanel = async (widget: DocumentWidget): Promise<void> => {

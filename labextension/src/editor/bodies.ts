@@ -22,7 +22,7 @@ export function bodyLanguage(line: string, { tree, cell, start }: Magic): BodyLa
     return null; // %%js alone is JavaScript
   }
   if (tree === 'natslab') {
-    return ['reload', 'conf', 'config', 'audit'].includes(first) ? 'conf' : ['check', 'proves'].includes(first) ? 'python' : 'payload';
+    return ['reload', 'conf', 'config', 'audit'].includes(first) ? 'conf' : ['check', 'proves', 'needs'].includes(first) ? 'python' : 'payload';
   }
   if (first === 'script') {
     return 'script';

@@ -99,6 +99,12 @@ export class Lessons {
     return this.refreshing;
   }
 
+  /** List the lessons again after their files were replaced; a search that is already running may have missed that. */
+  async reread(): Promise<void> {
+    await this.refreshing;
+    await this.refresh();
+  }
+
   /** List the lessons of `folder` from now on. */
   async useFolder(folder: string): Promise<void> {
     await this.refreshing;

@@ -499,6 +499,11 @@ export class Stage {
       },
       options
     );
+    // The key hints take up space while the view has the focus. If they vanished when the mouse button went down on
+    // something below, that would move away before the button came up, and the click would be lost.
+    const capturing = { ...options, capture: true };
+    window.addEventListener('mousedown', () => el.classList.toggle('nl-pressed', el.matches(':focus-within')), capturing);
+    window.addEventListener('mouseup', () => el.classList.remove('nl-pressed'), capturing);
     header.legend.addEventListener('click', () => this.legend.toggleOpen(), options);
     header.table.addEventListener('click', () => this.toggleTable(), options);
     header.dock.hidden = this.model.get('docked') === true;

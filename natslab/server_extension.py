@@ -1,0 +1,110 @@
+"""The Jupyter server extension behind "Download my work" and "Restore my work". It needs no kernel.
+
+`GET natslab/work?folder=F` returns the zip file, and `POST natslab/work?folder=F&name=N` restores the zip
+file in its body. F is relative to Jupyter's root. Jupyter loads this module at every start, so the handlers
+import the rest of natslab when they are first used.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import threading
+from collections.abc import Callable
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+from urllib.parse import quote
+
+from jupyter_server.auth.decorator import authorized
+from jupyter_server.base.handlers import APIHandler
+from jupyter_server.services.contents.fileio import FileManagerMixin
+from jupyter_server.utils import url_path_join
+from tornado import web
+
+from natslab.errors import CommandError, NatslabError, render
+
+if TYPE_CHECKING:
+    from jupyter_server.serverapp import ServerApp
+
+_T = TypeVar("_T")
+_NOTES_HEADER = "X-Natslab-Notes"  # of a download: percent-encoded text about the files that it lacks
+_folder_lock = threading.Lock()  # two tabs may send requests at once
+
+
+class WorkHandler(APIHandler):
+    """Downloads and restores a learner's work, for users who may read and write Jupyter's files."""
+
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    async def get(self) -> None:
+        """Reply with the zip file of the folder's work."""
+        content, notes = await self._run(_download)
+        self.set_header(_NOTES_HEADER, quote(" ".join(notes), errors="replace"))
+        self.set_header("Cache-Control", "no-store")
+        self.set_attachment_header("natslab-work.zip")
+        await self.finish(content, set_content_type="application/zip")
+
+    @web.authenticated
+    @authorized
+    async def post(self) -> None:
+        """Restore the zip file in the request's body; reply with `summary`, `notes` and `written`."""
+        label = self.get_query_argument("name", "The file")
+        reply = await self._run(lambda folder, _: _restore(self.request.body, label, folder))
+        await self.finish(json.dumps(reply))
+
+    async def _run(self, action: Callable[[Path, Path], _T]) -> _T:
+        """Return `action(folder, root)`, run in a thread. After a NatslabError, end the request with it."""
+        root = Path(self.contents_manager.root_dir)
+        name = self.get_query_argument("folder", "", strip=False)
+
+        def run_alone() -> _T:
+            """Check the folder's name, and run the action while no other one runs."""
+            if not isinstance(self.contents_manager, FileManagerMixin):  # then `root` may be "/"
+                raise CommandError(
+                    "This Jupyter server does not store its files in a folder.",
+                    "Download or upload your notebooks in the file browser.",
+                )
+            if name.startswith("/") or any(part.startswith(".") for part in name.split("/")):
+                raise CommandError(f"{name} is not a visible folder inside Jupyter's root folder.")
+            with _folder_lock:
+                return action(root / name, root)
+
+        try:
+            return await asyncio.to_thread(run_alone)
+        except NatslabError as error:
+            self.set_status(400)
+            raise web.Finish(json.dumps({"message": " ".join(render(error))})) from None
+
+
+def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:
+    """Return the folder's zip file, and sentences about what it lacks, such as notebooks in `root`."""
+    from natslab.learning.restoring import list_files
+    from natslab.learning.work_archive import pack_work
+
+    omitted = [f"{path.name} (outside {folder.name})" for path in root.glob("*.ipynb") if root != folder]
+    content = pack_work(folder, omitted)
+    return content, list_files("Not included", omitted)
+
+
+def _restore(content: bytes, label: str, folder: Path) -> dict[str, Any]:
+    """Restore the zip file `content`, which errors call `label`, and return the reply's fields."""
+    from natslab.learning.restoring import restore_work
+    from natslab.learning.work_archive import unpack_work
+
+    omitted: list[str] = []
+    result = restore_work(unpack_work(content, label, omitted), folder, omitted)
+    return {"summary": result.summarize(), "notes": result.list_notes(), "written": result.written}
+
+
+def _jupyter_server_extension_points() -> list[dict[str, str]]:
+    """Name this module as a server extension, for Jupyter."""
+    return [{"module": __name__}]
+
+
+def _load_jupyter_server_extension(server: ServerApp) -> None:
+    """Add the handler below the server's URL prefix."""
+    route = url_path_join(server.web_app.settings["base_url"], "natslab/work")
+    application: web.Application = server.web_app
+    application.add_handlers(".*$", [(route, WorkHandler)])

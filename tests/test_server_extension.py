@@ -1,0 +1,56 @@
+"""The server extension reaches no files that Jupyter's own contents API would withhold."""
+
+import urllib.error
+import urllib.request
+
+import pytest
+
+from tests.browser.jupyter import running
+from tests.learning.test_work import SAMPLE
+
+READ_ONLY = """
+from jupyter_server.auth import Authorizer
+
+class ReadOnly(Authorizer):
+    def is_authorized(self, handler, user, action, resource):
+        return resource != "contents" or (action == "read" and "deny" not in handler.request.query)
+
+c.ServerApp.authorizer_class = ReadOnly
+"""
+# Like the managers for object stores and databases, whose `root_dir` is "/".
+NO_FILES = 'c.ServerApp.contents_manager_class = "jupyter_server.services.contents.manager.ContentsManager"'
+
+
+def configured(root, config):
+    (root / "config").mkdir()
+    (root / "config" / "jupyter_server_config.py").write_text(config)
+    return running(root, "jupyter_server")
+
+
+def status_of(jupyter, query, body=None):
+    try:
+        with urllib.request.urlopen(
+            f"{jupyter.url}/natslab/work?token={jupyter.token}&{query}", body, 60
+        ) as r:
+            return r.status
+    except urllib.error.HTTPError as error:
+        with error:
+            return error.code
+
+
+def test_authorizer_decides_who_may_download_and_restore(tmp_path):
+    with configured(tmp_path, READ_ONLY) as jupyter:
+        (jupyter.docs / "course.natslab").write_text("{}")
+        assert status_of(jupyter, "folder=") == 200
+        assert status_of(jupyter, "folder=&deny") == 403
+        assert status_of(jupyter, f"folder={'x' * 300}") == 400
+        assert status_of(jupyter, "folder=new", SAMPLE.read_bytes()) == 403
+        assert not (jupyter.docs / "new").exists()
+
+
+@pytest.mark.soak
+def test_server_without_local_files_is_refused(tmp_path):
+    with configured(tmp_path, NO_FILES) as jupyter:
+        outside = tmp_path / "outside"
+        assert status_of(jupyter, f"folder={outside.relative_to('/')}", SAMPLE.read_bytes()) == 400
+        assert not outside.exists()
