@@ -400,6 +400,7 @@ class Client(LabConnection):
             if ".CONSUMER.MSG.NEXT." in subject:
                 self._pull_inboxes[subject] = reply
         if subject.startswith("$JS."):
+            self.hub.activity.record()
             if subject.startswith("$JS.ACK."):
                 self.hub.record_ack(subject, self.label)
             if reply:
@@ -529,6 +530,7 @@ class Client(LabConnection):
                 raise self._connection_lost_error(sent)
             self.push()  # earlier publishes go first
             self._pub_meter.add(subject, subject, size, count=messages, fast=False)
+            self.hub.activity.record()
             self.usage.record_publish(subject, messages)
             self.stats["out_msgs"] += messages
             self.stats["out_bytes"] += size

@@ -46,6 +46,11 @@ class Backlogs:
     def __init__(self) -> None:
         self._tracked: dict[Subscription, _Backlog] = {}
 
+    @property
+    def has_pending(self) -> bool:
+        """Whether a tracked subscription has messages that its handler has not taken yet."""
+        return any(sub.pending_msgs for sub in self._tracked.copy())
+
     def track(self, client: LabConnection, sub: Subscription) -> None:
         """Start tracking a subscription that got a message while others are pending, unless 32 are tracked.
 

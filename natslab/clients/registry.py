@@ -14,6 +14,7 @@ from typing import Any
 
 from natslab._util.listeners import Listeners
 from natslab.clients import records
+from natslab.clients.activity import Activity
 from natslab.clients.client import Client
 from natslab.clients.connection import LabConnection
 from natslab.clients.meter import Meter, StoreMeter
@@ -50,6 +51,8 @@ class ClientRegistry:
         self.clients: dict[str, Client] = {}
         #: Client name -> server URL -> the URL of the tap that it dials instead.
         self.redirects: dict[str, dict[str, str]] = {}
+        #: Clients and sources record here that something is happening.
+        self.activity = Activity()
         self.backlogs = Backlogs()
         self.services = Services()
         #: Returns whether messages to a subject may be traced; those that a stream would store may not.
@@ -85,7 +88,6 @@ class ClientRegistry:
         self.max_payloads: dict[str, int] = {}  # by account; see `register_login`
         # The bound matters only in an unwatched lab; otherwise a source drains them 20 times a second.
         self._reports: deque[records.Report] = deque(maxlen=MAX_REPORTS)
-        self.add_report = self._reports.append
         self._relayed: deque[records.Report] = deque(maxlen=MAX_REPORTS)  # from the client proxy
         self._lock = threading.Lock()
         self._numbers = itertools.count(1)
@@ -259,6 +261,11 @@ class ClientRegistry:
 
     # --- reports ----------------------------------------------------------------------------
 
+    def add_report(self, report: records.Report) -> None:
+        """Queue a report of one of the lab's clients, and record the activity."""
+        self._reports.append(report)
+        self.activity.record()
+
     def add_relayed(self, report: records.Report) -> None:
         """Queue a report about a program's connection, and claim or release that connection's ID."""
         if isinstance(report, records.Connection):
@@ -267,6 +274,7 @@ class ClientRegistry:
             else:
                 self._release((report.server, report.cid), report.client)
         self._relayed.append(report)
+        self.activity.record()
 
     def _merge_relayed(self, reports: list[records.Report], until: float) -> list[records.Report]:
         """Return `reports` merged by time with the programs' reports up to the time `until`.

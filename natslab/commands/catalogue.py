@@ -23,7 +23,7 @@ _LISTED_FIRST = {
         "up", "super", "leaf", "status", "add", "remove", "down", "kill", "term", "freeze", "thaw", "restart",
         "cut", "hold", "delay", "heal", "attach", "detach", "use",
     ),
-    JS: tuple(JETSTREAM_GROUPS),
+    JS: (*JETSTREAM_GROUPS, "apply"),
 }  # fmt: skip
 
 INDEX_FILE = Path(__file__).with_name("index.json")
@@ -49,7 +49,7 @@ def load_command(group: Group, name: str) -> None:
             return
         if group is JS:
             JS.commands = {
-                name: command for name in JETSTREAM_GROUPS if (command := NATS.find(name)) is not None
+                name: command for name in _LISTED_FIRST[JS] if (command := NATS.find(name)) is not None
             }
         else:
             for module in declaring_modules(group, name):

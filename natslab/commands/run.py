@@ -15,6 +15,7 @@ from natslab.commands.catalogue import load_command
 from natslab.commands.common import client_errors, registry, shell_words, violations
 from natslab.commands.common.context import Context, mask_credentials
 from natslab.commands.common.guard import guard_attached
+from natslab.commands.common.qualified_names import select_account
 from natslab.commands.common.registry import NATSLAB, ROOTS, Parsed, parse_command
 from natslab.commands.common.results import Help, Result
 from natslab.commands.common.unreachable import explain_failure, staleness_note
@@ -99,6 +100,7 @@ class Command:
         if parsed.root is not NATSLAB:
             context.resolve_target()
             guard_attached(parsed.verb, context)
+            select_account(context)
         self._record_on_tape(True)
         try:
             with notices.collect_warnings(context.warnings):
@@ -309,7 +311,7 @@ def parse(
                 "The cell body is empty.",
                 f"Write the content below the first line, or pass an empty argument: %{parsed.path} … ''",
             )
-        if body and python and parsed.path != "natslab proves":  # its body is a complete cell
+        if body and python and parsed.path not in ("natslab proves", "natslab needs"):  # complete cells
             parsed.notes += shell_words.body_expression_notes(
                 body, current_session().variables() if names is None else names
             )

@@ -79,9 +79,10 @@ def preview_payload(payload: bytes, size: int) -> str:
     """
     raw = payload[: 4 * MAX_PAYLOAD_CHARS]
     text = raw.decode("utf-8", "ignore" if len(payload) > len(raw) or size > len(payload) else "replace")
-    unprintable = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
-    if unprintable * 5 > len(text):
-        return pluralize(size, "byte")
+    if "\ufffd" in text or not text.isprintable():
+        unprintable = sum(c == "\ufffd" or (not c.isprintable() and c not in "\n\r\t") for c in text)
+        if unprintable * 5 > len(text):
+            return pluralize(size, "byte")
     text = sanitize_text(re.sub(r"\s+", " ", text.strip()))
     return (
         text if len(text) <= MAX_PAYLOAD_CHARS and size <= len(raw) else text[: MAX_PAYLOAD_CHARS - 1] + "…"
@@ -104,6 +105,7 @@ def short_name(text: str, max_chars: int = 18) -> str:
     return isolate(clean if len(clean) <= max_chars else clean[: max_chars - 1] + "…")
 
 
+@lru_cache(maxsize=4096)
 def fit(text: str, max_width: float, classes: str, tail: int = 0) -> str:
     """Return untrusted text sanitised, and cut with an ellipsis to `max_width` pixels.
 

@@ -160,25 +160,26 @@ class Player:
     def _state_changes(self, first: int, last: int) -> list[int]:
         """Return the numbers of the events with first < n <= last that changed the view's state."""
         changes = []
-        before = self._encoded_state(first)
+        before = self.encode_state(first)
         for n in range(first + 1, last + 1):
-            state = self._encoded_state(n)
+            state = self.encode_state(n)
             if state != before:
                 changes.append(n)
             before = state
         return changes
 
-    def _encoded_state(self, n: int) -> bytes:
+    def encode_state(self, n: int) -> bytes:
         """Return the view's state after event `n`, encoded and without its time, for comparisons.
 
         It moves the player there.
         """
-        state = self._seek(n)
-        now, state.now = state.now, 0.0
-        try:
-            return self._encoder.encode(state)
-        finally:
-            state.now = now
+        with self._lock:
+            state = self._seek(n)
+            now, state.now = state.now, 0.0
+            try:
+                return self._encoder.encode(state)
+            finally:
+                state.now = now
 
     def _encoded_scene(self, n: int) -> bytes:
         """Return the visible parts of the scene after event `n`, encoded for comparisons."""

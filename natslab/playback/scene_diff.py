@@ -28,11 +28,13 @@ class SceneEncoder:
     def __init__(self, *, controls: bool = True, bounded: bool = True) -> None:
         self._controls = controls
         self._bounded = bounded
+        # The header and the legend rarely change: what each was last drawn from, and its JSON values.
+        self._header: tuple[object, Any] = (None, None)
+        self._legend: tuple[object, Any, float] = (None, None, 0)
         self.reset()
 
     def reset(self) -> None:
         """Forget what the renderer has, so that the next frame is a full scene."""
-        self.scene: Scene | None = None  # what the renderer has, except for marks that did not fit
         self.truncated = False  # something did not fit into the last frame
         self._sent: dict[str, bytes] = {}  # key -> the encoded mark that the renderer has
         self._order: list[str] = []
@@ -49,7 +51,7 @@ class SceneEncoder:
         encoded = {m.key: _json.encode(m) for m in marks}
         flights = {f.key: _json.encode(f) for f in scene.flights}
         chrome = self._chrome_of(scene)
-        full = self.scene is None
+        full = not self._chrome
         new_flights = {k: d for k, d in flights.items() if self._flights.get(k) != d}
         # Besides the changed marks, a frame holds flights, the chrome, and the keys of deletions and of the
         # new order.
@@ -86,18 +88,24 @@ class SceneEncoder:
         order = [k for k in encoded if k in self._sent]
         if not full and order != self._order:
             frame["order"] = order
-        self._order, self._flights, self._chrome, self.scene = order, flights, chrome, scene
+        self._order, self._flights, self._chrome = order, flights, chrome
         return frame
 
     def _chrome_of(self, scene: Scene) -> dict[str, Any]:
         """Return the scene's chrome as JSON values: its size, header, summary, legend and buttons."""
         summary = "".join(t for t, _ in scene.sentence) + " " + "".join(t for t, _ in scene.note)
-        legend = legend_marks(scene)
+        inputs: object = (scene.width, scene.title, scene.lab, scene.foreign, scene.sources, *scene.servers)
+        if inputs != self._header[0]:
+            self._header = (inputs, msgspec.to_builtins(header(scene)))
+        inputs = (scene.width, *scene.legend)
+        if inputs != self._legend[0]:
+            marks = legend_marks(scene)
+            self._legend = (inputs, msgspec.to_builtins(marks), legend_height(marks))
+        (_, head), (_, legend, foot) = self._header, self._legend
         narrow = {"width": scene.width, "top": scene.top} if scene.width != WIDTH else {}
         return {
-            "view": scene.view, "title": scene.title, "height": scene.height, "foot": legend_height(legend),
-            **narrow, "lab": scene.lab, "said": summary.strip(), "head": msgspec.to_builtins(header(scene)),
-            "legend": msgspec.to_builtins(legend),
+            "view": scene.view, "title": scene.title, "height": scene.height, "foot": foot,
+            **narrow, "lab": scene.lab, "said": summary.strip(), "head": head, "legend": legend,
             "controls": msgspec.to_builtins(scene.controls) if self._controls else [],
             "burst": msgspec.to_builtins(scene.burst) if scene.burst and self._controls else None,
         }  # fmt: skip

@@ -1,38 +1,47 @@
 """The protocol between a player and its renderers in the browser: frames out, user requests in.
 
 At most ten frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
-KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames.
+KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames. Events that leave a
+view's state unchanged cause no frame. While a cell computes, live views are drawn less often.
 """
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
 import time
 from collections.abc import Callable
 from typing import Any
 
 import msgspec
 
-from natslab.drawing.scene import NARROW, WIDTH, walk
+from natslab._util.kernel_load import KernelLoad
+from natslab.drawing.scene import NARROW, WIDTH, Action, Burst, walk
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.player import Player
 from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
 from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
 from natslab.playback.scene_diff import SceneEncoder
-from natslab.playback.timeline import Timeline
+from natslab.playback.timeline import shared_timeline
 
 PERIOD = 0.1  # seconds between two frames
 SCRUB_PERIOD = 0.05  # seconds between two frames while the user scrubs
-MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind
+CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
+MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
 RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again
 TRACK_PERIOD = 0.5  # seconds between two updates of the timeline
+MAX_TRACK_RATE = 10  # timelines a second for all live views together; each one is sent in full
+LOOP_SHARE = 0.2  # of the loop's time, for all open views together
+BUSY_LOOP_SHARE = 0.02  # the same while a cell computes, because the loop and the cell share the GIL
+BUSY_CHECK_PERIOD = 0.25  # seconds between two checks for the end of that cell, or for a request
+BUSY_CLOCK_RATE = 10  # frames a second in which only time passes, for all views while a cell computes
+MAX_COMPARED_STATE = 256_000  # bytes; encoding a larger state would add milliseconds to every frame
 MAX_OUTPUT = 15_000  # characters of a command's output; they fit into a frame in any script
 
 _json = msgspec.json.Encoder()
 
 _open_senders = 0  # running senders, which all draw on the same loop
+_kernel_load = KernelLoad()
 
 
 def _format_output(result: object) -> str:
@@ -43,6 +52,11 @@ def _format_output(result: object) -> str:
         if len(text) <= MAX_OUTPUT
         else f"{text[:MAX_OUTPUT]}…\n\nTo see the rest, run the command in a cell."
     )
+
+
+def _clock_period() -> float:
+    """Return the seconds between two frames of a live view in which only time passes."""
+    return max(CLOCK_PERIOD, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else CLOCK_PERIOD
 
 
 class FrameSender:
@@ -77,11 +91,20 @@ class FrameSender:
         self._tables: set[str] = set()  # ids of the renderers that show the table
         self._over = False  # the end of the tape has been sent
         self._encoder = SceneEncoder(controls=act is not None)
+        # Only these parts of the last scene are kept. Its thousands of marks would reach the garbage
+        # collector's oldest generation, which triples the number of full collections (measured).
+        self._actions: dict[str, list[Action]] = {}  # by mark key; "" has the scene's controls
+        self._burst: Burst | None = None
+        self._leads = ""
         self._timeline_sent = (0.0, -1)
-        self._timeline = Timeline(player.tape)
+        self._timeline = shared_timeline(player.tape)
         self._period = PERIOD
         self._period_changed_at = 0.0
-        self._took = 0.0  # seconds that the last frame took
+        self._took = {True: 0.0, False: 0.0}  # seconds that the last update took, with and without a frame
+        self._drawn_state: bytes | None = None  # of the last live frame; None if a frame is needed anyway
+        self._drawn_at = 0.0
+        self._compares_states = True
+        self._requested = False  # a frame was requested since the last one began
         self._awake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._unsubscribes: list[Callable[[], None]] = []
@@ -150,6 +173,11 @@ class FrameSender:
             self._run_action(str(message.get("key", "")), int(message.get("i", 0)))
         elif op == "painted":
             return  # only benchmarks use it
+        self._request_frame()
+
+    def _request_frame(self) -> None:
+        """Wake the task that sends frames, and make it send one even if the view's state is unchanged."""
+        self._drawn_state, self._requested = None, True
         self._awake.set()
 
     def _remove_renderer(self, renderer: str) -> None:
@@ -162,7 +190,7 @@ class FrameSender:
             self._stop()
         elif self._width != width:
             self._reset()
-            self._awake.set()
+            self._request_frame()
 
     @property
     def _width(self) -> int:
@@ -178,7 +206,7 @@ class FrameSender:
 
         With `auto` the user did not ask for it, so only a burst marked `auto` is played, and only once.
         """
-        burst = self._encoder.scene.burst if self._encoder.scene is not None else None
+        burst = self._burst
         if burst is not None and (burst.auto or not auto):
             self._cursor.slow(burst.first, burst.last, burst.words, burst.key if auto else "")
 
@@ -188,12 +216,9 @@ class FrameSender:
         The command comes from the kernel's scene, never from the browser. Does nothing unless the view is
         live, the tape is still running, and there is such an action and an `act` to run it.
         """
-        scene = self._encoder.scene
-        if scene is None or self._act is None or self._cursor.mode != "live" or self._player.tape.over:
+        if self._act is None or self._cursor.mode != "live" or self._player.tape.over:
             return
-        actions = scene.controls
-        if key:
-            actions = next((m.actions for m in walk(scene.marks) if m.key == key), [])
+        actions = self._actions.get(key, [])
         if 0 <= i < len(actions):
             command, reads, act = actions[i].line, actions[i].reads, self._act
 
@@ -223,7 +248,7 @@ class FrameSender:
         if self._task is None:
             self._unsubscribes = [
                 self._player.tape.listen(self._awake.set),
-                self._cursor.listen(lambda: loop().post(self._awake.set)),
+                self._cursor.listen(lambda: loop().post(self._request_frame)),
             ]
             self._task = loop().spawn(self._send_loop())
             _open_senders += 1
@@ -252,39 +277,69 @@ class FrameSender:
     async def _send_loop(self) -> None:
         """Send a frame whenever something changes, within the rate and CPU limits, until cancelled.
 
-        It also advances a replay, and redraws a live view twice a second without events. A drawing error is
-        sent to the renderers, and the loop continues.
+        It also advances a replay, and redraws a live view after `_clock_period` without a change. A
+        drawing error is sent to the renderers, and the loop continues.
         """
         while True:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
-            elif self._cursor.mode == "live" and not self._over:
-                # The clock of a live view advances twice a second even without events. Not wait_for, which in
-                # Python 3.11 can swallow a cancellation.
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(0.5):
+            elif not self._awake.is_set():
+                timeout = self._drawn_at + _clock_period() - time.monotonic() if self._is_ticking else None
+                try:
+                    # Not wait_for, which in Python 3.11 can swallow a cancellation.
+                    async with asyncio.timeout(timeout):
                         await self._awake.wait()
-            else:
-                await self._awake.wait()
+                except TimeoutError:
+                    self._drawn_state = None
             self._awake.clear()
-            started = time.monotonic()
+            self._requested = False
+            started, needed = time.monotonic(), True
             try:
-                self._send_frame()
+                if needed := self._needs_frame():
+                    self._send_frame()
             except Exception as e:
                 # A bug in the view: report it, and continue with the next frame.
                 error = f"This view could not be drawn: {type(e).__name__}."
                 self._send({"op": "said", "line": self._player.name, "error": error})
+            if needed:
+                self._drawn_at = started
             took = time.monotonic() - started
             # Ignore a single slow frame, which garbage collection or another process may cause.
-            cost, self._took = min(took, self._took), took
+            cost, self._took[needed] = min(took, self._took[needed]), took
             if self._period > PERIOD and started - self._period_changed_at > RECOVERY_TIME:
                 self._period = max(PERIOD, self._period / 2)
                 self._period_changed_at = started
-            # All open views together take at most a fifth of the loop's time.
-            throttled = self._cursor.mode == "live" or self._period > PERIOD
-            await asyncio.sleep(
-                max((self._period if throttled else SCRUB_PERIOD) - took, cost * (5 * _open_senders - 1))
-            )
+            period = self._period if self._cursor.mode == "live" or self._period > PERIOD else SCRUB_PERIOD
+            await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            await self._wait_while_busy(started + min(MAX_PERIOD, cost * _open_senders / BUSY_LOOP_SHARE))
+
+    async def _wait_while_busy(self, until: float) -> None:
+        """Delay a live view's next frame while a cell computes, at most to the time.monotonic() `until`.
+
+        A request from the user ends the wait.
+        """
+        while self._cursor.mode == "live" and not self._requested and _kernel_load.is_busy():
+            if (remaining := until - time.monotonic()) < 0.001:
+                return
+            await asyncio.sleep(min(remaining, BUSY_CHECK_PERIOD))
+
+    @property
+    def _is_ticking(self) -> bool:
+        """Whether the view is redrawn as time passes: it is live, and the tape's end has not been sent."""
+        return self._cursor.mode == "live" and not self._over
+
+    def _needs_frame(self) -> bool:
+        """Return whether to send a frame now; a live view folds the new events and remembers its state.
+
+        A live view needs no frame if its state is as last drawn, unless one was requested or `_clock_period`
+        has passed. Once the state has exceeded MAX_COMPARED_STATE, every event counts as a change.
+        """
+        before, self._drawn_state = self._drawn_state, None
+        if not (self._is_ticking and self._compares_states):
+            return True
+        self._drawn_state = self._player.encode_state(self._cursor.n)
+        self._compares_states = len(self._drawn_state) <= MAX_COMPARED_STATE
+        return self._drawn_state != before or time.monotonic() - self._drawn_at >= _clock_period()
 
     def _send_frame(self) -> None:
         """Draw the scene at the cursor and send its changes, then the timeline and table if needed.
@@ -302,8 +357,10 @@ class FrameSender:
             width=self._width,
         )
         frame = self._encoder.frame(scene)
+        self._actions = {m.key: m.actions for m in walk(scene.marks) if m.actions} | {"": scene.controls}
+        self._burst, self._leads = scene.burst, scene.leads
         if self._encoder.truncated:
-            self._awake.set()
+            self._request_frame()
         tape = self._player.tape
         frame["cursor"] = {
             "mode": cursor.mode, "n": n, "first": tape.first, "head": tape.head, "t": round(cursor.t, 3),
@@ -317,14 +374,16 @@ class FrameSender:
     def _send_extras(self, n: int) -> None:
         """Send the timeline if it changed and is due, and the table at event `n` if a renderer shows it.
 
-        A changed timeline that is not due yet schedules a wake-up after TRACK_PERIOD.
+        A changed timeline that is not due yet schedules a wake-up after TRACK_PERIOD, unless the view is
+        redrawn as time passes anyway.
         """
         sent_at, head = self._timeline_sent
-        if head != self._player.tape.head and time.monotonic() - sent_at >= TRACK_PERIOD:
+        period = max(TRACK_PERIOD, _open_senders / MAX_TRACK_RATE) if self._is_ticking else TRACK_PERIOD
+        if head != self._player.tape.head and time.monotonic() - sent_at >= period:
             self._timeline_sent = (time.monotonic(), self._player.tape.head)
-            scene = self._encoder.scene
-            self._send(self._timeline.update(scene.leads if scene is not None else ""))
-        elif head != self._player.tape.head:
+            # It is plain JSON already, and `_send` would spend more time copying it than a frame takes.
+            self._transport(self._timeline.update(self._leads))
+        elif head != self._player.tape.head and not self._is_ticking:
             loop().asyncio.call_later(TRACK_PERIOD, self._awake.set)
         if self._tables:
             table = self._player.table(n, selection=self._cursor.selection, width=self._width)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import weakref
 from typing import Any
 
 from natslab.tape.event import Ack, Deliver, Drop, Leader, Link, Many, Mark, Pub, Raft, Server
@@ -12,6 +13,21 @@ MAX_GROUPS = 400  # RAFT groups whose leaders are kept
 MAX_TERMS = 60  # leader bands per group
 MERGE_WINDOW = 0.25  # seconds within which changes of several links share a sign
 _LINK_GLYPHS = {"cut": "┇", "held": "┆", "delayed": "…", "open": "="}
+_SHOWN_EVENTS = frozenset((Pub, Many, Deliver, Ack, Drop, Raft, Leader, Link, Server, Mark))
+
+_shared: weakref.WeakKeyDictionary[Tape, Timeline] = weakref.WeakKeyDictionary()
+
+
+def shared_timeline(tape: Tape) -> Timeline:
+    """Return the timeline that the live views of `tape` share, so that each event is read only once.
+
+    Update it only on natslab's loop. It does not keep the tape alive. After the tape has dropped old events,
+    a new timeline is returned, which begins where playback now begins.
+    """
+    timeline = _shared.get(tape)
+    if timeline is None or timeline.first != tape.first:
+        timeline = _shared[tape] = Timeline(weakref.proxy(tape))
+    return timeline
 
 
 class Timeline:
@@ -19,7 +35,7 @@ class Timeline:
 
     def __init__(self, tape: Tape) -> None:
         self._tape = tape
-        self._n = tape.first
+        self.first = self._n = tape.first  # it begins after this event
         before = tape.between(self._n - 1, self._n)
         self._t0 = before[0].t if before else 0.0
         self._bars: list[list[float]] = []  # n, t, count
@@ -34,13 +50,17 @@ class Timeline:
     def update(self, group: str = "", to: int | None = None) -> dict[str, Any]:
         """Read the new events up to `to` (by default all), and return the "track" message for the renderer.
 
-        It includes the leader bands of the RAFT group `group`.
+        It includes the leader bands of the RAFT group `group`. It consists of plain JSON values, and later
+        updates do not change it.
         """
         tape = self._tape
         head, now = (tape.head, tape.now()) if to is None else (to, self._t0)
         for event in tape.between(self._n, head):
             self._n = event.n
-            self._t1 = max(self._t1, event.t)
+            if event.t > self._t1:
+                self._t1 = event.t
+            if type(event) not in _SHOWN_EVENTS:
+                continue
             if isinstance(event, Pub):
                 self._add_bar(event.n, event.t, 1)
             elif isinstance(event, Many) and event.way == "pub":
@@ -77,7 +97,8 @@ class Timeline:
         return {
             "op": "track", "n0": tape.first, "head": head,
             "t0": round(self._t0, 3), "t1": round(max(self._t1, now), 3),
-            "pubs": self._bars, "beats": self._ticks, "signs": signs, "bands": bands,
+            "pubs": self._bars[:], "beats": self._ticks[:],
+            "signs": signs[:], "bands": [dict(band) for band in bands],
         }  # fmt: skip
 
     def _add_leader(self, event: Leader) -> None:
@@ -141,15 +162,14 @@ class Timeline:
     def _add_bar(self, n: int, t: float, count: int) -> None:
         """Add `count` publishes at event `n` and time `t`, to the last bar if that is under 20 ms old."""
         if self._bars and t - self._bars[-1][1] < 0.02:
-            self._bars[-1][0] = n
-            self._bars[-1][2] += count
+            self._bars[-1] = [n, self._bars[-1][1], self._bars[-1][2] + count]
         else:
             self._bars.append([n, round(t, 3), count])
 
     def _add_tick(self, n: int, t: float) -> None:
         """Add a tick at event `n` and time `t`, or extend the last tick if that is under 100 ms old."""
         if self._ticks and t - self._ticks[-1][1] < 0.1:
-            self._ticks[-1][0] = n
+            self._ticks[-1] = [n, self._ticks[-1][1]]
         else:
             self._ticks.append([n, round(t, 3)])
 

@@ -6,48 +6,48 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable
 from typing import Any
 
-from natslab.servers.config.server import LAB, LEARNER, SYS, TRACES, WATCHED
+from natslab.servers.config.server import WATCHED
+from natslab.servers.config.topology import Topology
 
 MAX_ACCOUNTS = 40  # accounts that are queried
 
 
 async def fetch_sharing(
-    names: Iterable[str], request: Callable[[str], Awaitable[dict[str, Any] | None]]
+    topology: Topology, names: Iterable[str], request: Callable[[str], Awaitable[dict[str, Any] | None]]
 ) -> dict[str, Any]:
     """Request ACCOUNTZ for each account and return {account: {"exports": [...], "imports": [...]}}.
 
-    This is the data of the Snap "accounts". SYS, LAB, expired accounts and those without a reply are left
-    out. Returns {} without any request if the learner's account is the only one. Only the first MAX_ACCOUNTS
-    names in sorted order are queried.
+    This is the data of the Snap "accounts". Internal accounts, expired ones and those without a reply are
+    left out. Returns {} without any request if the default account is the only one. Only the first
+    MAX_ACCOUNTS names in sorted order are queried.
     """
-    tenants = sorted(set(names) - {SYS, LAB})[:MAX_ACCOUNTS]
-    if tenants == [LEARNER]:
+    tenants = sorted(set(names) - set(topology.internal_accounts))[:MAX_ACCOUNTS]
+    if tenants == [topology.default_account]:
         return {}
     replies = await asyncio.gather(*map(request, tenants))
     return {
-        name: _extract_sharing(name, reply["account_detail"])
+        name: _extract_sharing(reply["account_detail"], topology.internal_accounts)
         for name, reply in zip(tenants, replies, strict=True)
         if reply and not reply["account_detail"].get("expired")
     }
 
 
-def _extract_sharing(name: str, detail: dict[str, Any]) -> dict[str, Any]:
+def _extract_sharing(detail: dict[str, Any], internal: tuple[str, ...]) -> dict[str, Any]:
     """Return the sorted "exports" and "imports" in an account's ACCOUNTZ detail, without natslab's own.
 
     An export is [type, subject], an import [type, account, subject, local subject]. Invalid imports and those
-    from SYS are left out.
+    from the `internal` accounts are left out.
     """
-    internal = WATCHED if name == LEARNER else (TRACES,)
     # The server's order varies; sort so that a Snap differs only after a real change.
     return {
         "exports": sorted(
             [export["type"], export["subject"]]
             for export in detail.get("exports") or []
-            if export["type"] == "service" or export["subject"] not in internal
+            if export["type"] == "service" or export["subject"] not in WATCHED
         ),
         "imports": sorted(
             [item["type"], item["account"], item["subject"], item.get("local_subject") or item["subject"]]
             for item in detail.get("imports") or []
-            if item.get("account", SYS) != SYS and not item.get("invalid")
+            if item.get("account", internal[0]) not in internal and not item.get("invalid")
         ),
     }

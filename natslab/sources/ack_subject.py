@@ -34,4 +34,5 @@ def parse(reply: str) -> Attempt | None:
     if match is None:
         return None
     stream, consumer, attempt, seq, cseq, ns, pending = match.groups()
-    return Attempt(stream, consumer, int(attempt), int(seq), int(cseq), int(ns) / 1e9, int(pending))
+    fields = (stream, consumer, int(attempt), int(seq), int(cseq), int(ns) / 1e9, int(pending))
+    return tuple.__new__(Attempt, fields)  # twice as fast as the constructor, and it runs for every message

@@ -19,7 +19,7 @@ from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER
+from natslab.servers.config.tenancy import split_watched, watch_prefix
 from natslab.servers.process.server import StateChange
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.attempts import AttemptTracker
@@ -45,7 +45,7 @@ OVERLAP = 1.0  # seconds in which two subscriptions may receive the same ack
 LEADER_GRACE = 1.0  # seconds in which a new leader's state file may lag behind the old leader's
 ACK_TRANSIT = 1.0  # seconds in which an ack may still be on its way to the leader
 
-_ALL_ACKS = f"{LEARNER}.$JS.ACK.>"
+_ALL_ACKS = "*.$JS.ACK.>"  # the first token stands for the account
 Verb = Literal["nak", "term"]
 _Key = tuple[str, str]  # stream, consumer
 
@@ -183,10 +183,11 @@ class AckSource:
         buffer, reads the consumer's state file and updates the subscriptions.
         """
         now = time.time()
-        reply = msg.subject[len(LEARNER) + 1 :]
+        account, reply = split_watched(msg.subject)
         attempt = parse(reply)
         if attempt is None:
             return
+        attempt = attempt._replace(stream=self._fleet.topology.stream_label(account, attempt.stream))
         tracked = self._track(attempt.stream, attempt.consumer)
         if tracked.throttled:
             return
@@ -225,7 +226,7 @@ class AckSource:
             # Subscribe first: some acks then arrive twice for a moment, but none is missed.
             self._overlap_until = math.inf
             for key in wanted - self._consumer_subs.keys():
-                subject = f"{LEARNER}.$JS.ACK.{key[0]}.{key[1]}.>"
+                subject = self._ack_subject(key)
                 self._consumer_subs[key] = await self._subscriber.subscribe(subject, self._on_ack, wait=False)
             if not throttled and self._wildcard_sub is None:
                 self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack, wait=False)
@@ -239,6 +240,13 @@ class AckSource:
         finally:
             self._resubscribing = False
             self._overlap_until = time.monotonic() + OVERLAP
+
+    def _ack_subject(self, key: _Key) -> str:
+        """Return the subject on which LAB receives the acks of one consumer, given its name on the tape."""
+        stream, _, account = key[0].rpartition("@")
+        if account not in self._fleet.accounts.tenants or not stream:
+            stream, account = key[0], self._fleet.topology.default_account
+        return f"{watch_prefix(account)}.$JS.ACK.{stream}.{key[1]}.>"
 
     def _schedule_flush(self) -> None:
         """Schedule `_on_timer` in BATCH_DELAY seconds, unless it is already scheduled."""
@@ -543,8 +551,8 @@ class AckSource:
         replicas = config.get("num_replicas") or (asset.stream.get("config") or {}).get("num_replicas") or 1
         if replicas > 1 and config.get("deliver_policy") == "last_per_subject":
             return None  # its file omits pending messages of the initial set (measured, 2.15.1)
-        account = self._fleet.names.to_key(LEARNER)
-        folder = server.config.store / "jetstream" / account / "streams" / str(asset.stream["name"])
+        account = self._fleet.names.to_key(asset.stream["account"])
+        folder = server.config.store / "jetstream" / account / "streams" / str(asset.stream["config"]["name"])
         return None if (folder / "meta.key").exists() else StateFile(folder / "obs" / asset.key[1])
 
     # --- state files and expiry ----------------------------------------------------------------
@@ -559,6 +567,7 @@ class AckSource:
             await self._update_subscriptions()
             self.expire()
             await asyncio.sleep(max(POLL_INTERVAL, 5 * (time.monotonic() - began)))
+            await self._registry.activity.pause_if_idle()
 
     def read_state_files(self) -> None:
         """Read every consumer's state file now, and append events for what changed."""

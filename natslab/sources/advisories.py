@@ -13,7 +13,7 @@ from nats.aio.msg import Msg
 from natslab._util.files import load_json
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER
+from natslab.servers.config.tenancy import split_watched
 from natslab.sources.acks import AckSource
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.monitor import Monitor
@@ -35,6 +35,8 @@ class AdvisorySource:
     that change something, with `client` (a label) and the decoded `request`, which is None for an external
     client in a cluster. A max_deliver advisory also becomes an Ack "exhausted". Nak, term and ack advisories
     go to the AckSource, which emits a nak or term only if it missed the original.
+
+    Outside the default account, `stream` is NAME@ACCOUNT, and an audit has `account`.
     """
 
     def __init__(
@@ -52,7 +54,7 @@ class AdvisorySource:
 
     async def start(self) -> None:
         """Subscribe to advisories on every server. Raises ServerError if no server responds."""
-        await self._subscriber.subscribe(f"{LEARNER}.$JS.EVENT.>", self._on_advisory)
+        await self._subscriber.subscribe("*.$JS.EVENT.>", self._on_advisory)
 
     async def stop(self) -> None:
         """Unsubscribe, and append the buffered advisories to the tape."""
@@ -75,9 +77,8 @@ class AdvisorySource:
             with contextlib.suppress(ValueError, KeyError, TypeError, OverflowError):
                 metric = load_json(msg.data)
                 seconds = int(metric["ack_time"]) / 1e9
-                self._acks.record_latency(
-                    metric["stream"], metric["consumer"], int(metric["consumer_seq"]), seconds
-                )
+                stream = self._fleet.topology.stream_label(split_watched(msg.subject)[0], metric["stream"])
+                self._acks.record_latency(stream, metric["consumer"], int(metric["consumer_seq"]), seconds)
             return
         self._buffer.append(msg)
         if ".ADVISORY.STREAM." in msg.subject or ".CONSUMER.DELETED." in msg.subject:
@@ -101,18 +102,20 @@ class AdvisorySource:
         self._registry.flush()
         for msg in messages:
             try:
-                advisory = load_json(msg.data)
-                self._emit(advisory)
+                self._emit(load_json(msg.data), split_watched(msg.subject)[0])
             except (ValueError, KeyError, TypeError, AttributeError, OverflowError):
                 continue  # any client can publish here, so ignore malformed messages
 
-    def _emit(self, advisory: dict[str, Any]) -> None:
-        """Append one advisory to the tape as a Snap, within the rate limit.
+    def _emit(self, advisory: dict[str, Any], account: str) -> None:
+        """Append one advisory of `account` to the tape as a Snap, within the rate limit.
 
         Naks and terms go to the AckSource instead, and audits of read-only or failed requests are dropped.
         Other audits wake the monitor. A max_deliver advisory also appends an Ack "exhausted".
         """
         kind = str(advisory["type"]).removeprefix(_TYPE_PREFIX)
+        topology = self._fleet.topology
+        if "stream" in advisory:
+            advisory["stream"] = topology.stream_label(account, advisory["stream"])
         t = datetime.fromisoformat(advisory["timestamp"]).timestamp() - self._tape.started
         if kind == "advisory.v1.max_deliver":
             self._emit_exhausted(t, advisory)
@@ -133,7 +136,7 @@ class AdvisorySource:
             audited = self._summarize_audit(data)
             if audited is None:
                 return
-            data = audited
+            data = audited | ({} if account == topology.default_account else {"account": account})
             self._monitor.wake()
         if self._count_within_limit(kind):
             self._tape.append(

@@ -13,7 +13,6 @@ from natslab.clients import records
 from natslab.clients.readings import Reading
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER
 from natslab.servers.config.tenancy import may_trace
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.tap.dissector import parse_frame
@@ -49,6 +48,7 @@ class ClientSource:
         self._deferred: list[records.Report] = []
         self._servers: dict[str, str] = {}
         self._accounts: dict[str, str] = {}
+        self._tenants: set[str] = set()  # the accounts whose streams are on the tape
         self._task: asyncio.Task[None] | None = None
 
     async def start(self) -> None:
@@ -91,6 +91,7 @@ class ClientSource:
         if self._fleet.callout:
             self._registry.find_grant = self._fleet.callout.admitted
         accounts = self._fleet.accounts
+        self._tenants = set(accounts.tenants)
         for account in accounts.tenants.values():
             for user in account.users:
                 self._registry.register_login(
@@ -103,12 +104,16 @@ class ClientSource:
     async def _run(self) -> None:
         """Append client reports and backlog readings to the tape every POLL_INTERVAL, until cancelled.
 
-        Every COUNTERS_EVERY-th poll also appends the service counters.
+        Every COUNTERS_EVERY-th poll also appends the service counters. An idle lab is polled less often.
         """
+        activity = self._registry.activity
         for i in itertools.count():
             await asyncio.sleep(POLL_INTERVAL)
+            await activity.pause_if_idle()
             self._drain_reports(force=False)
-            self._emit_readings(counters=i % COUNTERS_EVERY == 0)
+            self._emit_readings(counters=i % COUNTERS_EVERY == 0 or activity.is_idle)
+            if self._registry.backlogs.has_pending:  # nothing reports when a handler takes the next one
+                activity.record()
 
     def _emit_readings(self, counters: bool) -> None:
         """Append "backlog" Snaps; with `counters`, use exact counts and also append "services" Snaps."""
@@ -128,18 +133,22 @@ class ClientSource:
         Unless `force`, stop at a redelivery younger than NAK_WAIT, and defer it and the rest to the next
         call. A JetStream delivery also runs the `delivery_hooks` and appends a Deliver; a new service
         endpoint appends "services" Snaps. Records each client's server and account, and omits Store and
-        Deliver events outside the learner's account.
+        Deliver events in accounts whose streams the lab does not observe.
         """
         deferred, self._deferred = self._deferred, []
-        for report in (drained := iter([*deferred, *self._registry.drain_reports(force=force)])):
+        reports = [*deferred, *self._registry.drain_reports(force=force)]
+        if reports:  # a fast client only counts its messages, and records no activity itself
+            self._registry.activity.record()
+        for report in (drained := iter(reports)):
             if isinstance(report, records.Connection) and report.server:
                 self._servers[report.client] = report.server
                 self._accounts[report.client] = report.account
-            # Streams on the tape are the learner's; another account's may have the same names.
-            tenant = self._accounts.get(report.client, "") not in ("", LEARNER)
-            if tenant and isinstance(report, records.Stored):
+            account = self._accounts.get(report.client, "")
+            is_observed = not account or account in self._tenants
+            if not is_observed and isinstance(report, records.Stored):
                 continue
-            attempt = None if tenant else _parse_attempt(report)
+            if attempt := _parse_attempt(report) if is_observed else None:
+                attempt = attempt._replace(stream=self._stream_label(report.client, attempt.stream))
             if (
                 attempt is not None
                 and attempt.attempt > 1
@@ -156,6 +165,10 @@ class ClientSource:
                 for hook in self.delivery_hooks:
                     hook(attempt, report)
                 self._tape.append(self._make_deliver_event(report, attempt))
+
+    def _stream_label(self, client: str, stream: str) -> str:
+        """Return the name on the tape of a stream in a client's account; "" stays ""."""
+        return stream and self._fleet.topology.stream_label(self._accounts.get(client, ""), stream)
 
     def _make_deliver_event(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
         """Return the Deliver event for a JetStream message that a client received."""
@@ -266,7 +279,7 @@ class ClientSource:
             case records.Stored():
                 return event.Store(
                     **common,
-                    stream=report.stream,
+                    stream=self._stream_label(report.client, report.stream),
                     id=report.id,
                     subject=report.subject,
                     seq=report.seq,

@@ -25,6 +25,7 @@ class LinkSource:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
+        self._activity = registry.activity
         self._tape = tape
         self._states: dict[tuple[str, str], tuple[LinkType, State, float, bool, str]] = {}
         self._counts: dict[tuple[str, str], dict[str, int]] = {}
@@ -75,10 +76,11 @@ class LinkSource:
                 )
 
     async def _run(self) -> None:
-        """Poll the traffic counts every POLL_INTERVAL seconds, until cancelled."""
+        """Poll the traffic counts every POLL_INTERVAL seconds, or less often while idle, until cancelled."""
         while True:
             await self.poll()
             await asyncio.sleep(POLL_INTERVAL)
+            await self._activity.pause_if_idle()
 
     def _on_server_change(self, change: StateChange) -> None:
         """Append Link events for a server's links, if its new state changes why they are disconnected."""
@@ -92,6 +94,7 @@ class LinkSource:
         if self._states.get(link.names) == status:
             return
         self._states[link.names] = status
+        self._activity.record()
         type, state, delay, connected, why = status
         self._tape.append(
             Link(

@@ -14,7 +14,7 @@ from natslab.auth.logins.decision import TIMEOUT_LABELS, UNREACHED
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import overlay
-from natslab.servers.config.server import LAB, LEARNER, SYS
+from natslab.servers.config.server import LAB, SYS
 from natslab.servers.process.server import Server
 from natslab.sources.monitor import Monitor
 from natslab.tape.event import Snap
@@ -134,7 +134,11 @@ class LoginSource:
                 self._presented[user["sub"]] = user
                 if len(self._presented) > MAX_PRESENTED_JWTS:
                     del self._presented[next(iter(self._presented))]
-        internal = self._is_internal(data["user"]) and data["account"] in (LEARNER, SYS, LAB)
+        topology = self._fleet.topology
+        internal = self._is_internal(data["user"]) and data["account"] in (
+            topology.default_account,
+            *topology.internal_accounts,
+        )
         if attempt.answer or not internal or self._was_refused(data["id"]):
             self._emit(server, "login", data)
 
@@ -195,7 +199,8 @@ class LoginSource:
             data["users"] = [
                 user | {"connections": connected[user["account"], self._name(user["id"])]}
                 for user in data["users"]
-                if user["account"] not in (SYS, LAB) or not self._is_internal(user["user"])
+                if user["account"] not in self._fleet.topology.internal_accounts
+                or not self._is_internal(user["user"])
             ]
             self._emit(first.name, "trust", data | {"server": first.name})
 

@@ -3,6 +3,9 @@
 Requests go over the system account, which leaves no trace in the learner's (measured: no advisory, no API
 count). The lab's own clients report their activity themselves; external ones, such as the learner's own
 `nats.connect(**lab.login)`, are seen only here.
+
+The sources poll an idle lab only every five seconds (see `Activity`). A lab can become idle only while every
+possible change would announce itself; `Monitor._needs_polling` lists the cases in which one would not.
 """
 
 from __future__ import annotations
@@ -19,11 +22,13 @@ from typing import Any, NamedTuple
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.kernel_load import KernelLoad
 from natslab._util.listeners import Listeners
 from natslab._util.times import unix_time
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.cluster.leaders import labelled_streams
 from natslab.servers.config.server import LAB, LEARNER, SYS
 from natslab.sources.accounts import fetch_sharing
 from natslab.sources.cluster_subscription import ClusterSubscription
@@ -34,7 +39,7 @@ from natslab.tape.event import Conn, How, Snap, Sub
 from natslab.tape.subject import matches, overlaps
 from natslab.tape.tape import Tape
 
-IDLE_INTERVAL, LIVE_INTERVAL = 1.0, 0.25  # seconds between two polls: without and with a view open
+IDLE_INTERVAL, LIVE_INTERVAL = 1.0, 0.25  # seconds between two polls; see Monitor.poll_interval
 TIMEOUT = 1.0  # seconds for one reply; a healthy server takes 1 ms
 SLOW_SERVER_WAIT = 0.25  # seconds after which the other servers' replies are processed without a slow one
 MAX_SUBSCRIPTIONS = 1000  # subscriptions in one snap
@@ -70,15 +75,18 @@ _CONN = (
 )
 _SUB = ("subject", "qgroup", "sid", "msgs", "max")
 _STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "consumer_count")
+# Stream settings and consumer fields with which JetStream changes on a timer, without any client.
+_STREAM_TIMERS = ("max_age", "allow_msg_ttl", "allow_msg_schedules", "mirror", "sources")
+_CONSUMER_TIMERS = ("num_ack_pending", "num_waiting", "paused")
 _TEMPLATE = re.compile(r"\{\{.*?\}\}|\$\d+")
 
 _OPTIONS = {"leafz": {"subscriptions": True}}
 # Subjects that announce the arrival or departure of a client, stream or consumer.
 _WAKE_SUBJECTS = (
-    (SYS, "$SYS.ACCOUNT.{learner}.*"),
-    (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.STREAM.*.*"),
-    (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.CONSUMER.CREATED.>"),
-    (LAB, f"{LEARNER}.$JS.EVENT.ADVISORY.CONSUMER.DELETED.>"),
+    (SYS, "$SYS.ACCOUNT.*.*"),
+    (LAB, "*.$JS.EVENT.ADVISORY.STREAM.*.*"),
+    (LAB, "*.$JS.EVENT.ADVISORY.CONSUMER.CREATED.>"),
+    (LAB, "*.$JS.EVENT.ADVISORY.CONSUMER.DELETED.>"),
 )
 
 _Cid = tuple[str, int]  # server, connection id
@@ -113,7 +121,8 @@ class Monitor:
     - varz: the few fields that polling does not change, and the name of the `cluster`.
     - accountz: `account_name`, `mappings`.
     - routez, gatewayz, leafz: see ServerLinkReports.
-    - jsz: `streams` with a replica on that server, each with name, subjects, leader and counts.
+    - jsz: `streams` with a replica on that server, each with name, subjects, leader and counts. Outside the
+        default account, the name is NAME@ACCOUNT, and the stream also has `account`.
 
     For more JSZ detail, merged across servers, use `add_listener`.
     """
@@ -122,8 +131,10 @@ class Monitor:
         self._fleet = fleet
         self._registry = registry
         self._tape = tape
+        self.activity = registry.activity
         #: How many live views are open.
         self.watching = 0
+        self._kernel_load = KernelLoad()
         #: The latest report of each server that is not down.
         self.reports: dict[str, ServerReport] = {}
         #: Start (tape seconds) of the last poll that all servers replied to, and the streams of all accounts
@@ -147,6 +158,7 @@ class Monitor:
         self._stream_subjects: dict[str, set[str]] = {}  # server -> subjects of its streams
         self._stream_counts: dict[str, int] = {}  # server -> how many streams
         self._stream_names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
+        self._has_timers: dict[str, bool] = {}  # server -> whether one of its streams changes by itself
         self._new_subjects: frozenset[str] = frozenset()  # subjects of streams that no report has shown yet
         self._stored_patterns: tuple[str, ...] = ()  # subject patterns that a stream would store
         self._traceable_cache: dict[str, bool] = {}
@@ -169,15 +181,15 @@ class Monitor:
         """Install hooks in the client registry and start polling.
 
         If the lab may already have streams, poll once first, so that their subjects are not traced; that
-        raises ServerError if no server responds. A new lab does not wait. The monitor also polls after each
-        change of the lab's accounts.
+        raises ServerError if no server responds. An imported lab polls first too, so that views know its
+        default account. The monitor also polls after each change of the lab's accounts.
         """
         self._stopped = False
         self._registry.is_traceable = self._is_traceable
         self._registry.on_stream_subjects = self._add_stream_subjects
         self._fleet.accounts.after_change = self.poll
         self._registry.stream_label = self._merger.reported_name
-        if self._fleet.store is not None:
+        if self._fleet.store is not None or self._fleet.topology.imported:
             await self._subscribe_to_changes()
             await self.poll()
         else:
@@ -191,7 +203,6 @@ class Monitor:
         """
         while self._subscribed_count < len(_WAKE_SUBJECTS):
             account, subject = _WAKE_SUBJECTS[self._subscribed_count]
-            subject = subject.format(learner=self._fleet.names.to_key(LEARNER))
             await self._subscribers[account].subscribe(subject, self._on_advisory)
             self._subscribed_count += 1
 
@@ -210,18 +221,30 @@ class Monitor:
             await subscriber.stop()
         self._subscribed_count = 0
 
+    def qualify(self, name: str) -> str:
+        """Return NAME@ACCOUNT if `name` is a stream or bucket of only one, non-default account.
+
+        Any other name is returned unchanged. It uses the latest reports, and may be called on any thread.
+        """
+        reports = [data for (_, kind), data in tuple(self._emitted.items()) if kind == "jsz"]
+        labels = (stream["name"].partition("@") for report in reports for stream in report["streams"])
+        suffixes = {
+            at + account for stream, at, account in labels if stream in (name, f"KV_{name}", f"OBJ_{name}")
+        }
+        return name + suffixes.pop() if len(suffixes) == 1 else name
+
     @property
     def may_have_streams(self) -> bool:
         """Whether the learner has streams, or a poll that could reveal some is due or running."""
         return self._wake.is_set() or self._polling or any(self._stream_counts.values())
 
     def watch(self, by: int) -> None:
-        """Change the count of live views by `by`, and poll soon; any view quadruples the poll rate.
+        """Change the count of live views by `by`, and poll soon; see `poll_interval`.
 
         The count never falls below 0.
         """
         self.watching = max(0, self.watching + by)
-        self._wake.set()
+        self.wake()
 
     def add_listener(self, callback: Callable[[MergedReport], None]) -> Callable[[], None]:
         """Call `callback` with each poll's merged JetStream report; return a function to remove it."""
@@ -250,8 +273,9 @@ class Monitor:
         return server is not None and server.state in ("up", "lame duck")
 
     def wake(self) -> None:
-        """Request a poll soon, without waiting for it."""
+        """Request a poll soon, without waiting for it. This counts as activity."""
         self._wake.set()
+        self.activity.record()
 
     async def poll(self) -> bool:
         """Poll every server now, append what changed, notify listeners, and return whether any replied.
@@ -291,6 +315,7 @@ class Monitor:
             for name, task in tasks.items():
                 if not task.done():
                     task.add_done_callback(functools.partial(self._on_late_reply, name))
+        self.activity.keep_awake(self._needs_polling() or None in replies.values())
         self.polled.notify()
         return any(reply is not None for reply in replies.values())
 
@@ -327,9 +352,10 @@ class Monitor:
         while not self._stopped:
             # Polling many streams and consumers is slow: spend at most a fifth of the time on it.
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(max(LIVE_INTERVAL if self.watching else IDLE_INTERVAL, 5 * cost)):
+                async with asyncio.timeout(max(self.poll_interval(), 5 * cost)):
                     await self._wake.wait()
                 await asyncio.sleep(max(0.02, 2 * cost))  # coalesce wake-ups
+            await self.activity.pause_if_idle()
             self._polling = True
             self._wake.clear()
             began = time.monotonic()
@@ -339,9 +365,35 @@ class Monitor:
             self._polling = False
             cost = min(TIMEOUT, time.monotonic() - began)
 
-    async def _on_advisory(self, _: Msg) -> None:
-        """Request a poll soon; the message is ignored."""
-        self._wake.set()
+    def poll_interval(self) -> float:
+        """Return the poll interval in seconds; it is shorter while a view is open and no cell computes."""
+        return LIVE_INTERVAL if self.watching and not self._kernel_load.is_busy() else IDLE_INTERVAL
+
+    def _needs_polling(self) -> bool:
+        """Return whether a view is open, or something could change that only a poll would reveal.
+
+        That is so with a fault, a JetStream timer, or a client that does not report for itself. It is always
+        so in an imported lab, whose clients may be in the global account, which has no connection events.
+        """
+        fleet = self._fleet
+        return (
+            self.watching > 0
+            or fleet.topology.imported
+            or any(self._has_timers.get(name) for name in fleet.servers)
+            or fleet.has_fault()
+            or any(
+                row["client"] not in self._registry.clients
+                for name in fleet.servers
+                for row in self._emitted.get((name, "connz"), {}).get("connections", ())
+            )
+        )
+
+    async def _on_advisory(self, msg: Msg) -> None:
+        """Record the activity and request a poll soon, but not for a client outside the default account."""
+        default = self._fleet.names.to_key(self._fleet.topology.default_account)
+        self.activity.record()
+        if not msg.subject.startswith("$SYS.") or msg.subject.startswith(f"$SYS.ACCOUNT.{default}."):
+            self._wake.set()
 
     async def _poll_server(self, server: str) -> JszReply | None:
         """Request one server's reports, append what changed, and return its JSZ reply; None without one.
@@ -357,11 +409,12 @@ class Monitor:
         if state == "frozen":
             return None
         details: list[dict[str, Any]] = []
+        topology, internal = self._fleet.topology, self._fleet.topology.internal_accounts
         kinds, requested = self._link_reports.take_due(server), self._tape.now()
         connz, varz, accountz, jsz, *links = await asyncio.gather(
             self._request(server, "connz", auth=True, subscriptions_detail=True, limit=10_000),
             self._request(server, "varz"),
-            self._request(server, "accountz", account=LEARNER),
+            self._request(server, "accountz", account=topology.default_account),
             self._request(server, "jsz", accounts=True, streams=True, consumer=True, config=True),
             *(self._request(server, kind, **_OPTIONS.get(kind, {})) for kind in kinds),
         )
@@ -373,7 +426,7 @@ class Monitor:
             conn
             for conn in (connz or {}).get("connections") or []
             # A client that has not logged in yet has no account.
-            if conn.get("kind") != "Leafnode" and conn.get("account", SYS) not in (SYS, LAB)
+            if conn.get("kind") != "Leafnode" and conn.get("account", LAB) not in internal
         ]
         if varz is not None:
             self.reports[server] = ServerReport(time.monotonic(), varz, clients)
@@ -397,7 +450,7 @@ class Monitor:
             seen = [conn["account"] for report in self.reports.values() for conn in report.connections]
             await self._update_sharing(server, seen)
         # A server that has just started does not know yet that it is in a cluster (measured).
-        clustered = bool(self._fleet.topology.cluster_of(server)) or "meta_cluster" in jsz
+        clustered = bool(topology.cluster_of(server)) or "meta_cluster" in jsz
         return JszReply(details, clustered, requested)
 
     async def _request(self, server: str, endpoint: str, **body: Any) -> dict[str, Any] | None:
@@ -410,10 +463,11 @@ class Monitor:
     def _emit_if_changed(self, server: str, kind: str, data: dict[str, Any]) -> None:
         """Append a Snap, unless `data` equals the last one of this kind for this server.
 
-        Remembers `data` for the next comparison.
+        Remembers `data` for the next comparison, and records a change as activity.
         """
         if self._emitted.get((server, kind)) != data:
             self._emitted[(server, kind)] = data
+            self.activity.record()
             self._tape.append(Snap(t=self._tape.now(), source="monitor", place=server, what=kind, data=data))
 
     # --- streams and mappings ---------------------------------------------------------------
@@ -423,8 +477,14 @@ class Monitor:
 
         The Snap is "accountz". Also recomputes the subjects that must not be traced.
         """
-        mappings: dict[str, Any] = detail.get("mappings") or {}
-        data = {"account_name": LEARNER, "mappings": mappings}
+        # A server with a JetStream domain adds mappings for that domain's API prefix.
+        internal = f"$JS.{self._fleet.topology.domain_of(server)}.API."
+        mappings: dict[str, Any] = {
+            source: targets
+            for source, targets in (detail.get("mappings") or {}).items()
+            if not source.startswith(internal)
+        }
+        data = {"account_name": self._fleet.topology.default_account, "mappings": mappings}
         if self._emitted.get((server, "accountz")) != data:
             self.rerouting.notify()
         self._emit_if_changed(server, "accountz", data)
@@ -446,7 +506,9 @@ class Monitor:
         is missing.
         """
         names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen]
-        shared = await fetch_sharing(names, lambda name: self._request(server, "accountz", account=name))
+        shared = await fetch_sharing(
+            self._fleet.topology, names, lambda name: self._request(server, "accountz", account=name)
+        )
         # If the reply for a lab account is missing, the server is shutting down or too busy.
         if shared != self._sharing_data and all(
             name in shared for name in self._sharing_data.keys() & self._fleet.accounts.tenants
@@ -465,7 +527,7 @@ class Monitor:
             self._update_stored_patterns()
 
     def _update_streams(self, server: str, jsz: dict[str, Any]) -> list[dict[str, Any]]:
-        """Record a server's streams from JSZ, and return a sorted list of the learner's stream reports.
+        """Record a server's streams from JSZ, and return the sorted reports of `labelled_streams`.
 
         Appends a Snap "jsz" if they changed, and recomputes the subjects that must not be traced.
         """
@@ -475,12 +537,14 @@ class Monitor:
             for stream in account.get("stream_detail") or []
         ]
         self._stream_names[server] = frozenset(str(stream.get("name", "")) for _, stream in all_streams)
-        details = [stream for account, stream in all_streams if account == LEARNER]
-        self._stream_counts[server] = len(details)
+        self._has_timers[server] = any(_changes_by_itself(stream) for _, stream in all_streams)
+        details = labelled_streams(self._fleet, jsz)
+        self._stream_counts[server], default = len(details), self._fleet.topology.default_account
         details.sort(key=lambda stream: str(stream.get("name", "")))
         streams = [
             {
-                "name": stream.get("name", ""),
+                "name": stream["name"],
+                **({"account": stream["account"]} if stream["account"] != default else {}),
                 "subjects": (stream.get("config") or {}).get("subjects") or [],
                 "leader": (stream.get("cluster") or {}).get("leader", ""),
                 **{key: (stream.get("state") or {}).get(key, 0) for key in _STATE},
@@ -693,7 +757,11 @@ class Monitor:
         for conn in await self._fetch_closed(server):
             cid, stop = int(conn["cid"]), str(conn.get("stop"))
             slow = str(conn.get("reason")).startswith("Slow Consumer")
-            if slow and conn.get("account") not in (SYS, LAB) and (cid, stop) not in emitted:
+            if (
+                slow
+                and conn.get("account") not in self._fleet.topology.internal_accounts
+                and (cid, stop) not in emitted
+            ):
                 emitted.add((cid, stop))
                 row = {key: conn[key] for key in (*_CONN, "reason") if key in conn}
                 data = {"connections": [row | ({"client": labels[cid]} if cid in labels else {})]}
@@ -705,6 +773,14 @@ class Monitor:
         """Convert a server timestamp to tape seconds, clamped between 0 and now; now if it is missing."""
         at, now = unix_time(timestamp), self._tape.now()
         return min(max(0.0, at - self._tape.started), now) if at else now
+
+
+def _changes_by_itself(stream: dict[str, Any]) -> bool:
+    """Return whether a stream or one of its consumers can change by itself, given the stream's JSZ detail."""
+    config, consumers = stream.get("config") or {}, stream.get("consumer_detail") or []
+    return any(map(config.get, _STREAM_TIMERS)) or any(
+        consumer.get(field) for consumer in consumers for field in _CONSUMER_TIMERS
+    )
 
 
 def _numeric_sid(sid: object) -> int:

@@ -17,6 +17,7 @@ class ServerSource:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape) -> None:
         self._fleet = fleet
+        self._activity = registry.activity
         self._tape = tape
         self._unregister: Callable[[], None] | None = None
 
@@ -33,7 +34,8 @@ class ServerSource:
             self._unregister = None
 
     def _emit_change(self, change: StateChange) -> None:
-        """Append a Server event for a state change."""
+        """Append a Server event for a state change, and record the activity."""
+        self._activity.record()
         self._tape.append(
             Server(
                 t=change.at - self._tape.started,

@@ -15,7 +15,6 @@ from natslab._util.times import parse_ttl, unix_time
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER
 from natslab.sources.ack_subject import Attempt
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import Monitor
@@ -53,6 +52,7 @@ class _TrackedStream:
         self.leader = leader  # its leader, whose files are read
         self.moved_at = -math.inf  # last leader change, time.monotonic()
         self.created = created
+        self.raft_group = ""  # of the last report; "" with a single replica
         self.blocks = blocks  # None: its messages are known from events only
         self.ledger = StreamLedger(config, counters_only=blocks is None)
         self.allowance = float(MAX_STORE_RATE)
@@ -213,6 +213,8 @@ class StreamSource:
             await asyncio.sleep(
                 cost if self.behind and not self.pause_count else max(POLL_INTERVAL, 5 * cost)
             )
+            if not self.behind:
+                await self._registry.activity.pause_if_idle()
 
     # --- reports -----------------------------------------------------------------------------
 
@@ -267,15 +269,16 @@ class StreamSource:
         report implies. The Snap itself is not appended.
         """
         name, data = asset.key[0], _stream_data(asset.key[0], asset.info)
-        tracked = self._streams.get(name) or self._track_stream(asset.leader, name, asset.created, data)
+        tracked = self._streams.get(name) or self._track_stream(asset, data)
         if tracked.leader != asset.leader:
-            self._change_leader(name, tracked, asset.leader, data)
+            self._change_leader(tracked, asset)
         # its server restarted with an encryption key
         if tracked.blocks is not None and tracked.blocks.encrypted:
             tracked.stop_reading_files()
         tracked.ledger.configure(data["config"])
         data["kept"] = "events" if tracked.blocks is None else "file"
         if "cluster" in asset.info:
+            tracked.raft_group = str(asset.info["cluster"].get("raft_group", ""))
             # The leader counts those consumers that are on its own server (measured).
             consumers = {key for key in (*self._emitted, *present) if key[0] == name and len(key) > 1}
             data["state"]["consumer_count"] = max(data["state"]["consumer_count"], len(consumers))
@@ -294,8 +297,10 @@ class StreamSource:
         self._emitted_at.pop(key, None)
         self._active_at.pop(key, None)
         if len(key) == 1:
-            self._streams.pop(key[0], None)
-            self._emit_snap(place, "stream", {"name": key[0], "gone": True}, at)
+            data = {"name": key[0], "gone": True}
+            if (tracked := self._streams.pop(key[0], None)) and self._fleet.topology.meta_members:
+                data["raft_group"] = tracked.raft_group
+            self._emit_snap(place, "stream", data, at)
         else:
             if key[0] in self._streams:
                 self._streams[key[0]].ledger.note_consumer_deleted(key[1], time.time())
@@ -306,14 +311,14 @@ class StreamSource:
         t = self._tape.now() if at is None else at
         self._tape.append(Snap(t=t, source="streams", place=server, what=kind, data=data))
 
-    def _track_stream(self, server: str, name: str, created: str, data: dict[str, Any]) -> _TrackedStream:
+    def _track_stream(self, asset: AssetReport, data: dict[str, Any]) -> _TrackedStream:
         """Start tracking a stream, apply the events from before its first report, and return its state.
 
         Opens its block files if they are readable. The early events may append Drops.
         """
-        config, state = data["config"], data["state"]
-        tracked = self._streams[name] = _TrackedStream(
-            server, created, config, self._open_blocks(server, config)
+        config, state, created = data["config"], data["state"], asset.created
+        tracked = self._streams[asset.key[0]] = _TrackedStream(
+            asset.leader, created, config, self._open_blocks(asset)
         )
         if self._tape_time(created) < 0:
             # The stream is older than the tape: do not emit its earlier removals.
@@ -325,28 +330,28 @@ class StreamSource:
             self._apply_event(event, since)
         return tracked
 
-    def _open_blocks(self, server: str, config: dict[str, Any]) -> BlockReader | None:
-        """Return a reader for a stream's files on `server`; None if they cannot be read.
+    def _open_blocks(self, asset: AssetReport) -> BlockReader | None:
+        """Return a reader for a stream's files on its leader; None if they cannot be read.
 
         That is the case for memory storage, compression, encryption and untested server versions.
         """
-        process = self._fleet.servers[server]
+        process, config = self._fleet.servers[asset.leader], asset.info.get("config") or {}
         # A block may be compressed before it is read, and its messages would then look removed.
         compressed = config.get("compression", "none") not in ("", "none")
         if config.get("storage") != "file" or compressed or not process.version.startswith(VERSIONS):
             return None
-        account = self._fleet.names.to_key(LEARNER)
+        account = self._fleet.names.to_key(asset.info["account"])
         blocks = BlockReader(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 
-    def _change_leader(self, name: str, tracked: _TrackedStream, server: str, data: dict[str, Any]) -> None:
+    def _change_leader(self, tracked: _TrackedStream, asset: AssetReport) -> None:
         """Switch a stream to its new leader, and continue reading in that server's files.
 
         If those cannot be read, the stream is tracked from events and counters only.
         """
-        tracked.leader, tracked.moved_at = server, time.monotonic()
+        tracked.leader, tracked.moved_at = asset.leader, time.monotonic()
         if tracked.blocks is not None:
-            tracked.blocks = self._open_blocks(server, data["config"])
+            tracked.blocks = self._open_blocks(asset)
             if tracked.blocks is None:
                 tracked.stop_reading_files()
             else:
@@ -668,7 +673,9 @@ def _removal_stream(event: Event) -> str:
     """Return the stream name if the event audits a purge or message delete request, else ""."""
     data = event.data if isinstance(event, Snap) else {}
     match = _REMOVAL.fullmatch(str(data.get("subject", "")))
-    return match[1] if match is not None and "request" in data else ""
+    if match is None or "request" not in data:
+        return ""
+    return f"{match[1]}@{data['account']}" if "account" in data else match[1]
 
 
 def _deleted_stream(event: Event) -> str:
@@ -706,7 +713,24 @@ def _stream_data(name: str, info: dict[str, Any]) -> dict[str, Any]:
         data["mirror"] = {key: mirror[key] for key in _ORIGIN if key in mirror}
     if sources := info.get("sources"):
         data["sources"] = [{key: source[key] for key in _ORIGIN if key in source} for source in sources]
+    if suffix := name.removeprefix(config.get("name", name)):
+        data = _qualify_origins(data, suffix) | {"config": _qualify_origins(config, suffix)}
     return data
+
+
+def _qualify_origins(block: dict[str, Any], suffix: str) -> dict[str, Any]:
+    """Return a copy of a stream's config or data in which origins of its own account end in `suffix`."""
+
+    def qualify(origin: dict[str, Any]) -> dict[str, Any]:
+        """Return a mirror or source with its name on the tape."""
+        return origin if origin.get("external") else origin | {"name": f"{origin.get('name')}{suffix}"}
+
+    result = dict(block)
+    if block.get("mirror"):
+        result["mirror"] = qualify(block["mirror"])
+    if block.get("sources"):
+        result["sources"] = [qualify(source) for source in block["sources"]]
+    return result
 
 
 def _consumer_data(stream: str, info: dict[str, Any]) -> dict[str, Any]:

@@ -425,7 +425,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
 
     stream: name, config, state (messages, bytes, first_seq, last_seq, num_subjects, num_deleted,
         consumer_count), mirror, sources, and `kept`: "file" if its messages are read from its store, or
-        "events" if they are reconstructed. Or name and gone=True.
+        "events" if they are reconstructed. Or name and gone=True, and in a cluster the `raft_group` that it
+        had ("" for none).
     consumer: stream, name, config, delivered and ack_floor (each with consumer_seq and stream_seq),
         num_ack_pending, num_redelivered, num_waiting, num_pending, paused, push_bound. Or gone=True.
     pending: the consumer's state file: stream, consumer, floor and delivered (each [consumer seq, stream

@@ -20,6 +20,9 @@ By default the arrow keys step one event at a time. A view in which most events 
 `stops`, which returns the most recent events with a visible effect, in order, as (event number, is a
 turning point). A long step ends only at a turning point. In a run of similar events only the last is a stop.
 
+A live view is redrawn when an event changes its state, and otherwise with a later `now`: about twice a
+second, or less often while a cell computes.
+
 `state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
 can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.
 """
@@ -44,6 +47,7 @@ from natslab.tape.event import Conn, Event, Leader, Server, Snap
 
 REPORT_SOURCES = "from the servers' monitoring data"  # SOURCES of a view of an attached NATS
 _MAX_TENANTS = 2_000  # clients whose account is remembered
+_COMMON_EVENTS = frozenset((Server, Conn, Snap, Leader))  # the types that `fold_common` reads
 
 
 class ViewState(msgspec.Struct, kw_only=True):
@@ -57,7 +61,8 @@ class ViewState(msgspec.Struct, kw_only=True):
     lab: str = "lab"
     foreign: bool = False  # an attached NATS: only its monitoring reports are known
     servers: dict[str, str] = {}  # name -> state
-    tenants: dict[str, str] = {}  # lab client -> its account, unless that is the learner's
+    default_account: str = "A"
+    tenants: dict[str, str] = {}  # lab client -> its account, unless that is the default one
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> its leader, "" if it has none
 
@@ -70,16 +75,20 @@ def fold_common(state: ViewState, event: Event) -> None:
     """
     if event.t > state.now:
         state.now = event.t
+    if type(event) not in _COMMON_EVENTS:
+        return  # most events; one lookup is much faster than the isinstance calls below
     if isinstance(event, Server) and event.state == "removed":
         state.servers.pop(event.name, None)
     elif isinstance(event, Server):
         state.servers[event.name] = event.state
     elif isinstance(event, Conn) and event.state == "open" and not state.foreign:
         state.tenants.pop(event.client, None)
-        if event.account not in ("", "A"):
+        if event.account not in ("", state.default_account):
             state.tenants[event.client] = event.account
             if len(state.tenants) > _MAX_TENANTS:
                 del state.tenants[next(iter(state.tenants))]
+    elif isinstance(event, Snap) and event.what == "accountz" and not state.foreign:
+        state.default_account = str(event.data.get("account_name") or state.default_account)
     elif isinstance(event, Leader):
         state.led_by[event.group] = event.leader
     elif isinstance(event, Snap) and event.what == "group":

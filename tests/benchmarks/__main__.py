@@ -33,6 +33,8 @@ NAMES = [
     "paint",
     "workbench",
     "room",
+    "idle",
+    "classroom",
     "programs",
 ]
 

@@ -49,12 +49,16 @@ async def busy(count, name):
     shop, desk, audit = [await lab.connect(n) for n in ("shop", "desk", "audit")]
     async def take(msg):
         pass
-    await desk.subscribe("orders.*", queue="desk", cb=take)
+    async def reply(msg):
+        if msg.reply:
+            await msg.respond(b"ok")
+    await desk.subscribe("orders.*", queue="desk", cb=reply)
     await audit.subscribe("orders.>", cb=take)
     await asyncio.sleep(1)
     first = lab.tape.head
+    send = shop.request if name == "requests" else shop.publish  # that view draws nothing else
     for i in range(count):
-        await shop.publish(f"orders.{{i % 5}}", b"order")
+        await send(f"orders.{{i % 5}}", b"order")
         await asyncio.sleep(random.uniform(0.02, 0.15))
     await asyncio.sleep(2)
     for client in (shop, desk, audit):

@@ -195,7 +195,7 @@ def _with_the_view() -> Row:
     return at_least(
         "publishes stored three times, RAFT view open or closed",
         ratio(rates["shown"], rates["closed"]),
-        0.8,
+        0.9,
         ours=f"{middle(rates['shown']):,.0f}/s",
         bare=f"{middle(rates['closed']):,.0f}/s",
         samples=rates,

@@ -2,39 +2,36 @@
 
 from __future__ import annotations
 
-import contextlib
-import time
-
 import psutil
-from jupyter_client.manager import start_new_kernel
 
-from tests.benchmarks.measure import Row, at_most
+from tests.benchmarks.kernels import run_everywhere, running_kernels
+from tests.benchmarks.measure import Row, at_most, middle
 
 PEOPLE = 10
+ROUNDS = 5
+
+
+def _round(people: int) -> tuple[float, float]:
+    """Start a lab in each of `people` new kernels; return the longest wait in seconds, and MB per person."""
+    with running_kernels(people) as kernels:
+        took = run_everywhere(kernels, "%load_ext natslab\n%natslab up --servers 3")
+        run_everywhere(
+            kernels, "%js stream add S --subjects s --replicas 3 --defaults\n%natslab picture raft"
+        )
+        # Proportional set size counts shared memory only once.
+        memory = sum(child.memory_full_info().pss for child in psutil.Process().children(recursive=True))
+    return took, memory / people / 1e6
 
 
 def run() -> list[Row]:
-    with contextlib.ExitStack() as stack:
-        kernels = []
-        for _ in range(PEOPLE):
-            manager, client = start_new_kernel()
-            stack.callback(manager.shutdown_kernel)
-            stack.callback(client.stop_channels)
-            kernels.append(client)
-
-        def everybody(cell: str) -> float:
-            began = time.perf_counter()
-            for kernel, sent in [(kernel, kernel.execute(cell)) for kernel in kernels]:
-                while (reply := kernel.get_shell_msg(timeout=120))["parent_header"]["msg_id"] != sent:
-                    pass
-                assert reply["content"]["status"] == "ok", reply["content"]
-            return time.perf_counter() - began
-
-        took = everybody("%load_ext natslab\n%natslab up --servers 3")
-        everybody("%js stream add S --subjects s --replicas 3 --defaults\n%natslab picture raft")
-        # Proportional set size counts shared memory only once.
-        memory = sum(one.memory_full_info().pss for one in psutil.Process().children(recursive=True))
+    """Run the benchmark and return its result rows."""
+    _round(1)  # compiles the modules, as installing them does
+    waits, memory = map(list, zip(*(_round(PEOPLE) for _ in range(ROUNDS)), strict=True))
     return [
-        at_most("ten clusters at once, the last", took, 7, "s"),
-        Row("kernel and cluster of one person, MB", memory / PEOPLE / 1e6, "", None),
-    ]
+        at_most(
+            "ten clusters at once, the last", middle(waits), 6, "s",
+            note=f"median of {ROUNDS} rounds, from {min(waits):.1f} to {max(waits):.1f} s",
+            samples={"seconds": waits},
+        ),
+        Row("kernel and cluster of one person, MB", middle(memory), "", None),
+    ]  # fmt: skip

@@ -3,21 +3,33 @@
 from __future__ import annotations
 
 import asyncio
+import copy
+import gc
 import itertools
 import time
+import weakref
 from collections.abc import Callable, Iterable, Iterator
 from types import SimpleNamespace
 from typing import Any
 
 import pytest
+from msgspec.structs import replace
 
-from natslab.drawing.scene import NARROW, WIDTH, Scene
+from natslab._util import kernel_load
+from natslab.drawing.scene import NARROW, WIDTH, Legend, Scene
 from natslab.loop import loop
 from natslab.playback import stage_protocol
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import PERIOD, RECOVERY_TIME, FrameSender
-from natslab.playback.timeline import BINS, Timeline
-from natslab.tape.event import Ack, Pub, Snap, Sub
+from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.stage_protocol import (
+    BUSY_CHECK_PERIOD,
+    CLOCK_PERIOD,
+    PERIOD,
+    RECOVERY_TIME,
+    FrameSender,
+)
+from natslab.playback.timeline import BINS, Timeline, shared_timeline
+from natslab.tape.event import Ack, Event, Leader, Mark, Pub, Snap, Sub
 from natslab.tape.tape import Tape
 from tests.views.rafts import Rig
 
@@ -54,16 +66,19 @@ class Clock:
 
     def __init__(self, wait_for: Callable[..., float]) -> None:
         self.now, self.wait_for = 0.0, wait_for
+        self.kernel_busy = False
         self.tape = Tape()
         self.player = Player(self.tape, "routing")
-        self.frames = FrameSender(self.player, lambda frame: None)
+        self.sent: list[tuple[float, dict[str, Any]]] = []
+        self.frames = FrameSender(self.player, lambda frame: self.sent.append((self.now, frame)))
+        self.next_event: Callable[[], Event] = lambda: Pub(id="", client="a", subject="x")
 
     async def sleep(self, seconds: float) -> None:
         if asyncio.current_task() is not self.frames._task:
             await asyncio.sleep(seconds)
             return
         self.now += seconds
-        self.tape.append(Pub(id="", client="a", subject="x"))  # there is always something new to draw
+        self.tape.append(self.next_event())  # by default, there is always something new to draw
         await asyncio.sleep(0.001)
 
     def intervals(self, count: int, draw_times: Iterable[float] = (), behind: int = 0) -> list[float]:
@@ -87,6 +102,7 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
     clock = Clock(wait_for)
     monkeypatch.setattr(stage_protocol, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(stage_protocol, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": clock.sleep}))
+    monkeypatch.setattr(stage_protocol, "_kernel_load", SimpleNamespace(is_busy=lambda: clock.kernel_busy))
     yield clock
     clock.frames.close()
     wait_for(lambda: not clock.frames.is_open)
@@ -121,6 +137,194 @@ def test_slow_drawing_lowers_the_frame_rate(clock: Clock) -> None:
 
 def test_one_slow_frame_does_not_delay_later_ones(clock: Clock) -> None:
     assert clock.intervals(4, draw_times=[0, 0.8]) == pytest.approx([PERIOD, 0.8, PERIOD, PERIOD])
+
+
+@pytest.mark.parametrize(
+    ("busy", "paused", "draw_time", "interval"),
+    [(False, False, 0.01, 0.1), (True, False, 0.01, 0.5), (True, False, 0.1, 1.0), (True, True, 0.01, 0.05)],
+)
+def test_busy_kernel_gets_fewer_live_frames_but_at_least_one_a_second(
+    clock, busy, paused, draw_time, interval
+):
+    clock.kernel_busy = busy
+    if paused:
+        clock.tape.cursor.pause()
+    assert clock.intervals(3, draw_times=[draw_time] * 4)[1:] == pytest.approx([interval] * 2)
+
+
+@pytest.mark.parametrize("cause", ["request", "end of the cell"])
+def test_wait_in_a_busy_kernel_ends_early(clock, cause):
+    def next_event():
+        if clock.now > 0.3 and cause == "request":
+            clock.frames._handle({"op": "table", "open": True})
+        clock.kernel_busy = clock.now <= 0.3 or cause == "request"
+        return Pub(id="", client="a", subject="x")
+
+    clock.kernel_busy, clock.next_event = True, next_event
+    assert clock.intervals(2, draw_times=[0.02] * 3)[1] == pytest.approx(PERIOD + BUSY_CHECK_PERIOD)
+
+
+def test_only_other_threads_make_the_kernel_busy(monkeypatch):
+    load, times = kernel_load.KernelLoad(), {"monotonic": 100.0, "process_time": 50.0, "thread_time": 1.0}
+    clocks = {name: lambda name=name: times[name] for name in times}
+    monkeypatch.setattr(kernel_load, "time", SimpleNamespace(**clocks))
+
+    def is_busy_after(*seconds):
+        for name, elapsed in zip(times, seconds, strict=True):
+            times[name] += elapsed
+        return load.is_busy()
+
+    assert not load.is_busy(), "CPU time before the first measurement does not count"
+    assert not is_busy_after(1, 1, 0.9)
+    assert is_busy_after(1, 1, 0.1)
+    assert is_busy_after(0.001, 0, 0), "too short to measure"
+    assert not is_busy_after(1, 0.1, 0)
+
+
+def unrelated_event(clock: Clock) -> Event:
+    """Return an event that the routing view ignores."""
+    return Ack(stream="ORDERS", consumer="billing", seq=1, verb="ack", t=clock.now)
+
+
+def test_unrelated_events_cause_no_frames_but_time_does(clock: Clock) -> None:
+    clock.next_event = lambda: unrelated_event(clock)
+    assert all(CLOCK_PERIOD <= interval <= CLOCK_PERIOD + PERIOD + 1e-6 for interval in clock.intervals(3))
+
+
+@pytest.mark.parametrize(("busy", "period"), [(False, CLOCK_PERIOD), (True, 2.0)])
+def test_many_unchanged_views_are_redrawn_less_often_in_a_busy_kernel(clock, monkeypatch, busy, period):
+    monkeypatch.setattr(stage_protocol, "_open_senders", 19)
+    clock.kernel_busy, clock.next_event = busy, lambda: unrelated_event(clock)
+    assert clock.intervals(2) == pytest.approx([period] * 2, abs=1.1 * PERIOD)
+    clock.frames.close()  # before the count of open senders is restored
+    clock.wait_for(lambda: not clock.frames.is_open)
+
+
+def test_large_state_is_drawn_without_comparing_it(clock: Clock, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(stage_protocol, "MAX_COMPARED_STATE", 10)
+    clock.next_event = lambda: unrelated_event(clock)
+    assert clock.intervals(3) == pytest.approx([PERIOD] * 3)
+
+
+def test_change_among_unrelated_events_is_drawn_at_once(clock: Clock) -> None:
+    pubs = {3: Pub(id="", client="a", subject="x")}
+    clock.next_event = lambda: pubs.get(clock.tape.head + 1) or unrelated_event(clock)
+    assert clock.intervals(1) == pytest.approx([3 * PERIOD])
+
+
+@pytest.mark.parametrize(
+    "request_frame",
+    [
+        lambda clock: clock.frames._handle({"op": "hello", "narrow": True}),
+        lambda clock: clock.frames._handle({"op": "table", "open": True}),
+        lambda clock: clock.tape.cursor.select("sub/w1/1"),
+        lambda clock: clock.tape.cursor.seek(1),
+    ],
+    ids=["width", "table", "selection", "seek"],
+)
+def test_request_is_drawn_although_the_state_is_unchanged(
+    clock: Clock, request_frame: Callable[[Clock], None]
+) -> None:
+    def next_event() -> Event:
+        if clock.tape.head == 1:
+            request_frame(clock)
+        return unrelated_event(clock)
+
+    clock.next_event = next_event
+    assert clock.intervals(1) == pytest.approx([2 * PERIOD])
+
+
+@pytest.mark.parametrize(("others", "paused", "period"), [(0, False, 0.5), (19, False, 2.0), (19, True, 0.5)])
+def test_many_live_views_get_the_timeline_less_often(
+    clock: Clock, monkeypatch: pytest.MonkeyPatch, others: int, paused: bool, period: float
+) -> None:
+    def sent_at() -> list[float]:
+        return [t for t, frame in clock.sent if frame["op"] == "track"]
+
+    monkeypatch.setattr(stage_protocol, "_open_senders", others)
+    if paused:
+        clock.tape.cursor.pause()
+    clock.frames.receive({"op": "hello"})
+    clock.wait_for(lambda: len(sent_at()) > 1, 30)
+    clock.frames.close()
+    clock.wait_for(lambda: not clock.frames.is_open)
+    assert sent_at()[1] - sent_at()[0] == pytest.approx(period, abs=1.1 * PERIOD)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        {"width": NARROW},
+        {"title": "Other"},
+        {"lab": "shop"},
+        {"foreign": True},
+        {"sources": "reports"},
+        {"servers": [("n1", "down")]},
+        {"legend": [Legend("done", "tick", "acked", 2)]},
+    ],
+    ids=lambda change: next(iter(change)),
+)
+def test_reused_header_and_legend_equal_new_ones(change: dict[str, Any]) -> None:
+    legend = [Legend("done", "tick", "acked", 1)]
+    scene = Scene(view="v", title="V", height=200, sources="traces", servers=[("n1", "up")], legend=legend)
+    encoder = SceneEncoder()
+    first = encoder.frame(scene)
+    encoder.reset()
+    changed = replace(scene, **change)
+    assert first != encoder.frame(changed) == SceneEncoder().frame(changed)
+
+
+def test_views_of_a_tape_share_one_timeline(monkeypatch: pytest.MonkeyPatch) -> None:
+    tape = Tape()
+    for i in range(5):
+        tape.append(Pub(id="", client="a", subject="x", t=float(i)))
+    FrameSender(Player(tape, "routing"), lambda frame: None)._send_frame()
+    sent: list[dict[str, Any]] = []
+    player, expected = Player(tape, "raft"), Timeline(tape).update()["pubs"]
+    player.at()
+    read: list[Event] = []
+    between = tape.between
+    monkeypatch.setattr(tape, "between", lambda a, b: read.extend(between(a, b)) or between(a, b))
+    FrameSender(player, sent.append)._send_frame()
+    assert sent[-1]["pubs"] == expected
+    assert not read
+    tape.close()
+
+
+def test_shared_timeline_begins_after_dropped_events() -> None:
+    tape = Tape()
+    for i in range(5):
+        tape.append(Pub(id="", client="a", subject="x", t=float(i)))
+    shared_timeline(tape).update()
+    tape._cut = 3
+    tape.close()
+    assert shared_timeline(tape).update() == Timeline(tape).update()
+
+
+def test_shared_timeline_does_not_keep_its_tape() -> None:
+    tape = Tape()
+    shared_timeline(tape).update()
+    reference = weakref.ref(tape)
+    del tape
+    gc.collect()
+    assert reference() is None
+
+
+def test_sent_timeline_is_not_changed_by_later_events() -> None:
+    tape = Tape()
+    timeline = Timeline(tape)
+
+    def update(leader: str) -> dict[str, Any]:
+        tape.append(Pub(id="", client="a", subject="x"))
+        tape.append(Ack(stream="ORDERS", consumer="billing", seq=1, verb="ack"))
+        tape.append(Mark(what="check", text="passed"))
+        tape.append(Leader(group="S", leader=leader, term=tape.head))
+        return timeline.update("S")
+
+    sent = update("n1")
+    before = copy.deepcopy(sent)
+    assert update("n2") != sent == before
+    tape.close()
 
 
 def test_scene_width_follows_the_renderer(wait_for: Callable[..., float]) -> None:

@@ -133,6 +133,7 @@ async def rafting(topology: Topology | None = None, *, watch: bool = True) -> As
     fleet = await Fleet.start(topology or cluster(3))
     tape, hub = Tape(), ClientRegistry(trace=False)
     monitor = Monitor(fleet, hub, tape)
+    hub.activity.keep_awake(True)  # during a fault a lab's monitor does this, but this one is not started
     raft = RaftSource(fleet, hub, tape, monitor)
     try:
         if watch:

@@ -19,7 +19,7 @@ from natslab.views._contract import load_view
 from tests.kit.agreeing import agree
 from tests.kit.clusters import Group, agrees, ask, attach, events, led, other, remove, soon, told_once
 from tests.kit.interest import until_interest
-from tests.kit.waiting import until
+from tests.kit.waiting import until, wait_until
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(servers=3)
@@ -365,6 +365,18 @@ def test_queue_view_shows_members_on_every_server(go: Group) -> None:
     served = {lane.client: lane.count for lane in group.lanes.values()}
     assert set(served) == {f"{go.subject}-{name}" for name in lab.servers}
     assert sum(served.values()) >= 60 and all(served.values())
+
+
+def test_deletion_report_names_the_raft_group(go: Group) -> None:
+    def reports() -> list[dict[str, Any]]:
+        snaps = [e for e in events(go.lab) if isinstance(e, Snap) and e.what == "stream"]
+        return [e.data for e in snaps if e.data["name"] == go.stream]
+
+    go.make()
+    group = ask(go.lab, f"STREAM.INFO.{go.stream}")["cluster"]["raft_group"]
+    wait_until(reports)
+    remove(go.lab, go.stream)
+    assert wait_until(lambda: [data["raft_group"] for data in reports() if data.get("gone")])[0] == group
 
 
 def test_kv_and_mirror_views_survive_step_downs(go: Group) -> None:

@@ -5,6 +5,7 @@ from typing import Any
 import nats
 import pytest
 
+from natslab._util.kernel_load import KernelLoad
 from natslab.loop import run
 from natslab.tape.event import Conn, Server, Snap, Sub
 from tests.kit.waiting import until
@@ -201,6 +202,7 @@ async def _quiet(_: Exception) -> None:
 
 def test_open_view_shortens_the_poll_interval(monkeypatch) -> None:
     monkeypatch.setattr("natslab.sources.monitor.IDLE_INTERVAL", 3600)
+    monkeypatch.setattr(KernelLoad, "is_busy", lambda self: False)
 
     async def go() -> None:
         async with watching() as w:
@@ -214,6 +216,8 @@ def test_open_view_shortens_the_poll_interval(monkeypatch) -> None:
             w.monitor.watch(1)
             for _ in range(3):  # opening a view causes one poll; the others are due to the shorter interval
                 await next_poll()
+            monkeypatch.setattr(KernelLoad, "is_busy", lambda self: True)
+            assert w.monitor.poll_interval() == 3600, "a busy kernel is polled as if no view were open"
             w.monitor.watch(-1)
             assert w.monitor.watching == 0
 

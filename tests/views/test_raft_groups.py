@@ -184,6 +184,15 @@ def test_stale_report_does_not_undo_observed_entries() -> None:
     assert rig.group.members["n2"].log.last == 6, "it says so for longer than a report is on its way"
 
 
+def test_late_deletion_report_keeps_the_group_of_a_recreated_stream() -> None:
+    rig = Rig().healthy()
+    for old_group in ("S-R3F-old", ""):
+        rig.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True, "raft_group": old_group}))
+        assert rig.name in rig.state.groups
+    rig.tell(Snap(what="stream", data={"name": "ORDERS", "gone": True, "raft_group": rig.name}))
+    assert rig.name not in rig.state.groups
+
+
 def test_recreated_stream_gets_a_new_group() -> None:
     rig = Rig().healthy()
     rig.tell(Snap(place="n1", what="group", data={

@@ -8,6 +8,9 @@ import msgspec
 import pytest
 
 from natslab import Lab
+from natslab.clients.activity import IDLE_PAUSE
+from natslab.drawing.scene import Path, walk
+from natslab.sources.monitor import IDLE_INTERVAL
 from natslab.tape.event import Server, Snap
 from natslab.tape.measurements import MAX_READINGS, Reading
 from natslab.views import servers
@@ -31,6 +34,16 @@ def test_history_loads_on_demand_and_survives_restart(wait_for: Any) -> None:
         assert min(rate for _, rate in view.state.points("n1", "in_msgs")) >= 0
         check(servers, view.state)
         snapshotted(lab.view("servers", "n9").describe())
+
+
+@pytest.mark.parametrize(("silence", "lines"), [(IDLE_INTERVAL + IDLE_PAUSE, 1), (10, 2)])
+def test_line_breaks_at_an_outage_but_not_in_an_idle_lab(silence: float, lines: int) -> None:
+    state = servers.start(())
+    past = [Reading(t, "id", 1, 2**20, 1, 0, 0, 0) for t in (0, 1, 2, 3, 3 + silence)]
+    servers.fold(state, Server(name="n1", state="up"))
+    servers.fold(state, Snap(place="n1", what="load", data={"readings": msgspec.to_builtins(past)}))
+    paths = [mark for mark in walk(servers.draw(state).marks) if isinstance(mark, Path)]
+    assert [path.d.count("M") for path in paths if path.key.endswith("mem/line")] == [lines]
 
 
 def test_server_with_a_problem_is_shown_among_many() -> None:

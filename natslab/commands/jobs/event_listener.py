@@ -19,6 +19,7 @@ from natslab.commands.common.results import Message, one_line
 from natslab.commands.jobs.job import Handle, next_name
 from natslab.commands.jobs.stream_readers import OrderedReader, Reader, StartPosition, start_time_option
 from natslab.errors import CommandError
+from natslab.servers.config.tenancy import watch_prefix
 
 _SERVER_SUBJECTS = ("$SYS.ACCOUNT.*.CONNECT", "$SYS.ACCOUNT.*.DISCONNECT", "$SYS.SERVER.*.CLIENT.AUTH.ERR")
 _EVENT_LABELS = {
@@ -79,9 +80,9 @@ class Events(Handle):
                     await self._subscribe_events(await fleet.system_client(), system, str)
                 if account:
                     watcher = await fleet.watcher_client()
-                    await self._subscribe_events(
-                        watcher, [f"A.{s}" for s in account], lambda s: s.removeprefix("A.")
-                    )
+                    prefix = watch_prefix(fleet.topology.default_account)
+                    subjects = [f"{prefix}.{subject}" for subject in account]
+                    await self._subscribe_events(watcher, subjects, lambda s: s.removeprefix(f"{prefix}."))
                 if extra:
                     self._client = await context.connect(self.name, **self._reconnect_options())
                     await self._subscribe_events(self._client, extra, str)

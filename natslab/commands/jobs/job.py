@@ -492,7 +492,8 @@ class Handle(Result):
 
     async def _accept(self, message: Message) -> None:
         """Wait for capacity, then process the message unless the job has ended or reached its limit."""
-        await self._has_capacity.wait()
+        if not self._has_capacity.is_set():
+            await self._has_capacity.wait()
         if not (self.ended or (self.limit and self.count >= self.limit)):
             await self._on_message(message)
 

@@ -30,7 +30,9 @@ class StreamMessage(Message):
     __slots__ = ("answer", "attempt", "client", "consumer", "cseq", "pending", "seq", "stream")
 
     def __init__(self, msg: Msg, metadata: Attempt, client: Any = None) -> None:
-        super().__init__(msg.subject, msg.data, _headers(msg), msg.reply, "", time.time())
+        # Message's fields are set here, because a call of its __init__ would slow down reading a stream.
+        self.subject, self.data, self.reply = msg.subject, msg.data, msg.reply
+        self.headers, self.pattern, self.at = _headers(msg) if msg.headers else {}, "", time.time()
         self.stream = metadata.stream
         self.consumer = metadata.consumer
         self.seq = metadata.seq  # the stream sequence
@@ -198,7 +200,7 @@ class Pull:
         outcome = PullOutcome()
         while outcome.received < body["batch"] and not outcome.satisfied:
             try:
-                msg = _pop_pending(sub) or await sub.next_msg(max(0.001, deadline - time.monotonic()))
+                msg = pop_pending(sub) or await sub.next_msg(max(0.001, deadline - time.monotonic()))
             except nats.errors.TimeoutError:
                 if outcome.received:
                     return outcome
@@ -219,7 +221,7 @@ class Pull:
         return outcome
 
 
-def _pop_pending(sub: Any) -> Msg | None:
+def pop_pending(sub: Any) -> Msg | None:
     """Remove and return the next message in the subscription's queue, or None if it is empty.
 
     It also updates the subscription's pending size. This avoids the task and the timer that nats-py creates

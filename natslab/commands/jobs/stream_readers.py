@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -34,6 +35,7 @@ from natslab.commands.jobs.pull import (
     StreamMessage,
     from_stored,
     parse_delivery,
+    pop_pending,
     status_of,
 )
 from natslab.errors import ClientError, CommandError, NatslabError, Timeout
@@ -41,6 +43,8 @@ from natslab.loop import loop
 from natslab.tape.subject import matches
 
 _BATCH_SIZE = 200  # messages per request
+_MAX_IN_FLIGHT = 3 * _BATCH_SIZE  # messages that overlapping requests ask for
+_LARGE_SIZE = 16 * 1024  # bytes; after a larger message, requests are smaller and do not overlap
 _EXPIRES = 5.0  # seconds until a pull request expires
 _RETRY_DELAY = 0.1  # seconds
 _THRESHOLD_TOO_HIGH = 10153  # inactive_threshold is above the stream's limit
@@ -168,6 +172,7 @@ class PullReader(Reader):
         self.at_end = at_end
         self.done = False
         self._config: dict[str, Any] = {}  # the consumer's configuration
+        self._batch_size = _BATCH_SIZE
 
     async def prepare(self, client: Client) -> None:
         """Fetch the consumer's configuration, and set `done` if `at_end` is set and nothing is pending.
@@ -215,7 +220,7 @@ class PullReader(Reader):
     async def _fetch_batch(self, sub: Any) -> PullOutcome:
         """Fetch and deliver a batch through the inbox `sub`; return its outcome (status 0 on timeout)."""
         # The consumer may be shared, so fetch no more than the limit.
-        batch = min(_BATCH_SIZE, max(1, self.limit - self._delivered)) if self.limit else _BATCH_SIZE
+        batch = min(self._batch_size, max(1, self.limit - self._delivered) if self.limit else _BATCH_SIZE)
         pull = Pull(batch, _EXPIRES, self._config)
         try:
             return await pull.run(self.api, self.stream, self.consumer, self._handle_message, sub=sub)
@@ -273,6 +278,7 @@ class OrderedReader(PullReader):
         self._start = start
         self._next_cseq = 1  # consumer sequence of the next message
         self._last_seq = 0  # stream sequence of the last one
+        self._last: StreamMessage | None = None  # the last message from the current consumer
         self._gap = False
         self._omit_threshold = False  # the stream's limit forbids our inactive_threshold
 
@@ -312,8 +318,58 @@ class OrderedReader(PullReader):
                 return await self._create_consumer()
             raise await explain_not_found(self.api, self.stream, "", e) from None
         self.consumer = str(created["name"])
-        self._next_cseq, self._gap = 1, False
+        self._next_cseq, self._gap, self._last = 1, False, None
         return created
+
+    async def _fetch_batch(self, sub: Any) -> PullOutcome:
+        """Fetch and deliver the consumer's backlog, or one batch if that is short; return the outcome."""
+        if self._backlog() < _BATCH_SIZE:
+            return await super()._fetch_batch(sub)
+        try:
+            return await self._fetch_backlog(sub)
+        finally:
+            self._last = None  # its count may be out of date
+
+    def _backlog(self) -> int:
+        """Return how many more messages are known to be stored within the limit; 0 after a large one."""
+        last = self._last
+        if last is None or self._batch_size < _BATCH_SIZE:
+            return 0
+        return min(last.pending, self.limit - self._delivered) if self.limit else last.pending
+
+    async def _fetch_backlog(self, sub: Any) -> PullOutcome:
+        """Deliver the backlog with overlapping requests, so that the server sends while this client reads.
+
+        It returns at a gap or the end, on a timeout, or when no request is left. After a status it waits for
+        the other requests, because their statuses would otherwise be taken for those of the next consumer.
+        """
+        client = self.api.client
+        subject = f"{self.api.prefix}.CONSUMER.MSG.NEXT.{self.stream}.{self.consumer}"
+        request = json.dumps({"batch": _BATCH_SIZE, "expires": round(_EXPIRES * 1e9)}).encode()
+        in_flight, outcome = 0, PullOutcome(200)
+        while True:
+            while (
+                in_flight % _BATCH_SIZE == 0
+                and outcome.status == 200
+                and in_flight + _BATCH_SIZE <= min(_MAX_IN_FLIGHT, self._backlog())
+            ):
+                await client.publish(subject, request, sub.subject)
+                await asyncio.sleep(0)  # lets nats-py write it
+                in_flight += _BATCH_SIZE
+            if in_flight <= 0:
+                return outcome
+            try:
+                msg = pop_pending(sub) or await sub.next_msg(_EXPIRES + 1)
+            except nats.errors.TimeoutError:
+                return PullOutcome()
+            if (message := parse_delivery(msg, client)) is not None:
+                in_flight -= 1
+                if await self._handle_message(message):
+                    return PullOutcome(200)
+                continue
+            outcome = PullOutcome(*status_of(msg))  # messages or the consumer were removed in the meantime
+            unfilled = (msg.headers or {}).get("Nats-Pending-Messages", "")
+            in_flight -= int(unfilled) if unfilled.isdecimal() else _BATCH_SIZE
 
     async def _handle_message(self, message: StreamMessage) -> bool:
         """Deliver a message if it is the next in sequence, and return whether to stop this fetch.
@@ -327,8 +383,12 @@ class OrderedReader(PullReader):
             self._gap = True
             return True
         self._next_cseq += 1
-        self._last_seq = message.seq
-        return await super()._handle_message(message)
+        self._last, self._last_seq = message, message.seq
+        if len(message.data) > _LARGE_SIZE:  # the server disconnects a client that has too many bytes pending
+            self._batch_size = min(self._batch_size, _BATCH_SIZE * _LARGE_SIZE // len(message.data) or 1)
+        await self._deliver(message)
+        self.done = self.done or (self.at_end and message.pending == 0)
+        return self.done
 
     async def _handle_outcome(self, outcome: PullOutcome) -> str | None:
         """Return the reason to stop reading, or None to continue; after a gap, recreate the consumer."""

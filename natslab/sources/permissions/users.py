@@ -15,7 +15,7 @@ from natslab.clients.connection import BaseClient
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout
-from natslab.servers.config.server import LAB, SYS, TRACES
+from natslab.servers.config.server import TRACES
 from natslab.servers.process.server import Server
 from natslab.tape.permissions import OPERATIONS, Permissions, get_setting
 
@@ -41,8 +41,15 @@ def lab_users(fleet: Fleet) -> dict[str, User]:
     """Return {name: User} for the lab's users with readable permissions, without natslab's internal ones."""
     server = next(iter(fleet.servers.values()))
     if fleet.operator is None:
-        internal = (SYS, LAB, callout.ACCOUNT) if fleet.callout else (SYS, LAB)
-        users = [user for account, user in _configured_users(fleet, server) if account not in internal]
+        internal = (*fleet.topology.internal_accounts, *([callout.ACCOUNT] if fleet.callout else []))
+        # The lab knows a user by its own name, not by the alias under which natslab logs in.
+        names = {user.alias: name for name, (_, user) in fleet.accounts.users.items() if user.alias}
+        users = [
+            replace(user, name=names.get(user.name, user.name))
+            for server in reversed(fleet.servers.values() if fleet.topology.imported else [server])
+            for account, user in _configured_users(fleet, server)
+            if account not in internal
+        ]
     else:
         tokens = [signed.token for signed in fleet.operator.iter_entities() if signed.kind == "user"]
         users = [
@@ -99,7 +106,7 @@ def _as_written(user: User, fleet: Fleet) -> User:
     added = Permissions(responses=int(stored.allow_responses))
     added = added.with_rules("publish", stored.publish_allow, stored.publish_deny)
     added = added.with_rules("subscribe", stored.subscribe_allow, stored.subscribe_deny)
-    return replace(user, permissions=permissions, editable=permissions == added)
+    return replace(user, permissions=permissions, editable=permissions == added and not stored.imported)
 
 
 def _user_from_grant(decision: Decision) -> User:

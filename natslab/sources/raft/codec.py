@@ -20,9 +20,10 @@ Entries hold user data, so only their kinds are read, and their contents are nev
 
 from __future__ import annotations
 
-import hashlib
 from struct import Struct
 from typing import NamedTuple, TypeAlias
+
+from natslab._util.name_hash import hash_name
 
 PREFIX = "$NRG."
 MAX_OPS = 8  # entry kinds that are listed for one append
@@ -34,7 +35,6 @@ _APPENDED = Struct("<QQ8sB")
 _LENGTH = Struct("<I")
 _PEERS = Struct("<II")
 
-_DIGITS = "0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz"
 _GATEWAY_PREFIX = "_GR_"  # of a reply that crossed a gateway: _GR_.<cluster>.<server>.<subject>
 
 _NORMAL, _PEER_STATE = 0, 2
@@ -123,7 +123,7 @@ def is_supported(version: str) -> bool:
 
 def peer_id(name: str) -> str:
     """Return the 8-character RAFT peer id that nats-server derives from a server name."""
-    return "".join(_DIGITS[b % len(_DIGITS)] for b in hashlib.sha256(name.encode()).digest()[:8])
+    return hash_name(name)
 
 
 def strip_gateway_prefix(subject: str) -> str:

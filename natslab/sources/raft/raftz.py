@@ -17,8 +17,8 @@ import nats.errors
 from natslab._util.times import parse_duration, unix_time
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER, SYS
-from natslab.sources.monitor import IDLE_INTERVAL, LIVE_INTERVAL, TIMEOUT, Monitor
+from natslab.servers.cluster.leaders import labelled_streams
+from natslab.sources.monitor import TIMEOUT, Monitor
 from natslab.sources.raft.codec import peer_id
 from natslab.sources.raft.tracker import META, RaftTracker
 from natslab.tape.event import Snap
@@ -79,6 +79,7 @@ class RaftReports:
     def wake(self) -> None:
         """Request a poll soon, without waiting for it."""
         self._wake.set()
+        self._monitor.activity.record()
 
     def group_of(self, stream: str, consumer: str = "") -> str:
         """Return the name of a stream's or consumer's RAFT group; "" if it has none or it is unknown."""
@@ -122,11 +123,10 @@ class RaftReports:
         cost = 0.0
         while not self._stopped:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(
-                    max(LIVE_INTERVAL if self._monitor.watching else IDLE_INTERVAL, 5 * cost)
-                ):
+                async with asyncio.timeout(max(self._monitor.poll_interval(), 5 * cost)):
                     await self._wake.wait()
                 await asyncio.sleep(max(0.02, 2 * cost))
+            await self._monitor.activity.pause_if_idle()
             self._wake.clear()
             began = time.monotonic()
             await self.poll()
@@ -140,14 +140,24 @@ class RaftReports:
             return None
 
     async def _fetch_groups(self, server: str) -> dict[str, dict[str, Any]] | None:
-        """Return {group: RAFTZ report} for a server's meta and learner groups; None if it does not reply."""
-        system, learner = await asyncio.gather(
-            self._request(server, "raftz"), self._request(server, "raftz", account=LEARNER)
+        """Return {group: RAFTZ report} for a server's meta and account groups; None if it does not reply.
+
+        Of several meta groups, only the first is reported, because they all have the same name.
+        """
+        topology = self._fleet.topology
+        accounts = [name for name, account in self._fleet.accounts.tenants.items() if account.jetstream]
+        system, *replies = await asyncio.gather(
+            self._request(server, "raftz"),
+            *(self._request(server, "raftz", account=name) for name in accounts),
         )
-        if system is None or learner is None:
+        if system is None or None in replies:
             return None
-        meta = (system.get(SYS) or {}).get(META)
-        groups = dict(learner.get(LEARNER) or {})
+        meta = server in topology.meta_members and (system.get(topology.system_account) or {}).get(META)
+        groups = {
+            group: report
+            for name, reply in zip(accounts, replies, strict=True)
+            for group, report in ((reply or {}).get(name) or {}).items()
+        }
         return (groups | {META: meta}) if meta else groups
 
     async def _fetch_group_assets(self, server: str) -> None:
@@ -155,24 +165,21 @@ class RaftReports:
 
         Groups that are new are added, except those of single replicas. Does nothing without a reply.
         """
-        jsz = await self._request(
-            server, "jsz", account=LEARNER, accounts=True, streams=True, consumer=True, raft=True
-        )
-        for account in (jsz or {}).get("account_details") or []:
-            for stream in account.get("stream_detail") or []:
-                name = str(stream.get("name", ""))
-                assets = [(str(stream.get("stream_raft_group", "")), "")]
-                assets += [
-                    (str(info.get("raft_group", "")), str(info.get("name", "")))
-                    for info in stream.get("consumer_raft_groups") or []
-                ]
-                for group, consumer in assets:
-                    state = self._groups_by_name.get(group)
-                    # a single replica has no RAFT group
-                    if state is None and group and "-R1" not in group:
-                        state = self._groups_by_name[group] = _GroupReports()
-                    if state is not None:
-                        state.stream, state.consumer = name, consumer
+        jsz = await self._request(server, "jsz", accounts=True, streams=True, consumer=True, raft=True)
+        for stream in labelled_streams(self._fleet, jsz or {}):
+            name = str(stream.get("name", ""))
+            assets = [(str(stream.get("stream_raft_group", "")), "")]
+            assets += [
+                (str(info.get("raft_group", "")), str(info.get("name", "")))
+                for info in stream.get("consumer_raft_groups") or []
+            ]
+            for group, consumer in assets:
+                state = self._groups_by_name.get(group)
+                # a single replica has no RAFT group
+                if state is None and group and "-R1" not in group:
+                    state = self._groups_by_name[group] = _GroupReports()
+                if state is not None:
+                    state.stream, state.consumer = name, consumer
 
     # --- Snaps --------------------------------------------------------------------------------
 
@@ -285,7 +292,8 @@ class RaftReports:
         )
 
     def _emit(self, place: str, kind: str, data: dict[str, Any]) -> None:
-        """Append a Snap of this kind to the tape."""
+        """Append a Snap of this kind to the tape, and record the change as activity."""
+        self._monitor.activity.record()
         self._tape.append(Snap(t=self._tape.now(), source="raft", place=place, what=kind, data=data))
 
     # --- leader and quorum --------------------------------------------------------------------

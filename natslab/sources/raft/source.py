@@ -36,7 +36,6 @@ from natslab._util.files import load_json
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import SYS
 from natslab.servers.process.server import StateChange
 from natslab.servers.proxy.framing import Frame, account_prefix
 from natslab.servers.proxy.link import Link
@@ -59,7 +58,7 @@ class RaftSource:
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry, tape: Tape, monitor: Monitor) -> None:
         self._fleet = fleet
-        self._system = fleet.names.to_key(SYS)
+        self._system = fleet.names.to_key(fleet.topology.system_account)
         self._tape = tape
         self._names: dict[str, str] = {}
         self.tracker = RaftTracker(self._emit, self._name)
@@ -144,7 +143,10 @@ class RaftSource:
             return
         if not link.connected:
             self.tracker.drop_requests(link.a, link.b)
-        if link not in self._links:
+        # The messages of a second meta group, in a cluster of leafnodes, look like those of the first.
+        if link not in self._links and not any(
+            link.a in group for group in self._fleet.topology.meta_groups[1:]
+        ):
             self._links[link] = link.listen(self._on_frame, account_prefix(self._system), sampled=True)
 
     def _on_frame(self, frame: Frame) -> None:

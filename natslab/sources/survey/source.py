@@ -16,7 +16,6 @@ from natslab._util.listeners import Listeners
 from natslab._util.text import join_names, major_minor, natural_key
 from natslab.errors import ClientError, ServerError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.config.server import LEARNER
 from natslab.sources.diagnosis import coverage
 from natslab.sources.diagnosis.engine import RuleEngine
 from natslab.sources.diagnosis.reports import PollResult, Sample
@@ -216,7 +215,9 @@ async def start_lab_survey(fleet: Fleet, tape: Tape) -> Survey:
         raise ServerError(
             "No server in this lab is responding.", "To check the state of the servers, run: %natslab status"
         ) from None
-    survey = Survey(tape, observer, None, every=LAB_POLL_INTERVAL, home=fleet.names.to_key(LEARNER))
+    survey = Survey(
+        tape, observer, None, every=LAB_POLL_INTERVAL, home=fleet.names.to_key(fleet.topology.default_account)
+    )
     await survey.start()
     return survey
 

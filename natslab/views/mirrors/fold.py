@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import hashlib
 import math
-import string
 from typing import Any
 
+from natslab._util.name_hash import hash_name
 from natslab.drawing.text import sanitize_text
 from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
@@ -25,8 +24,6 @@ from natslab.views.mirrors.state import (
     behind,
     parse_domain,
 )
-
-_DIGITS = string.digits + string.ascii_uppercase + string.ascii_lowercase
 
 
 def fold(state: State, event: Event) -> None:
@@ -132,8 +129,8 @@ def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> Non
         return
     (name, _, suffix), seq = parts[0].partition(":"), int(parts[1])
     links = [li for li in stream.links if li.origin.partition("@")[0] == name]
-    if len({li.external for li in links}) > 1:
-        links = [li for li in links if (_prefix_hash(li.external) if li.external else "") == suffix] or links
+    if len({li.external for li in links}) > 1:  # the suffix is the hash of the external API prefix
+        links = [li for li in links if (hash_name(li.external) if li.external else "") == suffix] or links
     if len(links) > 1 and len(parts) > 2:
         links = [li for li in links if parts[2] in (li.filter, *(a for a, _ in li.transforms))] or links
     if not links:
@@ -145,14 +142,6 @@ def _record_sourced(stream: Stream, header: str, copy_seq: int, t: float) -> Non
     link.reached = max(link.reached, seq)
     link.carried += 1
     link.moved = max(link.moved, t)
-
-
-def _prefix_hash(external: str) -> str:
-    """Return the 8-character hash that the server appends to a source's name for an external API prefix.
-
-    The scheme was determined by measurement.
-    """
-    return "".join(_DIGITS[byte % len(_DIGITS)] for byte in hashlib.sha256(external.encode()).digest()[:8])
 
 
 def _handle_drop(stream: Stream, event: Drop) -> None:

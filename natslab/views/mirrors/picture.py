@@ -114,7 +114,7 @@ def _build_controls(state: State) -> list[Action]:
         return []
     actions = []
     subject = next((s for s in origin.subjects if s), "").replace("*", "new").replace(">", "new")
-    if subject:
+    if subject and "@" not in origin.name:  # `pub` cannot address another account or domain
         line = partial(command, "nats pub", subject)
         actions += [Action(line(flags=f"--jetstream --count {n}"), f"Publish {n}") for n in (1, 100)]
     if origin.messages:

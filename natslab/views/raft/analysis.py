@@ -147,8 +147,10 @@ def uncommitted_range(group: Group, member: Member) -> tuple[int, int]:
 def divergent_range(state: State, group: Group, member: Member) -> tuple[int, int]:
     """Return the first and last index that a member will drop for the leader's entries, or (0, 0)."""
     first, last = uncommitted_range(group, member)
-    if not first:
+    leader = reference_member(state, group)
+    if not first or leader is None or leader is member:
         return 0, 0
+    first = max(first, member.log.agrees(leader.log) + 1)  # a busy group has hundreds of uncommitted entries
     while first <= last and entry_status(state, group, member, first) != "divergent":
         first += 1
     return (first, last) if first <= last else (0, 0)

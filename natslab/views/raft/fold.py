@@ -14,7 +14,10 @@ def fold(state: State, event: Event) -> None:
     if isinstance(event, Server):
         _handle_server(state, event)
     fold_common(state, event)
-    if isinstance(event, Raft):
+    if isinstance(event, Store):  # first, because a busy stream has thousands a second
+        if event.client:
+            publishes.handle_pub_ack(state, event)
+    elif isinstance(event, Raft):
         _handle_raft(state, event)
     elif isinstance(event, Link):
         _handle_link(state, event)
@@ -26,9 +29,6 @@ def fold(state: State, event: Event) -> None:
         _handle_snapshot(state, event)
     elif isinstance(event, Pub):
         publishes.handle_publish(state, event)
-    elif isinstance(event, Store):
-        if event.client:
-            publishes.handle_pub_ack(state, event)
     elif isinstance(event, End):
         publishes.handle_request_end(state, event)
     elif isinstance(event, Conn):

@@ -72,6 +72,8 @@ def match_publishes(state: State, group: Group) -> None:
     A publish that is already acked adds its sequence number to the entry and leaves `state.asks`. A client's
     publish event may arrive slightly after the entry that its message became.
     """
+    if not state.asks:
+        return
     entries = [e for e in group.entries.values() if e.asked < e.messages or (e.guess and not e.messages)]
     if not entries:
         return

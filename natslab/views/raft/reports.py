@@ -178,8 +178,11 @@ def apply_stream_report(state: State, event: Snap) -> None:
     name = str(data.get("name", ""))
     if data.get("gone"):
         state.streams.pop(name, None)
-        for group in [g for g in state.groups.values() if g.stream == name]:
-            del state.groups[group.name]
+        groups = [g for g in state.groups.values() if g.stream == name]
+        # The group of a new stream with this name may have been reported first, and is reported only once.
+        if not any(g.type == "stream" and g.name != data.get("raft_group", g.name) for g in groups):
+            for group in groups:
+                del state.groups[group.name]
         return
     config = data.get("config") or {}
     if name and (name in state.streams or len(state.streams) < MAX_GROUPS):

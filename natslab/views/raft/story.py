@@ -139,6 +139,9 @@ def _format_commit(group: Group, args: list[str]) -> str:
 def mark_reused_indexes(group: Group, first: int, last: int) -> None:
     """Add to `group.twice` the indexes in this range that have two terms, and reword the story lines."""
     logs = [m.log for m in group.members.values()]
+    if len(logs) < 2:
+        return
+    last = min(last, sorted(log.last for log in logs)[-2])  # later indexes are in one log at most
     reused = [
         i
         for i in range(first, last + 1)

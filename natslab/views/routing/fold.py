@@ -335,6 +335,8 @@ def _prune_subs(state: State) -> None:
     Those of lab clients are noted in `state.forgotten`. Those that await a reconnect are kept.
     """
     ended = [s for s in state.subs.values() if not s.open and s.limit >= 0]
+    if not ended:
+        return
     oldest = min((m.n for m in (*state.messages, *state.pending.values())), default=0)
     for i, sub in enumerate(sorted(ended, key=lambda s: -s.spans[-1][1])):
         if sub.spans[-1][1] < oldest or i >= MAX_ENDED:

@@ -20,6 +20,7 @@ SOURCES = "from the servers' monitoring data (varz)"
 TOP, ROW, CHART, GAP = 156, 104, 48, 10
 _MIN_SCALE = {"cpu": 100}  # so that an idle server looks idle
 _MAX_GAP = 4  # a line breaks after this many typical intervals without a report
+_LAB_INTERVAL = 1.5  # seconds, at least; so the five seconds between an idle lab's polls are no gap
 
 
 class _Column(NamedTuple):
@@ -130,7 +131,8 @@ def _draw_chart(pen: Pen, state: State, name: str, column: _Column) -> None:
         bars = "".join(f"M{column.x(t):.0f} 28v{CHART}" for t in restarts)
         pen.path(f"{field}/restarts", bars, "edge retry", 2)
     points = [point for point in state.points(name, field) if point[0] >= column.begin]
-    interval = max(30.0 if state.foreign else 1.0, median([b[0] - a[0] for a, b in pairwise(points)] or [0]))
+    typical = median([b[0] - a[0] for a, b in pairwise(points)] or [0])
+    interval = max(30.0 if state.foreign else _LAB_INTERVAL, typical)
     d, last_t = "", float("-inf")
     for t, value in points:
         pos = f"{column.x(t):.1f} {column.y(value):.0f}"

@@ -64,7 +64,8 @@ def table(state: State) -> Table:
 
 def _controls(state: State) -> list[Action]:
     """Return buttons that publish 1 or 10 messages to the first stream; [] if no subject is known."""
-    streams = [s for s in state.shown if s.exists][:1]
+    # `pub` cannot address NAME@ACCOUNT or NAME@DOMAIN, and could reach another stream with the same subjects.
+    streams = [s for s in state.shown if s.exists and "@" not in s.name][:1]
     actions: list[Action] = []
     for stream in streams:
         published = [a.subject for a in stream.answers.values()]

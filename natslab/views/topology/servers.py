@@ -98,6 +98,9 @@ def _draw_name(pen: Pen, name: str, r: float, ink: str) -> None:
     text = (
         name if text_width(name, f"{size} w6") <= max_width + 6 else fit(name, max_width + 2, f"{size} w6", 2)
     )
+    if text.endswith("…"):  # numbered servers differ only at the end
+        endings = (f"…{name[-length:]}" for length in range(4, 0, -1))
+        text = next((end for end in endings if text_width(end, f"{size} w6") <= max_width + 6), text)
     pen.label("name", 0, base, text, f"{size} w6 {ink} middle")
 
 
