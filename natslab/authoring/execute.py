@@ -43,6 +43,15 @@ class RunResult:
     pictures: int = 0
 
 
+@dataclass
+class RecordedRun:
+    """What a run leaves beside the cells' outputs: the scenes of its pictures, and its failure, if any."""
+
+    elements: dict[str, Any]  # reels and timelines by element id, as `html_page.PageData.build` returns them
+    pictures: int
+    error: CommandError | None
+
+
 def read_notebook(path: Path) -> Any:
     """Return the notebook in a file as an nbformat node. Raises CommandError that explains what is wrong."""
     import nbformat
@@ -93,10 +102,30 @@ def run_to_html(
 
     Raises CommandError if the file is not a notebook, or if a cell failed; then the page is still written.
     """
-    from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
-
     notebook = read_notebook(path)
     started = time.monotonic()
+    run = run_notebook(
+        notebook, path, timeout, scrub=scrub, error_hint=f"The exported page shows the error: {output}"
+    )
+    _write(
+        output,
+        replayable_page(notebook, path.stem, run.elements, theme)
+        if run.elements
+        else static_page(notebook, path.stem, theme),
+    )
+    if run.error is not None:
+        raise run.error
+    return RunResult(len(notebook.cells), time.monotonic() - started, run.pictures)
+
+
+def run_notebook(notebook: Any, path: Path, timeout: int, *, scrub: bool, error_hint: str) -> RecordedRun:
+    """Run `notebook` in a new kernel in the folder of `path`, storing the outputs in its cells.
+
+    With `scrub`, each picture's output becomes a placeholder for the scenes in the result. A failure ends the
+    run and is returned, not raised; `error_hint` is the remedy given for a cell that raised an exception.
+    """
+    from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
+
     failed: CommandError | None = None
     progress = _CellProgress(sum(cell.cell_type == "code" for cell in notebook.cells))
     with _scenes_file(scrub) as scenes_file, nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)):
@@ -104,9 +133,7 @@ def run_to_html(
             progress.run(_execute(notebook, path.parent, timeout, progress, scrub))
         except CellExecutionError as e:
             reason = " ".join(f"{e.ename}: {e.evalue}".split())
-            failed = CommandError(
-                f"{path.name}: {progress} failed: {reason}", f"The exported page shows the error: {output}"
-            )
+            failed = CommandError(f"{path.name}: {progress} failed: {reason}", error_hint)
         except CellTimeoutError:
             failed = CommandError(
                 f"{path.name}: {progress} took longer than {timeout} s.",
@@ -120,16 +147,7 @@ def run_to_html(
     elements: dict[str, Any] = scenes["carried"]
     if elements:
         _set_live_ends(notebook, scenes["ends"])
-    pictures = _insert_placeholders(notebook, elements)
-    _write(
-        output,
-        replayable_page(notebook, path.stem, elements, theme)
-        if elements
-        else static_page(notebook, path.stem, theme),
-    )
-    if failed is not None:
-        raise failed
-    return RunResult(len(notebook.cells), time.monotonic() - started, pictures)
+    return RecordedRun(elements, _insert_placeholders(notebook, elements), failed)
 
 
 class _CellProgress(frontend.Progress):
@@ -177,7 +195,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
             for i, cell in enumerate(list(notebook.cells)):
                 if cell.cell_type == "code":
                     progress.advance()
-                elif scrub and cell.cell_type == "markdown" and _HEADING.search(cell.source):
+                elif scrub and starts_section(cell):
                     await call_in_kernel(html_page.end_live_views)
                 await client.async_execute_cell(cell, i)
         finally:
@@ -189,6 +207,11 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
                 progress.update("for the pictures")
                 client.timeout = max(timeout, 300)
                 await call_in_kernel(html_page.write)
+
+
+def starts_section(cell: dict[str, Any]) -> bool:
+    """Return whether a cell is text with a heading, at which the recordings of live views end."""
+    return cell["cell_type"] == "markdown" and bool(_HEADING.search(notebook_file.source_of(cell)))
 
 
 def _set_live_ends(notebook: Any, ends: list[int]) -> None:

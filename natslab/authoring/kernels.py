@@ -8,7 +8,10 @@ from __future__ import annotations
 
 import os
 import secrets
+import socket
 import tempfile
+import uuid
+from pathlib import Path
 from typing import Any
 
 from traitlets.config import Config
@@ -25,6 +28,23 @@ def _transport_options() -> dict[str, str]:
 def kernel_config() -> Config:
     """Return the `config` for one NotebookClient, whose kernel then uses Unix sockets if it can."""
     return Config({"KernelManager": _transport_options()})
+
+
+def jupyter_server_config(runtime_dir: Path) -> dict[str, dict[str, str]]:
+    """Return the settings that make a Jupyter server use Unix sockets for its kernels.
+
+    Jupyter puts the sockets in `runtime_dir`, which is created if necessary. The result is empty if they
+    cannot be bound there, because the path is too long or the file system has no sockets.
+    """
+    path = runtime_dir / f"kernel-{uuid.uuid4()}-ipc-1"  # as long as the names that Jupyter uses
+    try:
+        runtime_dir.mkdir(mode=0o700, parents=True, exist_ok=True)
+        with socket.socket(socket.AF_UNIX) as probe:
+            probe.bind(str(path))
+        path.unlink()
+    except OSError:
+        return {}
+    return {"KernelManager": {"transport": "ipc"}}
 
 
 def pytest_configure() -> None:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any
 
-from natslab.learning.notebook_file import tags_of
+from natslab.learning.notebook_file import source_of, tags_of
 
 SKIP, RAISES = "skip-execution", "raises-exception"  # nbclient's tags
 _NBVAL = {SKIP: "NBVAL_SKIP", RAISES: "NBVAL_RAISES_EXCEPTION"}
@@ -14,7 +14,7 @@ _NBVAL = {SKIP: "NBVAL_SKIP", RAISES: "NBVAL_RAISES_EXCEPTION"}
 
 def _has_marker(cell: Any, marker: str) -> bool:
     """Return whether a cell has one of nbval's markers, as a comment on its own line or as a tag."""
-    lines = (line.strip() for line in cell.source.splitlines())
+    lines = (line.strip() for line in source_of(cell).splitlines())
     comments = [line.lstrip("#").strip() for line in lines if line.startswith("#")]
     return marker in comments or marker.lower().replace("_", "-") in tags_of(cell)
 

@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 import click
 
 from natslab._util.files import rewriting, write_atomic
-from natslab.authoring import execute, kernels, nbval_marks
+from natslab.authoring import execute, kernels, nbval_history, nbval_marks
 from natslab.authoring.attempts import attempt_tasks
 from natslab.errors import CommandError
 from natslab.learning import marks
@@ -62,7 +62,7 @@ def run_notebook_tests(
         # one broken notebook must not stop the others
         command.append("--continue-on-collection-errors")
         command += ["-p", "natslab.cli.quick_nbval"]
-        command += ["-p", kernels.__name__]
+        command += ["-p", kernels.__name__, "-p", nbval_history.__name__]
         # Otherwise pytest compiles natslab again, into files that `pip uninstall` leaves behind.
         command.append("--assert=plain")
         command += ["--nbval-current-env", "--nbval-cell-timeout", str(timeout)]

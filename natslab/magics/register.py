@@ -17,6 +17,7 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 
 from natslab.magics import interrupts
 from natslab.magics.asserts import AssertExplainer
+from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.proofs import PROOF_LINE, ProofTransformer
 
 if TYPE_CHECKING:
@@ -25,6 +26,7 @@ if TYPE_CHECKING:
 _MAGICS = ("nats", "js", "natslab")
 _CELL_MAGIC = re.compile(r"%%(nats|natslab|js)(?![\w?])[^\S\n]?(.*)")
 _TICK_MS = 200
+_IMPORT_TIMEOUT = 10.0  # seconds that a cell waits for the background imports; they take 0.3 s
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -120,15 +122,15 @@ class CellTransformer:
     has_side_effects = True
 
     def __call__(self, lines: list[str]) -> list[str]:
-        """Return a natslab cell as a call of its magic (plus a proof's body); others unchanged."""
+        """Return a natslab cell as a call of its magic (plus a body that is code); others unchanged."""
         first = next((i for i, text in enumerate(lines) if text.strip()), 0)
         match = _CELL_MAGIC.fullmatch(lines[first].rstrip("\r\n")) if lines else None
         if match is None or (match[1] == "js" and not match[2].strip()):
             return lines  # not a natslab cell: `%%js` alone is IPython's JavaScript
         body = "".join(lines[first + 1 :]).replace("\r\n", "\n") or "\n"  # a notebook saved on Windows
         call = f"get_ipython().run_cell_magic({match[1]!r}, {match[2].rstrip()!r}, {body!r})\n"
-        proves = match[1] == "natslab" and PROOF_LINE.match(match[2]) is not None
-        return [call, *lines[first + 1 :]] if proves else [call]  # a proof's body runs as cell code
+        body_is_code = match[1] == "natslab" and (PROOF_LINE.match(match[2]) or NEEDS_LINE.match(match[2]))
+        return [call, *lines[first + 1 :]] if body_is_code else [call]
 
 
 class DisplayTransformer(ast.NodeTransformer):
@@ -186,12 +188,14 @@ class Loaded:
         self.cell_transformer = CellTransformer()
         self.display_transformer = DisplayTransformer()
         self.proofs = ProofTransformer()
+        self.needs = NeedsTransformer()
         self.asserts = AssertExplainer()
         self._original_magics: dict[tuple[str, str], Any] = {}
         self._tick: Any = None
         self._matcher: Callable[..., Any] | None = None
         self._comm_targets: CommTargets | None = None
         self._restore_interrupts: Callable[[], None] | None = None
+        self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
         """Register the magics, transformers, completer and comm targets, and start warming up natslab.
@@ -211,18 +215,8 @@ class Loaded:
         self._restore_interrupts = interrupts.install(ip)
         completer = getattr(ip, "Completer", None)
         if completer is not None and hasattr(completer, "custom_matchers"):
-            from IPython.core.completer import context_matcher
-
-            @context_matcher(identifier="natslab", priority=1000.0)  # type: ignore[untyped-decorator]
-            def complete(context: Any) -> Any:
-                """Return natslab's completions for IPython, importing the commands on first use."""
-                import natslab.commands  # noqa: F401
-                from natslab.magics.editor.complete import ipython_matcher
-
-                return ipython_matcher(context)
-
-            self._matcher = complete
-            completer.custom_matchers.append(complete)
+            self._matcher = _create_matcher(completer)
+            completer.custom_matchers.append(self._matcher)
         if getattr(ip, "kernel", None) is not None:
             self._start_tick()
             self._register_comms(ip.kernel)
@@ -230,14 +224,23 @@ class Loaded:
         from natslab.servers.process.supervisor import supervisor
 
         threading.Thread(target=self._warm_up, name="natslab warm", daemon=True).start()
-        try:
+        with contextlib.suppress(OSError, NatslabError):  # the first `up` reports the error
             supervisor()  # start it now, so that the first server need not wait for it
-        except (OSError, NatslabError):
-            return  # the first `up` reports the error
+        ip.events.register("pre_run_cell", self._wait_for_imports)
+        if (running := ip.displayhook.exec_result) is not None:
+            self._wait_for_imports(running.info)
+
+    def _wait_for_imports(self, info: Any) -> None:
+        """Wait for the warm-up's imports if the cell of IPython's ExecutionInfo `info` may import anything.
+
+        Two threads that import a package's modules in different orders can deadlock, as with `import nats`.
+        """
+        if "import" in info.raw_cell:
+            self._imported.wait(_IMPORT_TIMEOUT)
 
     def _ast_transformers(self) -> list[ast.NodeTransformer]:
-        """Return the AST transformers in order; a proof's body must be wrapped before the others run."""
-        return [self.proofs, self.display_transformer, self.asserts]
+        """Return the AST transformers in order; a cell's body must be wrapped before the others run."""
+        return [self.proofs, self.needs, self.display_transformer, self.asserts]
 
     def _start_tick(self) -> None:
         """Start a periodic no-op callback that wakes the kernel's loop, so that interrupts get through."""
@@ -273,7 +276,9 @@ class Loaded:
                 parse(command)  # click builds much of its state on first use
             from natslab.commands.learning import attendance
 
+            self._imported.set()  # rejoining a class can take seconds
             attendance.resume()
+        self._imported.set()  # also after an error
 
     def connect(self) -> None:
         """Import the commands, and give the default session and the frontend this notebook's callbacks.
@@ -328,6 +333,8 @@ class Loaded:
             self._restore_interrupts()
         if self._tick is not None:
             self._tick.stop()
+        with contextlib.suppress(ValueError):  # not registered
+            ip.events.unregister("pre_run_cell", self._wait_for_imports)
         from natslab import frontend
         from natslab.session import DEFAULT_SESSION
 
@@ -335,6 +342,24 @@ class Loaded:
         frontend.use(None)
         if self._comm_targets is not None:
             self._comm_targets.close()
+
+
+def _create_matcher(completer: Any) -> Callable[..., Any]:
+    """Return natslab's matcher for IPython's `completer`. It imports the commands on first use."""
+    import IPython.core.completer
+
+    context_matcher = getattr(IPython.core.completer, "context_matcher", None)  # since IPython 8.6
+
+    def complete(argument: Any) -> Any:
+        """Return the completions for a CompletionContext or, in an older IPython, for a token."""
+        import natslab.commands  # noqa: F401
+        from natslab.magics.editor.complete import ipython_matcher, legacy_matcher
+
+        if context_matcher:
+            return ipython_matcher(argument)
+        return legacy_matcher(completer.text_until_cursor, argument)
+
+    return context_matcher(identifier="natslab", priority=1000.0)(complete) if context_matcher else complete
 
 
 def _print_redacted(text: str, printer: Any, cycle: bool) -> None:

@@ -28,3 +28,12 @@ def test_store_and_test_obey_the_same_markers(typed: Typed) -> None:
     output = typed("natslab test bad.ipynb 60-a.ipynb --junit all.xml", 1)
     assert "task one, solution: [x]" in output
     assert Path("all.xml").read_text().count("<failure") == 1  # of bad.ipynb
+
+
+def test_store_and_test_both_hide_a_value_before_a_semicolon(typed: Typed) -> None:
+    sources = ["import asyncio", "await asyncio.sleep(0, 'hidden');", "1 + 1;  # hidden", "1 + 2"]
+    nbformat.write(new_notebook(cells=[new_code_cell(source) for source in sources]), "60-a.ipynb")
+    typed("natslab store 60-a.ipynb")
+    stored = nbformat.read("60-a.ipynb", as_version=4).cells
+    assert [bool(cell.outputs) for cell in stored] == [False, False, False, True]
+    typed("natslab test 60-a.ipynb")

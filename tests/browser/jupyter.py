@@ -11,6 +11,7 @@ import shutil
 import socket
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 from collections.abc import Iterator
@@ -19,7 +20,9 @@ from pathlib import Path
 from typing import Any
 
 import nbformat
-from playwright.sync_api import Browser, Page
+from playwright.sync_api import Browser, Error, Page
+
+from natslab.authoring.kernels import jupyter_server_config
 
 LESSONS = Path(__file__).parents[2] / "notebooks"
 FLAGS = [
@@ -34,8 +37,11 @@ SETTINGS = {
 
 READY = """async () => {
   const panel = window.jupyterapp.shell.currentWidget;
-  await panel.context.ready; await panel.sessionContext.ready;
-  await panel.sessionContext.session.kernel.info;
+  const within = (promise, name) => Promise.race([promise, new Promise(
+    (_, reject) => setTimeout(() => reject(new Error(`${name} was not ready after 60 s`)), 60000))]);
+  await within(panel.context.ready, 'The document');
+  await within(panel.sessionContext.ready, 'The session');
+  await within(panel.sessionContext.session.kernel.info, 'The kernel');
 }"""
 RUN = """async (i) => {
   const panel = window.jupyterapp.shell.currentWidget;
@@ -90,6 +96,9 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
     (switches / "page_config.json").write_text(
         json.dumps({"disabledExtensions": dict.fromkeys(without, True)})
     )
+    # The path of `root` can be too long for the kernels' Unix sockets.
+    runtime = Path(tempfile.mkdtemp(prefix="jupyter-"))
+    (root / "config" / "jupyter_server_config.json").write_text(json.dumps(jupyter_server_config(runtime)))
     with socket.socket() as s:
         s.bind(("127.0.0.1", 0))
         port = s.getsockname()[1]  # Jupyter picks another port if this one is taken meanwhile
@@ -98,7 +107,7 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
         **os.environ,
         "PYTHONPATH": os.pathsep.join(p for p in sys.path if p),
         "JUPYTER_CONFIG_DIR": str(root / "config"),
-        "JUPYTER_RUNTIME_DIR": str(root / "runtime"),
+        "JUPYTER_RUNTIME_DIR": str(runtime),
         "JUPYTERLAB_SETTINGS_DIR": str(root / "settings"),
         "JUPYTERLAB_WORKSPACES_DIR": str(root / "workspaces"),
         "JUPYTER_PLATFORM_DIRS": "1",
@@ -118,14 +127,13 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
         end = time.monotonic() + 60
         while True:
             try:
-                (info,) = (root / "runtime").glob("jpserver-*.json")
+                (info,) = runtime.glob("jpserver-*.json")
                 url = f"http://127.0.0.1:{json.loads(info.read_text())['port']}"
                 urllib.request.urlopen(f"{url}/api?token={token}", timeout=1).read()
                 break
             except (OSError, ValueError):
                 if process.poll() is not None or time.monotonic() > end:
-                    said = log.read_text()[-3000:]
-                    raise RuntimeError(f"JupyterLab did not start:\n{said}") from None
+                    raise RuntimeError(f"JupyterLab did not start:\n{log.read_text()[-3000:]}") from None
                 time.sleep(0.1)
         yield Jupyter(url, token, docs, "lab/tree" if app == "jupyterlab" else "notebooks")
     finally:
@@ -135,6 +143,7 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
         except subprocess.TimeoutExpired:
             process.kill()
             process.wait()
+        shutil.rmtree(runtime, ignore_errors=True)
 
 
 @dataclass
@@ -184,7 +193,12 @@ def open_notebook(
     page.goto(f"{jupyter.url}/{jupyter.pages}/{name}?reset&token={jupyter.token}")
     page.wait_for_selector(".jp-Notebook .jp-Cell", timeout=60_000)
     page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext")
-    page.evaluate(READY)
+    try:
+        page.evaluate(READY)
+    except Error as error:
+        log = jupyter.docs.parent / "jupyter.log"
+        error.add_note("\n".join([*console, log.read_text()[-3000:] if log.exists() else ""]))
+        raise
     return Notebook(page, name, console)
 
 

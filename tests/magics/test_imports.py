@@ -38,3 +38,21 @@ print(wrong)
 def test_concurrent_imports_see_no_partial_module(apart: str) -> None:
     done = subprocess.run([sys.executable, "-c", AT_ONCE, apart], capture_output=True, text=True, timeout=60)
     assert done.stdout == "[]\n", done.stdout + done.stderr
+
+
+CELLS = """
+import sys
+from IPython.core.interactiveshell import InteractiveShell
+from traitlets.config import Config
+shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
+for cell in sys.argv[1:]:
+    shell.run_cell(cell).raise_error()
+"""
+LOAD = "%load_ext natslab"
+IMPORT = "import sys; assert sys.modules['natslab.commands.learning.attendance'].resume"  # the last to load
+
+
+@pytest.mark.parametrize("cells", [[f"{LOAD}\n{IMPORT}"], [LOAD, IMPORT]], ids=["same cell", "next cell"])
+def test_cell_with_an_import_runs_after_the_background_imports(cells: list[str]) -> None:
+    done = subprocess.run([sys.executable, "-c", CELLS, *cells], capture_output=True, text=True, timeout=60)
+    assert done.returncode == 0, done.stdout + done.stderr

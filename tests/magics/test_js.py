@@ -136,7 +136,7 @@ def test_js_completes_commands_flags_and_stream_names(shell: Shell) -> None:
     shell.run("%js stream add ORDERS --subjects 'orders.>'")
     shell.run("%js stream add OTHER --subjects other")
     shell.run("%js stream add KV_CFG --subjects '$KV.CFG.>'")
-    assert names("") == ["stream", "consumer", "kv", "object", "counter", "help"]
+    assert names("") == ["stream", "consumer", "kv", "object", "counter", "apply", "help"]
     assert names("pu") == []
     assert names("stream in") == ["info"]
     assert names("stream info ") == ["ORDERS", "OTHER"]

@@ -227,7 +227,7 @@ def test_load_twice_and_unload() -> None:
         register.load(ip)
         register.load(ip)
         assert len(ip.input_transformers_cleanup) == len(cleanup) + 1
-        assert len(ip.ast_transformers) == len(transformers) + 3
+        assert len(ip.ast_transformers) == len(transformers) + 4
         assert ip.find_line_magic("nats") and ip.find_cell_magic("natslab")
         register.unload(ip)
         register.unload(ip)

@@ -47,16 +47,27 @@ def ipython_matcher(context: Any) -> dict[str, Any]:
     magic, text = split_magic(line, context.full_text, context.cursor_line)
     if not magic:
         return {"completions": [], "suppress": False}
+    candidates, exclusive = _complete_token(magic, text, context.token)
+    completions = [SimpleCompletion(text=word, type=kind) for word, kind in candidates]
+    return {"completions": completions, "suppress": exclusive or bool(completions), "ordered": True}
+
+
+def legacy_matcher(line: str, token: str) -> list[str]:
+    """Return the replacements for `token`, with which `line` ends, as IPython before 8.6 expects them."""
+    magic, text = split_magic(line, line, 0)
+    return [word for word, _ in _complete_token(magic, text, token)[0]] if magic else []
+
+
+def _complete_token(magic: str, text: str, token: str) -> tuple[list[Candidate], bool]:
+    """Return the result of `complete` with each word cut to replace `token`, IPython's idea of a word."""
     candidates, exclusive = complete(magic, text)
     typed = split_last_word(text)[1]
-    token = context.token
     skip = len(typed) - len(token) if typed.endswith(token) else 0
-    completions = [
-        SimpleCompletion(text=word[skip:], type=kind)
+    return [
+        (word[skip:], kind)
         for word, kind in candidates
         if word.isprintable() and "{=" not in word  # a command would evaluate that as Python
-    ]
-    return {"completions": completions, "suppress": exclusive or bool(completions), "ordered": True}
+    ], exclusive
 
 
 def split_magic(line: str, cell: str, number: int) -> tuple[str, str]:
@@ -443,7 +454,9 @@ def _query_streams(lab: Any) -> list[tuple[str, dict[str, Any]]]:
 
     async def query(name: str) -> None:
         """Append the streams that the server `name` reports to `replicas`."""
-        streams = await lab.fleet.streams(name, account="A", consumer=True, raft=True)
+        streams = await lab.fleet.streams(
+            name, account=lab.fleet.topology.default_account, consumer=True, raft=True
+        )
         replicas.extend((name, stream) for stream in streams)
 
     async def query_all() -> None:

@@ -81,8 +81,8 @@ def find_commands(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
             yield from _script_commands(rows, first + 1)
             return
         yield first, match.end(), match[3], text, body
-        if proves_claim(f"{match[3]} {text}") is None:
-            return  # the body of `%%natslab proves` is ordinary cell code
+        if proves_claim(f"{match[3]} {text}") is None and text.split()[:1] != ["needs"]:
+            return  # only the bodies of `%%natslab proves` and `needs` are ordinary cell code
     for i, row in enumerate(rows[:MAX_LINES]):
         match = _MAGIC.match(row)
         if match is not None and match[2] == "%":

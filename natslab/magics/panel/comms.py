@@ -19,11 +19,12 @@ def use_subshell(comm: Any) -> None:
 
 def discard_comm(comm: Any) -> None:
     """Unregister a comm whose other end is gone, without sending a close message."""
-    from comm import get_comm_manager
+    from IPython.core.getipython import get_ipython
 
+    shell: Any = get_ipython()
     comm._closed = True  # otherwise its destructor sends comm_close
     with contextlib.suppress(Exception):  # it is unregistered already
-        get_comm_manager().unregister_comm(comm)
+        shell.kernel.comm_manager.unregister_comm(comm)  # older ipykernels do not use `comm`
 
 
 def comm_data(message: Any) -> dict[str, Any]:

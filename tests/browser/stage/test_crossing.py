@@ -162,3 +162,20 @@ def test_disposal_during_a_drag_runs_no_command(open_stage):
     stage.page.keyboard.press("Escape")
     stage.page.mouse.up()
     assert stage.sent("act") == []
+
+
+def test_first_click_below_a_focused_view_is_not_lost(open_stage):
+    stage = open_stage(full(scene(*WIRES)))
+    stage.root.evaluate(
+        """view => {
+          const button = Object.assign(document.createElement('button'), { id: 'below', textContent: '0' });
+          button.onclick = () => button.textContent++;
+          view.after(button);
+        }"""
+    )
+    stage.root.focus()
+    hints, below = stage.page.locator(".nl-keys"), stage.page.locator("#below")
+    assert hints.is_visible()
+    below.click()
+    assert below.inner_text() == "1"
+    hints.wait_for(state="hidden")

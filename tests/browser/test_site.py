@@ -1,0 +1,132 @@
+"""The complete site in Chromium, served under a sub-path as GitHub Pages serves it.
+
+It runs `make site`, so it uses and updates the recordings in build/site-cache. NATSLAB_SITE names the folder
+of a finished site to test instead.
+"""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import mimetypes
+import os
+import subprocess
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+from urllib.parse import urlsplit
+
+import pytest
+from playwright.sync_api import Browser, Page, Route, expect
+
+from natslab.learning.lessons import catalogue
+from tests.manual import ROOT
+
+pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(3000)]
+
+BASE = "http://localhost/natslab/"  # never contacted: the test answers every request
+LESSON = f"{BASE}notebooks/03-request-reply.html"
+
+
+def test_complete_site(browser: Browser, site: Path, visit: tuple[Page, list[str]]) -> None:
+    """One test, so that parallel workers do not each record the lessons."""
+    page, problems = visit
+    check_lesson(page)
+    check_search(page)
+    check_every_page_on_a_phone(page, site)
+    assert problems == []
+    check_no_machine_paths(site)
+
+
+@pytest.fixture
+def site() -> Path:
+    if "NATSLAB_SITE" in os.environ:
+        return Path(os.environ["NATSLAB_SITE"])
+    done = subprocess.run([sys.executable, "-m", "website"], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return ROOT / "build/site"
+
+
+@pytest.fixture
+def visit(browser: Browser, site: Path) -> Iterator[tuple[Page, list[str]]]:
+    """A page that gets the site under BASE, and a list of its errors and its requests for anything else."""
+    page = browser.new_page(viewport={"width": 1400, "height": 1000})
+    problems: list[str] = []
+
+    def serve(route: Route) -> None:
+        path = site / urlsplit(route.request.url.removeprefix(BASE)).path
+        if route.request.url.startswith(BASE) and path.is_file():
+            route.fulfill(body=path.read_bytes(), content_type=mimetypes.guess_type(path)[0])
+        else:
+            problems.append(route.request.url)
+            route.abort()
+
+    page.route("**/*", serve)
+    page.on("pageerror", lambda error: problems.append(f"{page.url}: {error}"))
+    yield page, problems
+    page.close()
+
+
+def check_lesson(page: Page) -> None:
+    page.goto(LESSON)
+    view = page.locator(".natslab.nl").last
+    sentence = view.locator("[data-key=sentence]")
+    expect(sentence).to_contain_text("30 requests")
+    view.locator(".nl-track").hover()  # waits until scrolling has ended
+    track = view.locator(".nl-track").bounding_box()
+    page.mouse.down()
+    page.mouse.move(track["x"] + 2, track["y"] + track["height"] / 2, steps=5)
+    page.mouse.up()
+    expect(sentence).not_to_contain_text("30 requests")
+
+    for summary, hidden in (("Answer", "counted 4"), ("Solution", "--replies 4")):
+        folded = page.locator(f"details:has(> summary:text-is('{summary}'))").first
+        expect(folded).not_to_contain_text(hidden, use_inner_text=True)
+        folded.locator("summary").click()
+        expect(folded).to_contain_text(hidden, use_inner_text=True)
+
+    expect(page.locator(".natslab.nl.dark")).to_have_count(0)
+    page.locator(".theme-toggle:visible").click()
+    expect(page.locator(".natslab.nl.light")).to_have_count(0)
+    page.locator("a.next-page").click()
+    expect(page).to_have_url(f"{BASE}notebooks/04-queue-groups.html")
+
+    page.goto(f"{LESSON}#key-terms")
+    expect(page.locator(".natslab-place:empty")).to_have_count(0)
+    expect(page.locator("#key-terms h2")).to_be_in_viewport()
+
+
+def check_search(page: Page) -> None:
+    for query, target in (
+        ("scatter-gather", "notebooks/03-request-reply.html"),
+        ("nats stream purge", "docs/commands.html#nats-stream-purge"),
+    ):
+        page.locator("input.sidebar-search").fill(query)
+        page.keyboard.press("Enter")
+        expect(page.locator(f"ul.search a[href^='{target}']").first).to_be_visible()
+
+
+def check_every_page_on_a_phone(page: Page, site: Path) -> None:
+    page.set_viewport_size({"width": 375, "height": 700})
+    too_wide, with_views = [], set()
+    for path in sorted(site.rglob("*.html")):
+        page.goto(f"{BASE}{path.relative_to(site)}")
+        expect(page.locator(".natslab-place:not(:has(.nl svg))")).to_have_count(0)
+        if page.locator(".natslab-place").count():
+            with_views.add(f"{path.stem}.ipynb")
+        page.evaluate("document.querySelectorAll('article details').forEach(details => details.open = true)")
+        if page.evaluate("document.documentElement.scrollWidth") > 375:
+            too_wide.append(path.name)
+    assert too_wide == []
+    assert {name for name in catalogue() if "capstone" not in name} <= with_views
+
+
+def check_no_machine_paths(site: Path) -> None:
+    texts = {path.name: path.read_bytes() for path in site.rglob("*.html")}
+    for path in site.glob("notebooks/files/*.js"):
+        texts[path.name] = gzip.decompress(base64.b64decode(path.read_bytes().split(b'"')[1]))
+    paths = [
+        os.fsencode(path) for path in (f"{ROOT}/", f"{sys.prefix}/", f"{tempfile.gettempdir()}/natslab-")
+    ]
+    assert [(name, path) for name, text in texts.items() for path in paths if path in text] == []
