@@ -11,7 +11,7 @@ EXPLORATION = "exploration"  # the tag of a cell that raises unless every schedu
 WITH_PROGRAMS = [
     p for p in sorted(shipped().glob("*.ipynb")) if "%%writefile lesson-" in p.read_text("utf-8")
 ]
-LESSONS = [path for path in WITH_PROGRAMS if "-capstone-" not in path.name]
+LESSONS = [path for path in WITH_PROGRAMS if f'"{EXPLORATION}"' in path.read_text("utf-8")]
 
 
 @pytest.mark.soak
