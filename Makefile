@@ -3,6 +3,7 @@ PYTHON ?= python3
 VENV ?= .venv
 BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
+COLAB := .venv-colab
 PYTEST := $(BIN)/python -m pytest -p no:nbval
 # Most tests wait for servers, so two cores carry four of them; a browser needs a core.
 WORKERS ?= 4
@@ -13,7 +14,7 @@ SERVER_TESTS := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=
 # Kernels start three times as fast from compiled files.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak bench docs snapshots pictures build clean
+.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak bench docs site snapshots pictures build clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -36,6 +37,13 @@ $(STAMP): pyproject.toml hatch_build.py labextension/package-lock.json $(BROWSER
 	$(BIN)/python -m pip install --quiet -e '.[lab,test]'
 	@touch $@
 
+# natslab is installed after Colab's packages and without constraints, so a test can see any upgrade.
+$(COLAB)/.installed: $(STAMP) tests/colab-packages.txt
+	$(PYTHON) -m venv --clear $(COLAB)
+	$(BIN)/python -m pip --python $(COLAB) install --quiet --no-compile -r tests/colab-packages.txt
+	$(BIN)/python -m pip --python $(COLAB) install --quiet --no-compile -e '.[ci]'
+	@touch $@
+
 lint: $(STAMP)  ## run ruff and mypy
 	$(BIN)/ruff check .
 	$(BIN)/ruff format --check .
@@ -44,16 +52,18 @@ lint: $(STAMP)  ## run ruff and mypy
 unit: $(STAMP)  ## run the tests that use real servers; T=tests/test_docs.py selects a file
 	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
+# JupyterLab needs newer versions of some packages than natslab does; $(COLAB) has the old ones.
 oldest:  ## run unit with the oldest packages that pyproject.toml allows
 	@mkdir -p $(VENV)-oldest
-	@sed -n 's/.*"\([a-zA-Z][a-zA-Z-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml > $(VENV)-oldest/constraints.txt
+	@sed -n 's/.*"\([a-zA-Z][a-zA-Z-]*\)>=\([0-9.]*\).*/\1==\2/p' pyproject.toml | \
+	  grep -vixFf tests/colab-packages.txt > $(VENV)-oldest/constraints.txt
 	PIP_CONSTRAINT=$(VENV)-oldest/constraints.txt $(MAKE) $(VENV)-oldest/.installed VENV=$(VENV)-oldest
 	$(MAKE) unit VENV=$(VENV)-oldest
 
 notebooks: $(STAMP)  ## run every lesson, and compare its outputs with the stored ones
 	$(PYTEST) -n $(WORKERS) -m 'not soak' tests/notebooks
 
-browser: $(STAMP)  ## run the tests in JupyterLab and Chromium
+browser: $(COLAB)/.installed  ## run the tests in JupyterLab and Chromium
 	$(PYTEST) -n $(BROWSERS) --dist loadfile -m 'not soak' tests/browser
 
 # Every process writes a file of its own. Tracing slows tests down, so the report also follows a failure.
@@ -68,7 +78,10 @@ format: $(STAMP)  ## format the code, and apply ruff's fixes
 	$(BIN)/ruff format .
 	$(BIN)/ruff check --fix .
 
-soak: $(STAMP)  ## run the long versions of the tests
+# Without npm there is no proxy, and the JupyterHub test is skipped.
+soak: $(COLAB)/.installed  ## run the long versions of the tests
+	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6'
+	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
 	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) -m soak --timeout 900 tests
 
 bench: $(STAMP)  ## run the benchmarks, and compare them with their targets; see docs/benchmarks.md
@@ -77,6 +90,14 @@ bench: $(STAMP)  ## run the benchmarks, and compare them with their targets; see
 docs: $(STAMP)  ## generate the command reference and index, the list of lessons and the glossary
 	$(BIN)/python -m natslab.commands.reference
 	$(BIN)/python -m natslab.learning.reference
+
+# Only make's command line sets these, not the environment; make exports them to the recipe.
+LESSONS :=
+JOBS :=
+REUSE :=
+site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons
+	$(BIN)/python -m website $(if $(LESSONS),--lessons "$$LESSONS") $(if $(JOBS),--jobs "$$JOBS") \
+	  $(if $(filter 1,$(REUSE)),--reuse)
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
 	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
@@ -89,5 +110,5 @@ build: $(STAMP)  ## build the wheel and the source distribution into dist/
 	$(BIN)/python -m build
 
 clean:  ## remove .venv and all build output
-	rm -rf $(VENV) $(VENV)-oldest dist build natslab/labextension natslab/drawing/static/*.js labextension/lib \
+	rm -rf $(VENV) $(VENV)-oldest $(COLAB) dist build natslab/labextension natslab/drawing/static/*.js labextension/lib \
 	  labextension/node_modules labextension/tsconfig.tsbuildinfo

@@ -44,7 +44,8 @@ def direct_writes(source: str) -> list[str]:
             any(map(_WRITE_MODE.fullmatch, modes)) or _WRITE_FLAG.search(ast.unparse(call))
         )
         wraps_helper = call.args and ast.unparse(call.args[0]) in atomic_streams
-        if _WRITER.fullmatch(name) or (opens_to_write and not wraps_helper):
+        in_memory = call.args and ast.unparse(call.args[0]).endswith(":= io.BytesIO())")
+        if _WRITER.fullmatch(name) or (opens_to_write and not wraps_helper and not in_memory):
             writes.append(ast.unparse(call))
     return writes
 

@@ -7,6 +7,7 @@ import os
 import signal
 import subprocess
 import sys
+import tempfile
 import time
 import urllib.request
 from collections.abc import Callable, Iterator
@@ -18,6 +19,7 @@ import pytest
 from nbclient import NotebookClient
 
 from natslab.authoring.execute import static_page
+from natslab.authoring.kernels import jupyter_server_config
 from natslab.errors import CommandError
 from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
@@ -287,8 +289,16 @@ def test_page_shows_a_bet_card_but_not_its_source() -> None:
 
 
 @pytest.fixture
-def jupyterlab(tmp_path: Path, env: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
+def runtime_dir() -> Iterator[Path]:
+    """A folder whose path, unlike `tmp_path`, is always short enough for Unix sockets."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield Path(folder)
+
+
+@pytest.fixture
+def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
     (tmp_path / "work").mkdir()
+    env["JUPYTER_RUNTIME_DIR"] = str(runtime_dir)
     process = subprocess.Popen(
         [*NATSLAB, "lab", "--no-browser", f"--ServerApp.port={free_port()}",
          "--IdentityProvider.token=secret"],
@@ -299,13 +309,13 @@ def jupyterlab(tmp_path: Path, env: dict[str, str]) -> Iterator[subprocess.Popen
     process.communicate(timeout=20)
 
 
-def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path) -> None:
-    def get(path: str) -> Any:
+def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path, runtime_dir: Path) -> None:
+    def get(path: str, body: bytes | None = None) -> Any:
         # JupyterLab picks another port if the requested one is taken by the time it starts.
-        (info,) = (tmp_path / "runtime").glob("jpserver-*.json")
+        (info,) = runtime_dir.glob("jpserver-*.json")
         port = json.loads(info.read_bytes())["port"]
         url = f"http://127.0.0.1:{port}{path}?token=secret"
-        with urllib.request.urlopen(url, timeout=30) as answer:
+        with urllib.request.urlopen(url, body, timeout=30) as answer:
             return json.loads(answer.read())
 
     end = time.monotonic() + 60
@@ -321,3 +331,11 @@ def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path
     # Otherwise the prompt about Jupyter news would be the first thing a newcomer sees.
     settings = get("/lab/api/settings/@jupyterlab/apputils-extension:notification")
     assert settings["schema"]["properties"]["fetchNews"]["default"] == "false"
+    # A TCP port can be taken before the kernel binds it, and then the notebook hangs.
+    kernel = get("/api/kernels", b"{}")
+    assert json.loads((runtime_dir / f"kernel-{kernel['id']}.json").read_bytes())["transport"] == "ipc"
+
+
+def test_kernels_use_tcp_if_the_runtime_folder_cannot_hold_sockets(tmp_path: Path, runtime_dir: Path) -> None:
+    assert jupyter_server_config(tmp_path / ("long" * 20)) == {}
+    assert jupyter_server_config(runtime_dir) and not list(runtime_dir.iterdir())

@@ -117,6 +117,13 @@ def test_command_reference_is_up_to_date() -> None:
     assert text_of(ROOT / "docs" / "commands.md") == reference.build_page(), "run `make docs`"
 
 
+def test_command_reference_fences_preformatted_help() -> None:
+    page = text_of(ROOT / "docs" / "commands.md")
+    prose = "".join(page.split("```")[::2])
+    assert "\b" not in page
+    assert re.findall("^# .*", prose, re.MULTILINE) == ["# Commands"]
+
+
 def test_list_of_lessons_and_glossary_are_up_to_date() -> None:
     for page, text in course_reference.build_pages(ROOT / "docs").items():
         assert text_of(page) == text, "run `make docs`"

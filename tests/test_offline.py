@@ -1,4 +1,4 @@
-"""Offline installation, with the commands in docs/teaching.md."""
+"""Offline installation, with the commands in docs/hosting.md."""
 
 from __future__ import annotations
 
@@ -14,8 +14,8 @@ ROOT = Path(__file__).parents[1]
 
 @pytest.mark.soak
 def test_offline_install_from_a_wheel_directory(tmp_path):
-    page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
-    lines = page.partition("## Machines")[2].split("```")[1].replace("'.[lab]'", f"'{ROOT}[lab]'")
+    page = (ROOT / "docs" / "hosting.md").read_text(encoding="utf-8")
+    lines = page.partition("## Laptops")[2].split("```")[1].replace("'.[lab]'", f"'{ROOT}[lab]'")
     older = 'import natslab; print(natslab.Lab.up(version="2.14").server("n1").version)'
     lines += f"env/bin/python -c '{older}'"
     path = os.pathsep.join([str(Path(sys.executable).parent), os.environ["PATH"]])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import subprocess
 import sys
@@ -10,6 +11,7 @@ from pathlib import Path
 
 import pytest
 
+from natslab._util.xdg import xdg_home
 from tests.kit import workshop
 
 ROOT = Path(__file__).parents[1]
@@ -39,6 +41,7 @@ def test_the_wheel_is_complete(wheel: Path) -> None:
     } <= set(names)  # fmt: skip
     assert any(n.endswith("labextensions/natslab/package.json") for n in names)
     assert any(n.endswith("labextensions/natslab/install.json") for n in names)
+    assert any(n.endswith("etc/jupyter/jupyter_server_config.d/natslab.json") for n in names)
     assert not [n for n in names if "node_modules" in n or "/tests/" in n]
 
 
@@ -56,12 +59,16 @@ def test_wheel_installs_and_runs_a_lesson_without_node(wheel: Path, tmp_path: Pa
         )
         assert done.returncode == 0, done.stdout + done.stderr
     # Binder's post-install check: the extension is enabled, and doctor succeeds.
+    # The script replaces Jupyter's settings in the home folder, so it gets a temporary one.
+    cache = str(xdg_home("CACHE"))  # which may have the older servers already
     asked = subprocess.run(
         ["bash", ROOT / "binder" / "postBuild"],
-        env={**env, "PATH": f"{python.parent}:/usr/bin:/bin"},
+        env={**env, "PATH": f"{python.parent}:/usr/bin:/bin", "HOME": str(tmp_path), "XDG_CACHE_HOME": cache},
         cwd=tmp_path, capture_output=True, text=True, timeout=120,
     )  # fmt: skip
     assert asked.returncode == 0, asked.stdout + asked.stderr
+    settings = json.loads((tmp_path / ".jupyter" / "jupyter_server_config.json").read_text())
+    assert settings["KernelManager"]["transport"] == "ipc"
     # Uninstalling leaves nothing behind.
     subprocess.run([python, "-m", "pip", "uninstall", "-q", "-y", "natslab"], check=True, timeout=120)
     left = [p for p in (tmp_path / "venv").rglob("*natslab*") if p.suffix != ".pyc"]

@@ -11,7 +11,7 @@ HOME = Path(__file__).parents[1] / "labextension"
 
 
 def test_typescript_unit_tests_pass() -> None:
-    node = require("node")
+    node = require("typescript")
     done = subprocess.run([node, "scripts/test.mjs"], cwd=HOME, capture_output=True, text=True, timeout=100)
     assert done.returncode == 0, done.stdout + done.stderr
     assert "# fail 0" in done.stdout

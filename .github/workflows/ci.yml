@@ -28,4 +28,9 @@ jobs:
       - uses: actions/setup-node@v4
         with:
           node-version: 22
+      # .ci/install-peers gets Helm, Docker Compose, Redis and RabbitMQ from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          micromamba-binary-path: /usr/local/bin/micromamba
+          init-shell: none
       - run: .ci/run

@@ -1,0 +1,167 @@
+"""`make site` on a small repository with one real lesson; tests/browser/test_site.py has the whole site."""
+
+from __future__ import annotations
+
+import base64
+import gzip
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import pytest
+from bs4 import BeautifulSoup
+from markdown_it import MarkdownIt
+
+import natslab
+from natslab.authoring.skeleton import write_skeleton
+from natslab.errors import CommandError
+from natslab.learning import notebook_file
+from natslab.learning.lessons import shipped
+from tests.manual import ROOT
+from website import links, recordings, sources
+from website.lesson_page import LessonPage
+
+pytestmark = pytest.mark.timeout(300)
+
+README = "# Home\n\n| page |\n|---|\n| [Guide](docs/guide.md) |\n"
+GUIDE = "# Guide\n\n[task](../notebooks/80-news.ipynb#your-turn-only-sport) [home](../README.md)\n"
+WITHOUT_API = "from website import __main__, api; api.build_pages = dict; __main__.main()"
+
+
+def build(root: Path, *options: str, with_api: bool = False) -> subprocess.CompletedProcess[str]:
+    """Run the site's command; by default without the API reference, which takes most of the time."""
+    program = ["-m", "website"] if with_api else ["-c", WITHOUT_API]
+    command = [sys.executable, *program, "--root", str(root), *options]
+    return subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
+
+
+def read_page(root: Path, name: str) -> BeautifulSoup:
+    return BeautifulSoup((root / "build/site" / name).read_text(encoding="utf-8"), "html.parser")
+
+
+@pytest.fixture(scope="module")
+def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
+    root = tmp_path_factory.mktemp("repository")
+    (root / "docs").mkdir()
+    (root / "notebooks").mkdir()
+    (root / "README.md").write_text(README)
+    (root / "docs/guide.md").write_text(GUIDE)
+    write_skeleton(root / "notebooks/80-news")
+    done = build(root, with_api=True)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return root
+
+
+@pytest.fixture
+def root(built: Path, tmp_path: Path) -> Path:
+    """A copy of the built repository that a test may change."""
+    return shutil.copytree(built, tmp_path / "repository")
+
+
+def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path) -> None:
+    article = read_page(built, "notebooks/80-news.html").article
+    script = (built / "build/site/notebooks" / article.script["src"]).read_text()
+    scenes = json.loads(gzip.decompress(base64.b64decode(script.split('"')[1])))
+    assert len(scenes[article.select_one(".natslab-place")["data-reel"]]["frames"]) > 1
+    folded = " ".join(details.extract().text for details in article.select("details:not([open])"))
+    for spoiler in ("2 copies", "sub sport", "fan.count"):
+        assert spoiler in folded
+        assert spoiler not in article.text
+    assert folded.count("pub sport goal") == 1, "the wrong solution is left out"
+    assert "sub news" in article.text
+
+
+def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path) -> None:
+    hrefs = {link["href"] for link in read_page(built, "docs/guide.html").select("article p a")}
+    assert hrefs == {"../notebooks/80-news.html#your-turn-only-sport", "../index.html"}
+    reference = "".join(path.read_text(encoding="utf-8") for path in built.glob("build/site/api/*.html"))
+    names = {*natslab.__all__, "Lab.cut", "tape.event.Pub"} - {"__version__", "events"}
+    assert [name for name in names if f'id="natslab.{name}"' not in reference] == []
+
+
+@pytest.mark.parametrize(
+    "link",
+    [
+        "[x](../notebooks/80-news.ipynb#nowhere)",
+        pytest.param('<a href="nowhere.html">x</a>', marks=pytest.mark.soak),
+        pytest.param("[x](nowhere.md)", marks=pytest.mark.soak),
+    ],
+)
+def test_broken_link_fails_the_build_and_keeps_the_previous_site(root: Path, link: str) -> None:
+    (root / "docs/guide.md").write_text(f"{GUIDE}\n{link}\n")
+    done = build(root, "--reuse")
+    assert done.returncode == 1
+    assert "nowhere" in done.stderr and "Traceback" not in done.stderr
+    assert "80-news" not in done.stdout, "the lesson did not run again"
+    assert len(read_page(root, "docs/guide.html").select("article p a")) == 2
+
+
+@pytest.mark.parametrize(
+    ("markup", "problems"),
+    [
+        ('<a href="../b.html#here"></a><a href="https://example.org"></a><img src="data:,">', 0),
+        ('<a href="b.html"></a>', 1),
+        ('<a href="../b.html#gone"></a><a href="#here"></a>', 2),
+        ('<a href="/b.html"></a>', 1),
+        ('<script src="//example.org/a.js"></script><link href="https://example.org/a.css">', 2),
+    ],
+)
+def test_link_check(tmp_path: Path, markup: str, problems: int) -> None:
+    (tmp_path / "docs").mkdir()
+    (tmp_path / "docs/a.html").write_text(markup)
+    (tmp_path / "b.html").write_text('<p id="here">')
+    assert len(list(links.find_problems(tmp_path))) == problems
+    (tmp_path / "a.css").write_text('@import "https://example.org/font.css"; a { fill: url(#pattern) }')
+    assert len(list(links.find_problems(tmp_path))) == problems + 1
+
+
+def test_page_missing_from_the_readme_is_refused(root: Path, tmp_path: Path) -> None:
+    (root / "docs/unlisted.md").write_text("# Unlisted\n")
+    with pytest.raises(CommandError, match=r"docs/unlisted\.md"):
+        sources.write_project(root, tmp_path / "project", recordings.RecordingCache(tmp_path))
+
+
+def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    folder, lesson = root / "build/site-cache", root / "notebooks/80-news.ipynb"
+    strict, reusing = recordings.RecordingCache(folder), recordings.RecordingCache(folder, reuse=True)
+    digest = reusing.load(lesson).code_digest
+    monkeypatch.setattr(recordings, "code_digest", lambda: digest)
+    lesson.write_text(lesson.read_text().replace("Describe here", "Other prose"))
+    assert strict.load(lesson)
+    digest = "another version"
+    assert strict.load(lesson) is None and reusing.load(lesson)
+    lesson.write_text(lesson.read_text().replace("news hello", "news bye"))
+    assert reusing.load(lesson) is None
+    (folder / "80-news.json").write_text("{")
+    assert reusing.load(lesson) is None
+
+
+@pytest.mark.soak
+def test_failing_lesson_fails_the_build(root: Path) -> None:
+    lesson = root / "notebooks/80-news.ipynb"
+    lesson.write_text(lesson.read_text().replace("(1, 1)", "(1, 2)"))
+    done = build(root)
+    assert done.returncode == 1 and lesson.name in done.stderr
+
+
+def test_unrecorded_lesson_shows_its_stored_pictures() -> None:
+    name = "03-request-reply.ipynb"
+    page = LessonPage(name, notebook_file.read(shipped() / name), None)
+    assert page.files and all(path.endswith(".svg") and path in page.text for path in page.files)
+
+
+def test_output_stays_text_and_cannot_close_its_block() -> None:
+    output = {"output_type": "stream", "text": "<script>\n```\n# printed"}
+    cells = [
+        {"cell_type": "markdown", "source": "# Title", "metadata": {}},
+        {"cell_type": "code", "source": "print(text)", "metadata": {}, "outputs": [output]},
+    ]
+    block = MarkdownIt().parse(LessonPage("80-a.ipynb", {"cells": cells}, None).text)[-1]
+    assert BeautifulSoup(block.content, "html.parser").pre.text == output["text"]
+
+
+def test_new_section_needs_a_new_recording() -> None:
+    prose, section = ({"cells": [{"cell_type": "markdown", "source": text}]} for text in ("a", "## a"))
+    assert recordings.lesson_digest(prose) != recordings.lesson_digest(section)

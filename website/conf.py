@@ -1,0 +1,66 @@
+"""Sphinx's settings for the project that `website.sources` writes."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from pygments.lexer import inherit
+from pygments.lexers.python import PythonLexer
+from pygments.token import Keyword, Text
+from sphinx.application import Sphinx
+
+import natslab
+from website import api, sources
+
+project = html_title = "natslab"
+release = version = natslab.__version__
+extensions = ["myst_parser", "sphinx.ext.autodoc"]
+exclude_patterns = [sources.COPIED]
+
+# Pages are written for GitHub: its anchors, its images, and `--flag` without a typographic dash.
+myst_heading_anchors = 6
+myst_enable_extensions = ["attrs_block", "deflist", "html_image", "strikethrough"]
+smartquotes = False
+highlight_language = "text"
+suppress_warnings = ["misc.highlighting_failure"]  # examples may be fragments
+
+autodoc_member_order = "bysource"
+autodoc_preserve_defaults = True
+python_maximum_signature_line_length = 90
+toc_object_entries_show_parents = "hide"
+
+html_theme = "furo"
+html_static_path = ["static"]
+html_css_files = ["site.css"]
+html_favicon = "static/favicon.svg"
+html_copy_source = html_show_copyright = False
+pygments_style, pygments_dark_style = "default", "github-dark"
+
+
+class CellLexer(PythonLexer):  # type: ignore[misc]
+    """Highlights a notebook cell: Python, except for the arguments of magics and shell commands."""
+
+    tokens = {
+        "root": [(r"(^|(?<=[ \t]))(%%?[a-z_]+\b|!(?=[a-z]))", Keyword, "arguments"), inherit],
+        "arguments": [(r"(\\\n|.)*", Text, "#pop")],
+    }
+
+
+def _convert_docstring(app: Sphinx, kind: str, name: str, obj: Any, options: Any, lines: list[str]) -> None:
+    """Replace the `lines` of a docstring with reStructuredText."""
+    lines[:] = list(api.convert_docstring(lines))
+
+
+def _add_player(app: Sphinx, page: str, template: str, context: dict[str, Any], doctree: Any) -> None:
+    """Add the player's stylesheet and loader to a page that has recorded views."""
+    if 'class="natslab-place"' in context.get("body", ""):
+        app.add_css_file("player.css")
+        app.add_js_file("replay.js")
+
+
+def setup(app: Sphinx) -> None:
+    """Register the lexer, the event handlers, and the folder of files to copy."""
+    app.add_lexer("cell", CellLexer)
+    app.config.html_extra_path = [str(app.srcdir / sources.COPIED)]
+    app.connect("autodoc-process-docstring", _convert_docstring)
+    app.connect("html-page-context", _add_player)

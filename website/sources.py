@@ -1,0 +1,116 @@
+"""Assemble the Sphinx project. Pages keep their paths in the repository, so their relative links work."""
+
+from __future__ import annotations
+
+import posixpath
+import re
+from collections.abc import Iterable, Iterator
+from itertools import groupby
+from pathlib import Path
+
+from natslab.errors import CommandError
+from natslab.learning import notebook_file
+from natslab.learning.outline import Lesson, build_outline
+from natslab.playback import html_page
+from website import api
+from website.lesson_page import LessonPage
+from website.recordings import RecordingCache
+
+COPIED = "_copied"  # the project's folder of files that go into the site unchanged
+_COURSE_PAGE = "docs/lessons.md"
+
+_PAGE_LINK = re.compile(r"\]\(([\w/.-]+\.md)(?:#[^)]*)?\)")
+#: Code, in which nothing is a link; or a relative link to a lesson or to the README.
+_CODE_OR_RENAMED_LINK = re.compile(
+    r"^ *(?P<fence>`{3,})[^`\n]*\n.*?^ *(?P=fence)$|`[^`\n]+`"
+    r"|(?<=\]\()(?P<target>[\w/.-]+\.ipynb|(?:\.\./)?README\.md)(?=[#)])",
+    re.DOTALL | re.MULTILINE,
+)
+
+
+def write_project(root: Path, folder: Path, recordings: RecordingCache) -> None:
+    """Write the Sphinx project for the repository `root` into the empty `folder`.
+
+    Raises CommandError if the README has no link to one of the manual's pages.
+    """
+    for name, content in _project_files(root, recordings):
+        if isinstance(content, str):
+            content = (_rename_links(content) if name.endswith(".md") else content).encode()
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_bytes(content)
+
+
+def _project_files(root: Path, recordings: RecordingCache) -> Iterator[tuple[str, str | bytes]]:
+    """Yield the path and content of each file of the project."""
+    readme = (root / "README.md").read_text(encoding="utf-8")
+    manual = _list_manual(root, readme)
+    for name in manual:
+        yield name, (root / name).read_text(encoding="utf-8")
+    for image in root.glob("*/images/*"):
+        yield image.relative_to(root).as_posix(), image.read_bytes()
+
+    paths = sorted((root / "notebooks").glob("*.ipynb"))
+    notebooks = {path.name: notebook_file.read(path) for path in paths}
+    for path in paths:
+        page = LessonPage(path.name, notebooks[path.name], recordings.load(path))
+        yield f"notebooks/{path.stem}.md", page.text
+        yield from ((f"{COPIED}/notebooks/{name}", content) for name, content in page.files.items())
+    yield f"{COPIED}/_static/player.js", html_page.renderer_script()
+    yield f"{COPIED}/_static/player.css", html_page.stylesheet()
+
+    chapters = dict(_chapter_pages(build_outline(root / "notebooks", notebooks).lessons))
+    reference = api.build_pages()
+    yield from (chapters | reference).items()
+    navigation = (
+        _toctree([*(name for name in manual if name == _COURSE_PAGE), *chapters], "Course"),
+        _toctree([name for name in manual if name != _COURSE_PAGE], "Manual"),
+        _toctree(reference, "Python API"),
+    )
+    yield "index.md", "\n".join([readme, *navigation])
+
+
+def _list_manual(root: Path, readme: str) -> list[str]:
+    """Return the paths of the manual's pages: those in the README's tables first, then its other links.
+
+    Raises CommandError if that omits a page in docs/.
+    """
+    rows = "\n".join(line for line in readme.splitlines() if line.startswith("| ["))
+    links = map(posixpath.normpath, _PAGE_LINK.findall(f"{rows}\n{readme}"))
+    pages = [name for name in dict.fromkeys(links) if name != "README.md" and (root / name).is_file()]
+    if unlisted := sorted({f"docs/{path.name}" for path in root.glob("docs/*.md")} - set(pages)):
+        raise CommandError(
+            f"The site's navigation comes from README.md, which does not list {', '.join(unlisted)}.",
+            "Add a row to its table of pages.",
+        )
+    return pages
+
+
+def _chapter_pages(lessons: list[Lesson]) -> Iterator[tuple[str, str]]:
+    """Yield the path and text of a page for each chapter, which lists its lessons."""
+    for chapter, group in groupby(lessons, lambda lesson: lesson.chapter or "Other lessons"):
+        members = list(group)
+        entries = [
+            f"[{lesson.file[:2]} {lesson.title}]({lesson.file})\n: {lesson.about} ({lesson.minutes} minutes)"
+            for lesson in members
+        ]
+        toctree = _toctree(Path(lesson.file).stem for lesson in members)
+        slug = re.sub(r"\W+", "-", chapter.lower())
+        yield f"notebooks/chapter-{slug}.md", "\n\n".join([f"# {chapter}", *entries, toctree])
+
+
+def _toctree(pages: Iterable[str], caption: str = "") -> str:
+    """Return the MyST directive that puts `pages` into the sidebar and the order of previous and next."""
+    options = ":hidden:\n" + (f":caption: {caption}\n" if caption else "")
+    return "\n".join([f"```{{toctree}}\n{options}", *pages, "```\n"])
+
+
+def _rename_links(text: str) -> str:
+    """Return Markdown whose links to lessons and to the README lead to their pages in the project."""
+
+    def rename(match: re.Match[str]) -> str:
+        """Return a link's new target, or code unchanged."""
+        if not match["target"]:
+            return match[0]
+        return match["target"].replace("README.md", "index.md").replace(".ipynb", ".md")
+
+    return _CODE_OR_RENAMED_LINK.sub(rename, text)
