@@ -821,14 +821,8 @@ class Lab:
         else:
             client.sever_from_outside()
         self._client_source.flush()
-        server = self.fleet.servers.get(server_name)
-        for _ in range(100):
-            if server is None or server.state != "up":
-                return
-            report = await self.fleet.query(server_name, "connz")
-            if cid not in {c["cid"] for c in report.get("connections", [])}:
-                return
-            await asyncio.sleep(0.01)
+        if server_name and cid:
+            await self.fleet.wait_disconnected(server_name, cid)
 
     async def reconnected(self, timeout: float = 3.0) -> None:
         """Make the auth callout, if any, serve again, and wait for the lab's clients to reconnect.

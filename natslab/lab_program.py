@@ -125,13 +125,21 @@ class Program:
 
         return run(run_all())
 
+    def _end(self, action: Callable[[Copy], Awaitable[T]], verb: str, *states: str) -> list[T]:
+        """Call `_each` with an action that ends a copy, and wait until the servers have noticed."""
+        proxy = self._manager.proxy
+        return self._each(lambda copy: proxy.disconnect_with(copy.label, action(copy)), verb, *states)
+
     def kill(self) -> None:
-        """Simulate a crash (SIGKILL). For a program that was started elsewhere, drop its connections."""
-        self._each(Copy.kill, "kill", "running", "frozen", "external")
+        """Simulate a crash (SIGKILL). For a program that was started elsewhere, drop its connections.
+
+        Returns once its servers have noticed, or after about a second.
+        """
+        self._end(Copy.kill, "kill", "running", "frozen", "external")
 
     def stop(self, grace: float = STOP_GRACE) -> bool:
         """Send SIGTERM, and after `grace` seconds SIGKILL. Return whether it exited by itself in time."""
-        return all(self._each(lambda copy: copy.stop(grace), "stop", "running", "frozen"))
+        return all(self._end(lambda copy: copy.stop(grace), "stop", "running", "frozen"))
 
     def freeze(self) -> None:
         """Suspend it (SIGSTOP). Its connections stay open."""

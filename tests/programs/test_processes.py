@@ -5,12 +5,13 @@ import signal
 import socket
 import subprocess
 import sys
+import threading
 from urllib.parse import urlsplit
 
 import psutil
 import pytest
 
-from natslab import CommandError, LabError, Timeout
+from natslab import CommandError, LabError, NoResponders, Timeout
 from natslab.servers.programs.output import MAX_KEPT
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
@@ -66,6 +67,21 @@ def test_one_copy_can_be_killed_alone(nats_lab):
     assert [copy.state for copy in program.copies] == ["running", "exited"]
     with pytest.raises(CommandError):
         nats_lab.run("natslab program rm billing#1")
+
+
+@pytest.mark.parametrize("fault", ["kill", "term"])
+def test_ended_program_gets_no_more_messages(nats_lab, fault):
+    nats_lab.program("billing", ECHO)
+    proxy = psutil.Process(nats_lab.program_manager.proxy.pid)
+    proxy.suspend()  # as on a busy machine, where the server learns late that the connection has ended
+    resuming = threading.Timer(0.3, proxy.resume)
+    resuming.start()
+    try:
+        nats_lab.run(f"natslab {fault} billing")
+        with pytest.raises(NoResponders):
+            nats_lab.run("request work hello")
+    finally:
+        resuming.join()
 
 
 def test_cell_body_runs_with_top_level_await_and_its_variables(nats_lab, monkeypatch):

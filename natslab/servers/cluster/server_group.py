@@ -110,6 +110,18 @@ class ServerGroup(abc.ABC):
         data: dict[str, Any] = self.names.translate_reply(reply.get("data") or reply.get("statsz") or reply)
         return data
 
+    async def wait_disconnected(self, server: str, cid: int) -> None:
+        """Wait about a second at most until `server` has removed the connection `cid` and its subscriptions.
+
+        Returns at once if the server is not up. A timeout is not an error.
+        """
+        with contextlib.suppress(TimeoutError, LabError, ServerError):
+            async with asyncio.timeout(1.0):
+                while self.server(server).state == "up":
+                    if not (await self.query(server, "connz", cid=cid)).get("connections"):
+                        return
+                    await asyncio.sleep(0.005)
+
     async def system_client(self, name: str | None = None) -> Client:
         """Return natslab's cached connection to the system account, connecting on first use.
 

@@ -9,7 +9,8 @@ import itertools
 import os
 import socket
 import time
-from typing import Any
+from collections.abc import Awaitable
+from typing import Any, TypeVar
 
 import msgspec
 
@@ -31,6 +32,8 @@ from natslab.servers.programs.messages import (
     Struck,
     encode,
 )
+
+T = TypeVar("T")
 
 _CHILD_MODULE = "natslab.servers.programs.child"
 _TIMEOUT = 10.0  # seconds; a reply takes 0.2 ms
@@ -129,6 +132,17 @@ class ClientProxy:
         if self._process is not None:
             with contextlib.suppress(ServerError):
                 await self.request("sync", timeout=timeout)
+
+    async def disconnect_with(self, label: str, action: Awaitable[T]) -> T:
+        """Await an `action` that ends the copy `label`, then wait until the servers drop its connections.
+
+        Until they have, they still deliver messages to it. Waits about a second at most.
+        """
+        self._read()
+        connections = [c for c in self._connections.values() if c.client.partition("+")[0] == label]
+        result = await action
+        await asyncio.gather(*(self._fleet.wait_disconnected(c.server, c.cid) for c in connections))
+        return result
 
     def _send_settings(self) -> None:
         """Send the servers' states and the tracing rules to the process, as far as they have changed."""
