@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from natslab.drawing.scene import walk
 from natslab.tape.event import Leader, Quorum, Server, Snap
 from natslab.views import raft
@@ -182,6 +184,18 @@ def test_stale_report_does_not_undo_observed_entries() -> None:
     rig.wait(5)
     rig.report("n2", pindex=6, committed=5)
     assert rig.group.members["n2"].log.last == 6, "it says so for longer than a report is on its way"
+
+
+@pytest.mark.parametrize("server", ["n1", "n2"])
+def test_reports_that_trail_a_growing_log_discard_nothing(server) -> None:
+    rig = Rig().healthy()
+    for last in range(7, 11):
+        rig.publish()
+        rig.report(server, pindex=last - 1, committed=last - 2)
+        assert rig.group.members[server].log.last == last
+    assert not [line for line in rig.group.story if line.what == "drop"]
+    rig.report(server, pindex=9, committed=8)
+    assert rig.group.members[server].log.last == 9, "a second report of an unchanged log is trusted"
 
 
 def test_late_deletion_report_keeps_the_group_of_a_recreated_stream() -> None:

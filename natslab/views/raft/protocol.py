@@ -262,7 +262,7 @@ def _set_last_entry(member: Member, index: int, term: int, t: float) -> None:
     """
     if term and (member.log.last, member.log.term(member.log.last)) != (index, term):
         member.log.put(index, term)
-        member.moved = t
+        member.moved, member.shorter = t, False
 
 
 def _handle_append(
@@ -392,7 +392,7 @@ def _handle_append_reply(group: Group, event: Raft, follower: Member, leader: Me
         if common < min(last, event.index):
             story.note_drop(group, event, follower.name, common + 1, last, follower.log.term(last))
         if (common, last) != (event.index, event.index):
-            follower.moved = event.t
+            follower.moved, follower.shorter = event.t, False
         follower.log.like(leader.log, event.index)
         note_caught_up(group, event, follower, leader)
     if arrival >= 0 and leader.name == group.leader:

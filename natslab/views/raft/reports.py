@@ -140,27 +140,25 @@ def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -
 def _apply_log(group: Group, event: Snap) -> None:
     """Update the reporting member's log and commit index, with story lines for drops and catch-ups.
 
-    A shorter log is accepted only if it is reported twice or the log has not changed recently.
+    A shorter log is accepted only if the observed log has not changed recently, or since another such report.
     """
     data, reporter = event.data, group.members[event.place]
     index, term = int(data.get("pindex") or 0), int(data.get("pterm") or 0)
     log = reporter.log
     log.first = int(data.get("first") or 0)
     maybe_stale = event.t - reporter.moved < REPORT_LAG  # the observed messages may be newer than the report
+    trusted = reporter.shorter or not maybe_stale
+    reporter.shorter = index < log.last and not trusted
     if index > log.last:
         log.put(index, term)
     elif index == log.last and term and log.term(index) != term:
         if log.term(index) and reporter.commit < index:
             story.note_drop(group, event, reporter.name, index, index, log.term(index))
         log.put(index, term)
-    elif index < log.last:
-        if reporter.shorter or not maybe_stale:
-            if reporter.commit <= index:
-                story.note_drop(group, event, reporter.name, index + 1, log.last, log.term(log.last))
-            log.put(index, term)
-        reporter.shorter = not reporter.shorter
-    else:
-        reporter.shorter = False
+    elif index < log.last and trusted:
+        if reporter.commit <= index:
+            story.note_drop(group, event, reporter.name, index + 1, log.last, log.term(log.last))
+        log.put(index, term)
     leader = group.members.get(group.leader)
     if leader is not None and leader is not reporter:
         note_caught_up(group, event, reporter, leader)

@@ -111,7 +111,7 @@ class Member(msgspec.Struct, omit_defaults=True):
     log: Log = msgspec.field(default_factory=Log)
     seen: float = -1.0  # tape time of its last message or report; -1 if none
     moved: float = -1.0  # tape time of the last observed change to its log
-    shorter: bool = False  # its last report showed a shorter log than was observed
+    shorter: bool = False  # a report since `moved` showed a shorter log, and awaits confirmation
     thawed: float = -1.0  # tape time when it was last thawed
 
 
