@@ -138,7 +138,10 @@ class Program:
         self._end(Copy.kill, "kill", "running", "frozen", "external")
 
     def stop(self, grace: float = STOP_GRACE) -> bool:
-        """Send SIGTERM, and after `grace` seconds SIGKILL. Return whether it exited by itself in time."""
+        """Send SIGTERM, and after `grace` seconds SIGKILL. Return whether it exited by itself in time.
+
+        Like `kill`, it then waits until its servers have noticed.
+        """
         return all(self._end(lambda copy: copy.stop(grace), "stop", "running", "frozen"))
 
     def freeze(self) -> None:

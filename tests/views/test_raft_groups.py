@@ -194,8 +194,15 @@ def test_reports_that_trail_a_growing_log_discard_nothing(server) -> None:
         rig.report(server, pindex=last - 1, committed=last - 2)
         assert rig.group.members[server].log.last == last
     assert not [line for line in rig.group.story if line.what == "drop"]
-    rig.report(server, pindex=9, committed=8)
-    assert rig.group.members[server].log.last == 9, "a second report of an unchanged log is trusted"
+
+
+def test_second_report_confirms_a_shorter_log_unless_it_is_catching_up() -> None:
+    rig = Rig().healthy()
+    rig.publish()
+    rig.publish()
+    for reported, shown in (6, 8), (7, 8), (6, 6):
+        rig.report("n2", pindex=reported, committed=5)
+        assert rig.group.members["n2"].log.last == shown
 
 
 def test_late_deletion_report_keeps_the_group_of_a_recreated_stream() -> None:

@@ -113,13 +113,11 @@ class ServerGroup(abc.ABC):
     async def wait_disconnected(self, server: str, cid: int) -> None:
         """Wait about a second at most until `server` has removed the connection `cid` and its subscriptions.
 
-        Returns at once if the server is not up. A timeout is not an error.
+        Returns at once if the server is down, frozen or unknown. A timeout is not an error.
         """
-        with contextlib.suppress(TimeoutError, LabError, ServerError):
+        with contextlib.suppress(TimeoutError, LabError):
             async with asyncio.timeout(1.0):
-                while self.server(server).state == "up":
-                    if not (await self.query(server, "connz", cid=cid)).get("connections"):
-                        return
+                while (await self.query(server, "connz", cid=cid)).get("connections"):
                     await asyncio.sleep(0.005)
 
     async def system_client(self, name: str | None = None) -> Client:

@@ -140,15 +140,16 @@ def _apply_role(state: State, group: Group, event: Snap, role: str, term: int) -
 def _apply_log(group: Group, event: Snap) -> None:
     """Update the reporting member's log and commit index, with story lines for drops and catch-ups.
 
-    A shorter log is accepted only if the observed log has not changed recently, or since another such report.
+    A report of a shorter log may only be late. It is accepted once the observed log has not changed for
+    REPORT_LAG seconds, or if it confirms the previous report and the observed log has not changed since.
     """
     data, reporter = event.data, group.members[event.place]
     index, term = int(data.get("pindex") or 0), int(data.get("pterm") or 0)
     log = reporter.log
     log.first = int(data.get("first") or 0)
     maybe_stale = event.t - reporter.moved < REPORT_LAG  # the observed messages may be newer than the report
-    trusted = reporter.shorter or not maybe_stale
-    reporter.shorter = index < log.last and not trusted
+    trusted = not maybe_stale or (reporter.shorter and index <= reporter.reported_index)
+    reporter.shorter, reporter.reported_index = index < log.last and not trusted, index
     if index > log.last:
         log.put(index, term)
     elif index == log.last and term and log.term(index) != term:

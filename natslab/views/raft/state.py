@@ -113,6 +113,7 @@ class Member(msgspec.Struct, omit_defaults=True):
     moved: float = -1.0  # tape time of the last observed change to its log
     shorter: bool = False  # a report since `moved` showed a shorter log, and awaits confirmation
     thawed: float = -1.0  # tape time when it was last thawed
+    reported_index: int = 0  # the last index of its log in its latest report
 
 
 class Answer(msgspec.Struct, omit_defaults=True):
