@@ -488,3 +488,4 @@ def test_a_slow_server_of_the_lab_is_waited_for(lab: Lab) -> None:
     # delays its reply beyond the gap that ends the wait for unknown servers
     lab.delay("n1", "n3", 0.25)
     assert go("server request variables --on n1").names == NAMES
+    assert go("server watch accounts --on n1").stop().latest.facts["SYS"]["servers"] == 3

@@ -12,9 +12,8 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, flag, switch
 from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.report import Report, ReportTable, full_flag
-from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.core.account import ACCOUNT
-from natslab.commands.server.polling import ServerReply, Servers, request_all
+from natslab.commands.server.polling import ServerReply, Servers, expected_replies, request_all
 from natslab.commands.server.report import SORTS, connection_report, fetch_connections
 
 REPORT = ACCOUNT.group(
@@ -35,9 +34,7 @@ class _AccountServers(Servers):
         Returns the replies, errors included, sorted by server name. Raises Timeout if there is none.
         """
         context = self.context
-        expected = (
-            0 if context.is_external else len(lab_server_states(context)) - len(unreachable_servers(context))
-        )
+        expected = expected_replies(context)
         async with context.client() as client:
             return await request_all(
                 context, client, endpoint, body or {}, expected, context.timeout, "ACCOUNT"

@@ -85,6 +85,11 @@ class ServerReply:
         return {"server": self.server, **({"error": self.error} if self.error else {"data": self.facts})}
 
 
+def expected_replies(context: Context) -> int:
+    """Return how many lab servers can reply to a monitoring request; 0, for unknown, outside a lab."""
+    return 0 if context.is_external else len(lab_server_states(context)) - len(unreachable_servers(context))
+
+
 async def request_all(
     context: Context,
     system: Client,
@@ -280,8 +285,8 @@ class Servers:
         try:
             async with context.system() as system:
                 expect = self.expect
-                if not expect and not self.filter and not context.is_external:
-                    expect = len(lab_server_states(context)) - len(unreachable_servers(context))
+                if not expect and not self.filter:
+                    expect = expected_replies(context)
                 # The filter may match no server, so do not wait long.
                 first = (
                     min(context.timeout, 1.0) if self.filter and not context.is_external else context.timeout

@@ -19,7 +19,7 @@ from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.jobs.watching import Watching
 from natslab.commands.server.listing import SERVER
-from natslab.commands.server.polling import Servers, explain_poll, request_all
+from natslab.commands.server.polling import Servers, expected_replies, explain_poll, request_all
 from natslab.errors import CommandError
 
 _INTERVAL = 1.0  # seconds
@@ -139,7 +139,8 @@ async def watch_accounts(context: Context, sort: str, number: int) -> Watching:
     async def poll() -> Rows:
         """Request STATZ and return a table of each account's statistics, summed over all servers."""
         async with context.system() as system:
-            replies = await request_all(context, system, "STATZ", {}, 0, context.timeout, "ACCOUNT")
+            expected = expected_replies(context)
+            replies = await request_all(context, system, "STATZ", {}, expected, context.timeout, "ACCOUNT")
         totals: dict[str, dict[str, Any]] = {}
         for reply in replies:
             for stats in reply.facts.get("account_statz") or []:
