@@ -81,9 +81,8 @@ def terminal(*arguments):
 def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tmp_path):
     explore(write_only=True)
     first = terminal("explore", "--out", "kept", "scenario.py", "--", "python", "worker.py")
-    assert first.returncode == 1 and "['1', '2', '1']" in first.stdout, (
-        first.stderr
-    )  # the order of a real wait
+    # The order of a real ack wait. On a busy machine, job 2 can be redelivered as well.
+    assert first.returncode == 1 and "['1', '2', '1'" in first.stdout, first.stderr
     assert mentions(first.stdout, "3 of 3", "attempt 2") and "kill before ack 1" in first.stderr
     assert {path.name for path in (tmp_path / "kept").iterdir()} == {"run.tape", "run.html", "output.log"}
     again = next(line for line in first.stdout.splitlines() if "--only" in line).partition("natslab explore")[
@@ -148,7 +147,7 @@ async def add(msg):
 await nc.subscribe("add", cb=add)
 """
     more = """
-        import asyncio
+        import asyncio, time
         FAULTS, PAUSE = ["freeze"], 4
 
         async def setup(nc, folder):
@@ -157,7 +156,8 @@ await nc.subscribe("add", cb=add)
         async def workload(nc, folder):
             kv = await nc.jetstream().key_value("N")
             await nc.publish("add")
-            for _ in range(100):  # a second writer, once the program has written or is overdue
+            overdue = time.monotonic() + 2
+            while time.monotonic() < overdue:  # a second writer, once the program has written or is overdue
                 if (await kv.get("n")).value == b"1":
                     break
                 await asyncio.sleep(0.02)

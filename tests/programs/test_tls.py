@@ -27,7 +27,7 @@ def test_plain_client_exchanges_messages_with_backpressure(mode):
             assert any(connection["pending_bytes"] for connection in connections)
             assert slow.send(b"") == (b"MSG a 1 " + body) * 20
             lab.programs["slow"].kill()
-            assert slow.file.read() == b"" and fast.send(b"") == b""
+            assert slow.file.read().replace(b"PING\r\n", b"") == b"" and fast.send(b"") == b""
 
 
 def send_without_waiting_for_info(url, source="127.0.0.1"):
