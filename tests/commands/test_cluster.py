@@ -25,7 +25,7 @@ from natslab.errors import (
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.magics.editor.complete import complete
-from natslab.tape.event import Store
+from natslab.tape.event import Snap, Store
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import Bench, refusal
 from tests.kit.wording import mentions, stable
@@ -408,6 +408,14 @@ class TestUnavailableServers:
         self, lab: Lab, go: Bench, seen: bool, wait_for: Callable[..., float], snapshot
     ) -> None:
         """No other server reports the stream, so the lab remembers its host, even if it was just created."""
+
+        def is_name_free() -> bool:
+            events = lab.tape.between(lab.tape.first, lab.tape.head)
+            reports = [e.data for e in events if isinstance(e, Snap) and e.what == "stream"]
+            return [True, *(bool(data.get("gone")) for data in reports if data["name"] == "ONE")][-1]
+
+        lab.refresh()
+        wait_for(is_name_free)  # or the deletion of an earlier test's ONE would seem to be that of this one
         go("js stream add ONE --subjects one --defaults")
         head = lab.tape.head
         go("pub one x -J")
