@@ -45,7 +45,7 @@ class RunResult:
 
 @dataclass
 class RecordedRun:
-    """What a run leaves beside the cells' outputs: the scenes of its pictures, and its failure, if any."""
+    """The result of running a notebook: the scenes of its pictures, and its error, if any."""
 
     elements: dict[str, Any]  # reels and timelines by element id, as `html_page.PageData.build` returns them
     pictures: int

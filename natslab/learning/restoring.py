@@ -22,7 +22,7 @@ _MAX_LISTED = 5  # file names in one sentence
 
 @dataclass
 class Restoration:
-    """What `restore_work` changed. All paths are relative to the lessons' folder."""
+    """The changes that `restore_work` made. All paths are relative to the lessons' folder."""
 
     written: list[str] = field(default_factory=list)  # without the progress file and the backups
     backups: list[str] = field(default_factory=list)  # copies of the files that were replaced

@@ -59,7 +59,7 @@ class WorkFile:
 
 
 class _Entry(msgspec.Struct):
-    """What the index records about a file, because other zip programs do not preserve it."""
+    """A file's metadata, stored in the index because other zip programs do not preserve it."""
 
     modified: float
     executable: bool = False
