@@ -31,8 +31,8 @@ def test_paced_rate_is_exact_and_latency_omits_pauses(go: Bench, way: str, pace:
     assert result.counts == {"sent": 32, "acked": 32, "stored": 32}
     assert result.rate <= 40
     assert 0.4 < stored_seconds(go) <= result.seconds
-    # Relative to the run, so that it holds on a busy machine: unread acks would wait for half of it.
-    assert 1000 < result.meter.percentile(0.5) < result.seconds * 1e9 / 4
+    # Relative to the run, so that it holds on a busy machine: unread acks would wait for an eighth of it.
+    assert 1000 < result.meter.percentile(0.5) < result.seconds * 1e9 / 10
 
 
 def test_throughput_is_shared_between_clients(go: Bench) -> None:
