@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import click
@@ -58,4 +59,6 @@ def _choose_folder(folder: Path | None) -> Path:
     """Return the folder that `--folder` names, or its default."""
     from natslab.learning import outline
 
-    return folder.expanduser() if folder else Path("." if Path(outline.FILE).exists() else "natslab-lessons")
+    if folder:
+        return Path(os.path.expanduser(folder))  # Path.expanduser raises for an unknown user
+    return Path("." if Path(outline.FILE).exists() else "natslab-lessons")

@@ -471,3 +471,11 @@ def test_damaged_documents_never_cause_another_exception(write, read):
         except LabError:
             outcomes.add("refused")
     assert outcomes == {1, "refused"}
+
+
+def test_overlong_configuration_path_is_refused(tmp_path):
+    compose = tmp_path / "compose.yaml"
+    service = {"image": "nats", "volumes": [".:/a"], "command": f"-c /a/{'x' * 300}"}
+    compose.write_text(yaml.safe_dump({"services": {"n1": service}}))
+    with pytest.raises(LabError):
+        Lab.start(files=[compose])

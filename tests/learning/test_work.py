@@ -307,6 +307,11 @@ def test_links_are_neither_created_nor_followed(fresh, tmp_path):
     assert contents(outside) == {"file": b"kept"} and not os.path.lexists(fresh / "link")
 
 
+def test_folder_in_an_unknown_home_is_refused(tmp_path):
+    result = CliRunner().invoke(main, ["work", "save", str(tmp_path / "a.zip"), "--folder", "~no-user/a"])
+    assert result.exit_code == 1 and isinstance(result.exception, SystemExit)
+
+
 def test_terminal_commands_and_the_teachers_report(old, fresh, tmp_path):
     def natslab(*words):
         return CliRunner().invoke(main, [str(word) for word in words]).exit_code

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import posixpath
 import re
 import shlex
@@ -128,7 +129,7 @@ class Container:
     def _has_file(self, path: str) -> bool:
         """Return whether the container has a mounted file at `path`."""
         source = self._locate(Path(path))
-        return source.is_file() if isinstance(source, Path) else source is not None
+        return os.path.isfile(source) if isinstance(source, Path) else source is not None
 
 
 def split_command(command: str) -> list[str]:
