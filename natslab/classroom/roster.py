@@ -92,7 +92,7 @@ class Roster:
         }
 
     def people(self) -> dict[str, Person]:
-        """Return the learners by name, in the order of joining; a duplicate name becomes "NAME (2)"."""
+        """Return the learners by name; a duplicate name becomes "NAME (2)"."""
         named: dict[str, Person] = {}
         for person in list(self._people.values()):
             name, number = person.name, 1

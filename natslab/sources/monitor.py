@@ -235,7 +235,7 @@ class Monitor:
 
     @property
     def may_have_streams(self) -> bool:
-        """Whether the learner has streams, or a poll that could reveal some is due or running."""
+        """Whether any account has streams, or a poll that could reveal some is due or running."""
         return self._wake.is_set() or self._polling or any(self._stream_counts.values())
 
     def watch(self, by: int) -> None:

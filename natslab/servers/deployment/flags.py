@@ -43,7 +43,8 @@ Flags = dict[str, str | int | bool]
 def parse_flags(arguments: Sequence[str]) -> Flags:
     """Return the settings that nats-server's `arguments` give, with the configuration file under CONFIG.
 
-    Raises LabError for what the server would refuse. No error quotes a value, since it may be a password.
+    Raises LabError for an unknown flag, a missing value or an invalid number. No error quotes a value, since
+    it may be a password.
     """
     flags: Flags = {}
     remaining = iter(arguments)
