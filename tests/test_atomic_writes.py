@@ -13,6 +13,7 @@ from tests.test_layers import FILES
 EXEMPT = {
     "natslab._util.files",
     "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
+    "natslab.servers.process.temp_folders",  # also runs without natslab
     "natslab.servers.programs.output",  # reads a named pipe
     "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
 }

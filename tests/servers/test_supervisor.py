@@ -18,7 +18,6 @@ from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
-from natslab.servers.process import supervisor_child
 from natslab.servers.process.supervisor import Supervisor, supervisor
 
 OWNER = """
@@ -307,18 +306,6 @@ def test_only_managed_folders_are_removed(tmp_path: Path) -> None:
     run(supervisor().remove_folder(made))
     assert not made.exists()
     assert (tmp_path / "kept").exists()
-
-
-def test_sweep_removes_only_old_unlocked_lab_folders(tmp_path: Path) -> None:
-    left, used, new, other = (tmp_path / name for name in ("natslab_a", "natslab_b", "natslab_c", "mine"))
-    for folder in (left, used, new, other):
-        (folder / "n1").mkdir(parents=True)
-    for folder in (left, used, other):
-        os.utime(folder, (1, 1))
-    lock = supervisor_child.lock_folder(str(used))
-    supervisor_child.sweep(str(tmp_path), "natslab_")
-    assert sorted(tmp_path.iterdir()) == sorted([used, new, other])
-    os.close(lock)
 
 
 def test_platform_without_fork_gets_a_clear_error(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -7,7 +7,6 @@ import contextlib
 import dataclasses
 import glob
 import os
-import shutil
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -29,6 +28,7 @@ from natslab.servers.process import supervisor as supervisors
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.server import Server
 from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.process.temp_folders import remove_tree
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.callout import Callout
@@ -301,7 +301,8 @@ async def _release_folders(supervisor: Supervisor, folder: Path | None, store: P
         try:
             await supervisor.remove_folder(folder)
         except ServerError:
-            shutil.rmtree(folder, ignore_errors=True)
+            with contextlib.suppress(OSError):
+                remove_tree(str(folder))
     if store is not None:
         with contextlib.suppress(ServerError):
             await supervisor.unlock(store)

@@ -10,7 +10,6 @@ import atexit
 import contextlib
 import json
 import os
-import shutil
 import signal
 import subprocess
 import sys
@@ -21,7 +20,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab.errors import LabError, ServerError
-from natslab.servers.process import disk
+from natslab.servers.process import disk, temp_folders
 
 # Imported rather than run as a script, which would be compiled each time (7 of 28 ms).
 _CHILD_CODE = """\
@@ -163,7 +162,8 @@ class Supervisor:
         with contextlib.suppress(subprocess.TimeoutExpired):
             self._process.wait(wait)
         for folder in self._folders:  # the supervisor has removed them, unless it was killed
-            shutil.rmtree(folder, ignore_errors=True)
+            with contextlib.suppress(OSError):
+                temp_folders.remove_tree(str(folder))
 
     # the pipe
 

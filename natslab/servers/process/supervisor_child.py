@@ -18,11 +18,14 @@ import os
 import select
 import signal
 import sys
-import time
+
+if __package__:
+    from natslab.servers.process import temp_folders
+else:  # in the supervisor, where importing natslab would take too long
+    import temp_folders  # type: ignore[import-not-found, no-redef]
 
 PR_SET_PDEATHSIG = 1  # Linux, prctl(2)
 GROUP_VARIABLE = "NATSLAB_PROCESS_GROUP"  # inherited by all descendants of a program, which identifies them
-MIN_SWEEP_AGE = 60.0  # seconds; a newer folder may not be locked yet
 
 prctl = getattr(ctypes.CDLL(None), "prctl", None) if sys.platform == "linux" else None
 
@@ -48,15 +51,10 @@ class Supervisor:
         It is created here so that none is left behind if the kernel is killed at that moment.
         """
         if not self.folders:
-            sweep(base, prefix)
-        while True:
-            path = os.path.join(base, prefix + os.urandom(4).hex())
-            try:
-                os.mkdir(path, 0o700)
-            except FileExistsError:
-                continue
-            self.folders[path] = lock_folder(path)
-            return {"path": path}
+            temp_folders.sweep(base, prefix)
+        path, lock = temp_folders.create(base, prefix)
+        self.folders[path] = lock
+        return {"path": path}
 
     def file(self, path: str, text: str, folder: str) -> "dict[str, object]":
         """Create a private file that is removed with `folder` unless it has been modified.
@@ -92,7 +90,7 @@ class Supervisor:
         """Remove a folder that `folder` created, and its registered files; ignore other paths. Return {}."""
         if path in self.folders:
             self._remove_files(path)
-            remove_tree(path)
+            temp_folders.remove_tree(path)
             os.close(self.folders.pop(path))
         return {}
 
@@ -105,7 +103,8 @@ class Supervisor:
         if path in self.locks:
             return {"holder": self.parent}
         os.makedirs(path, 0o700, exist_ok=True)
-        fd = os.open(os.path.join(path, ".natslab.lock"), os.O_RDWR | os.O_CREAT, 0o600)
+        temp_folders.exempt_from_sweep(path)
+        fd = os.open(os.path.join(path, ".natslab.lock"), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)
         try:
             fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -239,7 +238,7 @@ class Supervisor:
         for path in self.folders:
             self._remove_files(path)
             try:  # noqa: SIM105, contextlib costs 2 ms
-                remove_tree(path)
+                temp_folders.remove_tree(path)
             except OSError:
                 pass
 
@@ -264,49 +263,6 @@ def find_marked(marker: bytes) -> "list[tuple[int, int]]":
         except OSError:  # it has exited, or belongs to another user
             continue
     return members
-
-
-def lock_folder(path: str) -> int:
-    """Lock a folder and return the descriptor that holds the lock. Raises OSError if it is locked."""
-    fd = os.open(path, os.O_RDONLY)
-    try:
-        fcntl.flock(fd, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except OSError:
-        os.close(fd)
-        raise
-    return fd
-
-
-def sweep(base: str, prefix: str) -> None:
-    """Remove this user's unlocked `prefix` folders in `base` that are over a minute old.
-
-    They were left by a supervisor that was killed along with its kernel.
-    """
-    with os.scandir(base) as entries:
-        candidates = [entry for entry in entries if entry.name.startswith(prefix)]
-    for entry in candidates:
-        try:
-            status = entry.stat(follow_symlinks=False)
-            if status.st_uid == os.getuid() and time.time() - status.st_mtime > MIN_SWEEP_AGE:
-                fd = lock_folder(entry.path)
-                remove_tree(entry.path)
-                os.close(fd)
-        except OSError:
-            continue
-
-
-def remove_tree(path: str) -> None:
-    """Remove a folder recursively, without shutil, which takes 10 ms to import."""
-    for folder, folders, files in os.walk(path, topdown=False):
-        for name in files:
-            os.unlink(os.path.join(folder, name))
-        for name in folders:
-            inner = os.path.join(folder, name)
-            if os.path.islink(inner):
-                os.unlink(inner)
-            else:
-                os.rmdir(inner)
-    os.rmdir(path)
 
 
 def handle_request(supervisor: Supervisor, line: bytes) -> "dict[str, object]":
