@@ -36,6 +36,7 @@ class ServerSource:
     def _emit_change(self, change: StateChange) -> None:
         """Append a Server event for a state change, and record the activity."""
         self._activity.record()
+        topology = self._fleet.topology
         self._tape.append(
             Server(
                 t=change.at - self._tape.started,
@@ -45,7 +46,9 @@ class ServerSource:
                 state=change.state,
                 version=change.version,
                 why=change.why,
-                cluster=self._fleet.topology.cluster_of(change.name),
-                domain=self._fleet.topology.domain_of(change.name),
+                cluster=topology.cluster_of(change.name),
+                domain=topology.domain_of(change.name),
+                jetstream=topology.has_jetstream(change.name) if change.name in topology.names else None,
+                supercluster=topology.cluster_of(topology.system_of(change.name)[0]),
             )
         )

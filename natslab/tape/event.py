@@ -61,6 +61,8 @@ class Server(Base, tag="server", kw_only=True, omit_defaults=True):
     why: the reason for the change, such as "killed".
     cluster: the name of its cluster; "" for a standalone server.
     domain: its JetStream domain; "" if it has none.
+    jetstream: whether it has JetStream, and so a vote in its meta group; None if unknown.
+    supercluster: the first of the clusters that gateways join with its own; "" if unknown or standalone.
     """
 
     name: str
@@ -69,6 +71,8 @@ class Server(Base, tag="server", kw_only=True, omit_defaults=True):
     why: str = ""
     cluster: str = ""
     domain: str = ""
+    jetstream: bool | None = None
+    supercluster: str = ""
 
 
 class Link(Base, tag="link", kw_only=True, omit_defaults=True):
@@ -291,7 +295,7 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     stream: the stream's name.
     id: the message's id, if known.
     client: the publisher's label, or "".
-    subject: the message's subject.
+    subject: the message's subject, without the prefix of a JetStream domain or an imported API.
     seq: its stream sequence.
     count: the number of messages; at high rates one event covers all from `seq - count + 1` to `seq`.
     size: the payload bytes of all `count` messages.
@@ -472,6 +476,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`).
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
+    reply ignored: a message of `client` to the ack subject `reply` that is no acknowledgement: its `size`,
+        and the beginning of its `payload`.
     fault: what `explore` did to `client`: `action`, `seconds`, and the `kind`, `subject` and `count` of the
         frame. wait skipped: the `stream` and `seq` of a message whose ack wait it has cut short.
     comparison: the `steps` of the run called `name`, and this run's `verdict`.

@@ -143,7 +143,8 @@ class Context:
             fleet = self.lab.fleet
             state_of, links = server_states(fleet), link_states(fleet)
             origin = str(self.common.get("on") or self.connected_server or best_connected(fleet))
-            if len(reachable_from(origin, state_of, links)) <= len(state_of) // 2:
+            voters = set(fleet.topology.meta_group_of(origin) if origin in state_of else ())
+            if len(reachable_from(origin, state_of, links) & voters) <= len(voters) // 2:
                 return self.timeout
         return max(self.timeout, _ELECTION_TIMEOUT)
 
@@ -454,7 +455,8 @@ class Context:
         used = [servers[on]] if on in servers else list(servers.values())
         if used and all(s.state == "down" for s in used):
             names, pronoun = join_names(s.name for s in used), "it" if len(used) == 1 else "them"
-            restarts = "; ".join(f"%natslab restart {s.name}" for s in used[: len(used) // 2 + 1])
+            voters = [s for s in used if s.name in self.lab.fleet.topology.meta_members] or used
+            restarts = "; ".join(f"%natslab restart {s.name}" for s in voters[: len(voters) // 2 + 1])
             raise ServerError(
                 f"{names} {'is' if len(used) == 1 else 'are'} down.",
                 f"To start {pronoun} again, run: {restarts}",

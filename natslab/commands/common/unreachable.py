@@ -114,12 +114,7 @@ async def staleness_note(context: Context) -> str:
         ):
             return ""
         origin, unreachable = origin_server(context), unreachable_servers(context)
-        cluster_of = context.lab.fleet.topology.cluster_of
-        members = [
-            name
-            for name in lab_server_states(context)
-            if cluster_of(name) and cluster_of(name) == cluster_of(origin)
-        ]
+        members = list(context.lab.fleet.topology.replica_hosts(origin))
         cut = [name for name in members if unreachable.get(name, "").startswith("cut off")]
         if cut and (stream := _named_stream(context)):
             replicas = (await _find_group(context, stream, "", origin)).members
@@ -185,10 +180,8 @@ async def _unavailable_error(context: Context, error: NatslabError) -> NatslabEr
             f"To resume the server, run: %natslab thaw {used}{suffix}",
         )
     code = f" (error {error.code})" if isinstance(error, JetStreamError) else ""
-    domain_of = context.lab.fleet.topology.domain_of
-    meta_peers = await fetch_voters(
-        context.lab.fleet, [n for n in lab_states if domain_of(n) == domain_of(origin)], origin
-    )
+    fleet = context.lab.fleet
+    meta_peers = await fetch_voters(fleet, fleet.topology.meta_group_of(origin), origin)
     group = await _find_group(context, *_request_target(context, error), origin)
     members = [n for n in lab_states if n in group.members]
     diagnosis = describe_lost_quorum("JetStream", meta_peers, unreachable, origin)

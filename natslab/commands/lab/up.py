@@ -320,13 +320,14 @@ def _even_size_notes(lab: Lab) -> list[str]:
     """Return a note for each cluster with an even number of servers, which adds no fault tolerance."""
     notes = []
     for cluster, members in lab.fleet.topology.clusters.items():
-        size = len(members)
+        size = sum(map(lab.fleet.topology.has_jetstream, members))
+        noun = "servers" if size == len(members) else "JetStream servers"
         suffix = f" of {cluster}" if len(lab.fleet.topology.clusters) > 1 else ""
-        if size % 2 == 0 and all(map(lab.fleet.topology.has_jetstream, members)):
+        if size and size % 2 == 0:
             tolerated = size // 2 - 1
             margin = f"no more than {tolerated} may be lost" if tolerated else "none may be lost"
             notes.append(
-                f"{size} servers{suffix} need {size // 2 + 1} for a majority: {margin}, as with {size - 1}."
+                f"{size} {noun}{suffix} need {size // 2 + 1} for a majority: {margin}, as with {size - 1}."
             )
     return notes
 

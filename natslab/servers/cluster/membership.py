@@ -211,7 +211,7 @@ async def _require_quorum(fleet: ServerGroup, member: str, error: LabError) -> N
 
     Never raises with fewer than two clustered servers.
     """
-    clustered = next((group for group in fleet.topology.meta_groups if member in group), ())
+    clustered = fleet.topology.meta_group_of(member)
     origin = best_connected(fleet, clustered)
     reachable = reachable_from(origin, server_states(fleet), link_states(fleet)).intersection(clustered)
     size = max(

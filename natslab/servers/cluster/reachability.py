@@ -86,11 +86,13 @@ def server_states(fleet: ServerGroup) -> dict[str, str]:
 def best_connected(fleet: ServerGroup, among: Iterable[str] | None = None) -> str:
     """Return the name of the first server, of all or `among`, that reaches the most others; "" without any.
 
-    During a partition it is on the larger side.
+    During a partition it is on the larger side. Servers with JetStream count first, as only they vote.
     """
     servers, links = server_states(fleet), link_states(fleet)
-    return max(
-        servers if among is None else among,
-        key=lambda name: len(reachable_from(name, servers, links)),
-        default="",
-    )
+    voters = {name for group in fleet.topology.meta_groups for name in group}
+
+    def count_reached(name: str) -> tuple[int, int]:
+        reached = reachable_from(name, servers, links)
+        return len(reached & voters), len(reached)
+
+    return max(servers if among is None else among, key=count_reached, default="")

@@ -22,17 +22,17 @@ _POLL_INTERVAL = 0.2
 
 def find_casualties(fleet: Fleet) -> tuple[list[str], list[str]]:
     """Return the names of (dead servers, survivors). Raises LabError if a rescue is needless or unsafe."""
-    if len(fleet.topology.clusters) != 1:
+    if len(fleet.topology.clusters) != 1 or not fleet.topology.meta_members:
         raise LabError(
-            "The rescue command requires a lab with exactly one cluster.",
+            "The rescue command requires a lab with exactly one JetStream cluster.",
             "To start such a lab, run: %natslab up --servers 3",
         )
-    (members,) = fleet.topology.clusters.values()
+    members = fleet.topology.meta_members
     dead = [name for name in members if fleet.servers[name].state == "down"]
     survivors = [name for name in members if name not in dead]
     if not survivors:
         raise LabError(
-            "All servers in the cluster are down, so there is nothing to rescue.",
+            "All JetStream servers are down, so there is nothing to rescue.",
             f"Restart one of the servers first, for example: %natslab restart {dead[0]}",
         )
     reachable = reachable_from(survivors[0], server_states(fleet), link_states(fleet))

@@ -148,8 +148,7 @@ class Topology:
     @property
     def meta_groups(self) -> tuple[tuple[str, ...], ...]:
         """The servers of each JetStream meta group, that of the default servers first."""
-        systems = dict.fromkeys(self.system_of(name) for name in self.names if self.cluster_of(name))
-        groups = (tuple(filter(self.has_jetstream, members)) for members in systems)
+        groups = dict.fromkeys(self.meta_group_of(name) for name in self.names if self.cluster_of(name))
         return tuple(filter(None, groups))
 
     @property
@@ -182,6 +181,14 @@ class Topology:
         group = next((group for group in self.superclusters if self.cluster_of(name) in group), ())
         return tuple(member for cluster in group for member in self.clusters[cluster]) or (name,)
 
+    def meta_group_of(self, name: str) -> tuple[str, ...]:
+        """Return the voters of the meta group that serves a server's clients: only JetStream servers vote."""
+        return tuple(filter(self.has_jetstream, self.system_of(name)))
+
+    def replica_hosts(self, name: str) -> tuple[str, ...]:
+        """Return the servers of this one's cluster that have JetStream; none if it is in no cluster."""
+        return tuple(filter(self.has_jetstream, self.clusters.get(self.cluster_of(name), ())))
+
     def has_jetstream(self, name: str) -> bool:
         """Return whether JetStream is enabled on a server."""
         return True
@@ -201,6 +208,11 @@ class Topology:
     def servers_of(self, user: str) -> tuple[str, ...]:
         """Return the servers that a user connects to by default."""
         return self.default_servers
+
+    @property
+    def account_aliases(self) -> dict[str, str]:
+        """Each account that a leafnode connects to one of another name on its hub -> that name."""
+        return dict(getattr(self, "same_accounts", {}))  # only an imported topology has any
 
     def stream_label(self, account: str, stream: str) -> str:
         """Return a stream's name in views: its own in the default account (or ""), and else NAME@ACCOUNT."""

@@ -81,6 +81,7 @@ class ServerEvents:
                     # A leafnode outside any cluster reports its own name as its cluster.
                     cluster="" if report.get("cluster") == name else report.get("cluster", ""),
                     domain=report.get("domain", ""),
+                    jetstream=report.get("jetstream"),
                 )
             )
 

@@ -77,6 +77,9 @@ def _handle_server(state: State, event: Server) -> None:
     node.state = event.state
     node.cluster, node.domain = event.cluster or node.cluster, event.domain or node.domain
     node.version = event.version or node.version
+    node.supercluster = event.supercluster or node.supercluster
+    if event.jetstream is not None:
+        node.jetstream = event.jetstream
     if not node.live and event.state != "frozen":
         # Its reports are out of date now.
         node.says = ""

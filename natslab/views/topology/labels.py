@@ -6,9 +6,10 @@ from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
-from natslab.views.topology.sides import Group, count_reachable, count_voters
+from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 from natslab.views.topology.visible import Seen, hub_of
+from natslab.views.topology.voters import count_reachable, find_voters
 
 LINK_NOUNS = {"route": "route", "gateway": "gateway connection", "leafnode": "leafnode connection"}
 
@@ -58,10 +59,12 @@ def panel_notes(topo: Seen, group: Group) -> list[str]:
         )
     notes = [pluralize(len(group.nodes), "server")]
     if not group.leaf and not topo.state.of and any(w.type == "gateway" and w.blocked for w in topo.wires):
-        votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
-        count = count_voters(group.domain, topo.groups)
-        if votes < count and any(node.live for node in group.nodes):
-            notes = ["meta quorum" if 2 * votes > count else "no meta quorum", f"{votes} of {count}"]
+        votes, voters = count_reachable(topo, group), find_voters(topo, group)
+        if votes < voters.size and any(node.live for node in group.nodes):
+            notes = [
+                "meta quorum" if voters.is_majority(votes) else "no meta quorum",
+                f"{votes} of {voters.size}",
+            ]
     if any(n.cluster != group.name for n in group.nodes):
         verb = "reports" if len(group.nodes) == 1 else "report"
         notes.insert(0, f"{format_names(group.names)} {verb} cluster {sanitize_text(group.name)}")

@@ -106,19 +106,6 @@ def links_between(wires: list[Wire], a: Group, b: Group) -> list[Wire]:
     return [w for w in wires if (w.a in in_a and w.b in in_b) or (w.a in in_b and w.b in in_a)]
 
 
-def count_reachable(group: Group, groups: list[Group], wires: list[Wire]) -> int:
-    """Return how many running servers a cluster reaches over at most one gateway, including its own."""
-    reachable = [
-        g for g in groups if g is group or any(not w.blocked for w in links_between(wires, group, g))
-    ]
-    return sum(node.live for g in reachable for node in g.nodes)
-
-
-def count_voters(domain: str, groups: list[Group]) -> int:
-    """Return the number of clustered servers in a JetStream domain, i.e. its meta group's size."""
-    return sum(node.domain == domain for group in groups if group.cluster for node in group.nodes)
-
-
 def sides(state: State, cluster: str = "") -> list[list[str]]:
     """Return the partitions of the named (or first) cluster as lists of running servers.
 

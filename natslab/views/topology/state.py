@@ -28,6 +28,8 @@ class Node(msgspec.Struct, omit_defaults=True):
     version: str = ""
     leafnodes: int = 0  # leafnode count; an external system reports no more than that
     since: float = 0.0  # tape time of the last state change
+    jetstream: bool = True
+    supercluster: str = ""  # as in the Server event
 
     @property
     def live(self) -> bool:

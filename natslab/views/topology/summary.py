@@ -9,9 +9,10 @@ from natslab._util.text import format_int, format_interval, join_names, natural_
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name, shorten, text_width
 from natslab.views._contract import describe_outage
 from natslab.views.topology.labels import format_names, server_versions
-from natslab.views.topology.sides import Group, count_reachable, count_voters, links_between, partitions_of
+from natslab.views.topology.sides import Group, links_between, partitions_of
 from natslab.views.topology.state import Meta, Node, State, Wire, leader_of
 from natslab.views.topology.visible import Seen, build_topology, count_stored_since, hub_of, subjects_to_hub
+from natslab.views.topology.voters import count_reachable, find_voters
 
 LINE_WIDTH = 852.0  # px
 Summary = tuple[str, str]  # the headline and its note
@@ -161,18 +162,25 @@ def _describe_partition(topo: Seen, group: Group, covered: set[str]) -> Iterator
             text = f"{short_name(group.name, 20)} is split into {len(sides)} partitions."
     elif blocked_state(inside) == "held":
         text = f"{format_names(small)} cannot reach {format_names(large)} because the links are held."
-    count = count_voters(group.domain, topo.groups)
-    majority = next((s for s in sides if 2 * len(s) > count), [])
-    note = (
-        f"No partition has a majority of the {count} servers, so JetStream stalls. Core NATS works "
-        "within each."
+    yield text, _describe_sides(topo, group, sides)
+
+
+def _describe_sides(topo: Seen, group: Group, sides: list[list[str]]) -> str:
+    """Return a note on which partition of a cluster has a majority of the meta group."""
+    voters = find_voters(topo, group)
+    for names in map(voters.running, sides):
+        if voters.is_majority(len(names)):
+            unit = "" if voters.noun == "server" else f" {voters.noun}s"
+            return (
+                f"{format_names(names)} {_is_or_are(names)} a majority "
+                f"({len(names)} of {voters.size}{unit}), so JetStream works only on that side."
+            )
+    if not voters.nodes or voters.running() != voters.running(group.names):  # other clusters vote too
+        return "Core NATS works within each partition."
+    return (
+        f"No partition has a majority of the {voters.size} {voters.noun}s, so JetStream stalls. Core NATS "
+        "works within each."
     )
-    if majority:
-        note = (
-            f"{format_names(majority)} {_is_or_are(majority)} a majority ({len(majority)} of {count}), "
-            "so JetStream works only on that side."
-        )
-    yield text, note
 
 
 def _describe_strays(topo: Seen) -> Iterator[Summary]:
@@ -199,7 +207,7 @@ def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
         others = [b for b in core if b is not a]
         wires = [w for b in others for w in links_between(topo.wires, a, b)]
         if wires and all(w.state == "cut" for w in wires):
-            note = "" if covered & {w.key for w in wires} else _describe_majority(topo, a.domain)
+            note = "" if covered & {w.key for w in wires} else _describe_majority(topo, a)
             covered.update(w.key for w in wires)
             yield (
                 f"{short_name(a.name, 20)} is cut off from {format_names([b.name for b in others], 3)}.",
@@ -220,32 +228,33 @@ def _describe_gateways(topo: Seen, covered: set[str]) -> Iterator[Summary]:
             elif blocked_state(blocked) == "held":
                 yield (
                     f"{names} cannot reach each other because the gateway links are held.",
-                    _describe_majority(topo, a.domain),
+                    _describe_majority(topo, a),
                 )
             else:
-                yield f"{names} are cut off from each other.", _describe_majority(topo, a.domain)
+                yield f"{names} are cut off from each other.", _describe_majority(topo, a)
 
 
-def _describe_majority(topo: Seen, domain: str) -> str:
-    """Return a note on which clusters still have a meta group majority; "" if the view is filtered."""
-    count = count_voters(domain, topo.groups)
-    core = [g for g in topo.groups if not g.leaf]
-    votes = {g.name: count_reachable(g, core, topo.wires) for g in core}
-    quorate = [name for name, n in votes.items() if 2 * n > count]
-    if topo.state.of:  # not all servers are shown, so they cannot be counted
+def _describe_majority(topo: Seen, cluster: Group) -> str:
+    """Return a note on which clusters have a meta group majority; "" without JetStream or if filtered."""
+    voters = find_voters(topo, cluster)
+    total = f"{voters.size} {voters.noun}s"
+    core = [g for g in topo.groups if not g.leaf and find_voters(topo, g) == voters]
+    votes = {g.name: count_reachable(topo, g) for g in core}
+    quorate = [name for name, n in votes.items() if voters.is_majority(n)]
+    if topo.state.of or not voters.nodes:  # a filter hides links, so reachability is unknown
         return ""
     if not quorate:
         subject = "Neither" if len(core) == 2 else "No side"
-        return f"{subject} has a majority of the {count} servers, so streams cannot be created or changed."
-    if {votes[name] for name in quorate} != {sum(n.live for g in core if g.name in quorate for n in g.nodes)}:
+        return f"{subject} has a majority of the {total}, so streams cannot be created or changed."
+    if {votes[name] for name in quorate} != {
+        sum(len(voters.running(g.names)) for g in core if g.name in quorate)
+    }:
         return (
             "Clusters do not relay for each other. Stream changes work only where the meta leader is "
             "reachable."
         )
     subject = f"{format_names(quorate, 3)} {'have' if quorate[1:] else 'has'}"
-    return (
-        f"{subject} {votes[quorate[0]]} of {count} servers, so streams can be created or changed only there."
-    )
+    return f"{subject} {votes[quorate[0]]} of {total}, so streams can be created or changed only there."
 
 
 def _describe_cut_leafs(topo: Seen, covered: set[str]) -> Iterator[Summary]:
@@ -291,10 +300,17 @@ def _describe_blocked(wires: list[Wire]) -> Summary:
     return f"The link between {a} and {b} is {wire.state}.", note if wire.type == "route" else ""
 
 
-def count_meta_servers(topo: Seen, domain: str) -> tuple[int, int]:
-    """Return how many servers of a domain's meta group are running, and how many it has in total."""
-    alive = sum(n.live for g in topo.groups if g.cluster for n in g.nodes if n.domain == domain)
-    return alive, count_voters(domain, topo.groups)
+def _describe_survivors(topo: Seen, group: Group) -> str:
+    """Return a note on whether a majority of a cluster's meta group is running; "" without JetStream."""
+    voters = find_voters(topo, group)
+    if not voters.nodes:
+        return ""
+    alive = len(voters.running())
+    return f"{alive} of {voters.size} {voters.noun}s {'is' if alive == 1 else 'are'} still running, " + (
+        "which is a majority, so JetStream keeps working."
+        if voters.is_majority(alive)
+        else "which is not a majority, so JetStream stalls."
+    )
 
 
 def _describe_servers(topo: Seen) -> Iterator[Summary]:
@@ -316,13 +332,7 @@ def _describe_servers(topo: Seen) -> Iterator[Summary]:
         elif state == "lame duck":
             note = "In lame duck mode, a server disconnects its clients gradually and then shuts down."
         elif state == "down" and group.cluster and len(group.nodes) > 1:
-            alive, count = count_meta_servers(topo, group.domain)
-            note = f"{alive} of {count} servers {'is' if alive == 1 else 'are'} still running, "
-            note += (
-                "which is a majority, so JetStream keeps working."
-                if 2 * alive > count
-                else "which is not a majority, so JetStream stalls."
-            )
+            note = _describe_survivors(topo, group)
         yield f"{format_names(names)} {_is_or_are(names)} {labels[state]}.", note
 
 
@@ -337,15 +347,15 @@ def _describe_meta(topo: Seen) -> Iterator[Summary]:
                     "Streams cannot be created or changed until one is elected.",
                 )
             else:
-                yield _describe_leaderless(topo, domain, meta)
+                yield _describe_leaderless(topo, groups[0], meta)
 
 
-def _describe_leaderless(topo: Seen, domain: str, meta: Meta) -> Summary:
+def _describe_leaderless(topo: Seen, group: Group, meta: Meta) -> Summary:
     """Return the headline and note for a meta group that has lost its leader or not yet elected one."""
-    alive, count = count_meta_servers(topo, domain)
-    if meta.led or meta.lost or 2 * alive <= count:
+    voters = find_voters(topo, group)
+    if meta.led or meta.lost or not voters.is_majority(len(voters.running())):
         return "The meta group has no leader.", "Streams cannot be created or changed until one is elected."
-    if count == 1:
+    if voters.size == 1:
         return "Clustered JetStream is waiting for a second server.", "To add one: %natslab add"
     return (
         "The servers are electing a leader for JetStream's meta group.",

@@ -8,9 +8,9 @@ from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import sanitize_text
 from natslab.views._contract import Table
 from natslab.views.topology.labels import format_link_state, format_names, format_totals
-from natslab.views.topology.sides import Group, count_reachable, count_voters, partitions_of
+from natslab.views.topology.sides import Group, partitions_of
 from natslab.views.topology.state import Node, State, Wire
-from natslab.views.topology.summary import blocked_state, count_meta_servers, describe_available, summarize
+from natslab.views.topology.summary import blocked_state, describe_available, summarize
 from natslab.views.topology.visible import (
     Seen,
     account_names,
@@ -21,6 +21,7 @@ from natslab.views.topology.visible import (
     subjects_to_hub,
     total_rates,
 )
+from natslab.views.topology.voters import count_reachable, find_voters
 
 
 def table(state: State) -> Table:
@@ -137,21 +138,21 @@ def _total_notes(topo: Seen) -> Iterator[str]:
         yield f"{len(clusters)} clusters"
     if clusters and len(topo.groups) > 1:
         yield ", ".join(f"{len(group.nodes)} in {group.name}" for group in clusters)
+    meta_groups = {}
     for group in clusters:
-        sides = partitions_of(group, topo.wires)
+        sides, voters = partitions_of(group, topo.wires), find_voters(topo, group)
+        if voters.nodes:
+            meta_groups[voters.nodes[0].domain, voters.nodes[0].name] = voters
         if len(sides) > 1:
-            sizes = join_names([str(len(s)) for s in sides])
-            yield (
-                f"{group.name} in {len(sides)} partitions: {sizes} of "
-                f"{count_voters(group.domain, topo.groups)}"
-            )
-        elif any(w.type == "gateway" for w in blocked):
-            votes = count_reachable(group, [g for g in topo.groups if not g.leaf], topo.wires)
-            yield f"{group.name} reaches {pluralize(votes, 'server')}"
-    for domain in sorted({g.domain for g in clusters}):
-        alive, count = count_meta_servers(topo, domain)
-        if alive < count or any(w.type == "gateway" for w in blocked):
-            yield f"{alive} of {count} in the meta group"
+            sizes = join_names([str(len(voters.running(side))) for side in sides])
+            unit = "" if voters.noun == "server" else f" {voters.noun}s"
+            votes = f": {sizes} of {voters.size}{unit}" if voters.nodes else ""
+            yield f"{group.name} in {len(sides)} partitions{votes}"
+        elif voters.nodes and any(w.type == "gateway" for w in blocked):
+            yield f"{group.name} reaches {pluralize(count_reachable(topo, group), voters.noun)}"
+    for _, voters in sorted(meta_groups.items()):
+        if len(voters.running()) < voters.size or any(w.type == "gateway" for w in blocked):
+            yield f"{len(voters.running())} of {voters.size} in the meta group"
     routes = [w for w in topo.wires if w.type == "route"]
     connected = sum(w.there for w in routes)
     size = len(clusters[0].nodes) if len(clusters) == 1 else 0
