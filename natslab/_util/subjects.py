@@ -7,6 +7,10 @@ message published to `a.*` to the subscribers of `a.*` and `a.>`.
 
 from __future__ import annotations
 
+import re
+
+_PLACEHOLDER = re.compile(r"\{\{.*?\}\}|\$\d+")
+
 
 def tokens(subject: str) -> list[str]:
     """Split a subject or pattern at its dots and return the tokens."""
@@ -38,6 +42,11 @@ def matches(pattern: str, subject: str) -> bool:
 def example(pattern: str) -> str:
     """Return a subject that `pattern` matches, with "new" in place of each wildcard."""
     return ".".join("new" if token in ("*", ">") else token for token in tokens(pattern))
+
+
+def template_pattern(template: str) -> str:
+    """Return a mapping's or an import's destination with `*` in place of each `$1` or `{{…}}`."""
+    return _PLACEHOLDER.sub("*", template)
 
 
 def covers(pattern: str, other: str) -> bool:

@@ -25,6 +25,7 @@ from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription as NatsSubscription
 
 from natslab._util.files import load_json
+from natslab._util.jetstream_protocol import ack_verb, strip_domain
 from natslab._util.subjects import matches
 from natslab.clients import js_publish, records
 from natslab.clients.batch import encode_chunks
@@ -338,12 +339,12 @@ class Client(LabConnection):
         """Publish a message as nats-py does, and report it to the lab.
 
         It gets a trace header if tracing applies. Raises TooLarge, which states both sizes, if it exceeds the
-        server's max_payload. Messages to `$JS.` subjects are not reported, and a fast publisher's are only
-        counted.
+        server's max_payload. Acks and JetStream API requests are not reported, and a fast publisher's
+        messages are only counted.
         """
         tally = self._fast_pub.get(subject)
         if (
-            (tally is not None or _ACK.fullmatch(subject))
+            (tally is not None or (_ACK.fullmatch(subject) and ack_verb(bytes(payload))))
             and not reply
             and headers is None
             and self._status == NatsClient.CONNECTED
@@ -381,7 +382,7 @@ class Client(LabConnection):
     ) -> None:
         """Record the subject's use, report or count the message, and send it, possibly with a trace header.
 
-        Messages to `$JS.` subjects are not reported; acks and API requests that change something are recorded
+        Acks and JetStream API requests are not reported; acks and requests that change something are recorded
         in the registry. Replies to them and to stream publishes are muted. A reply subject is stored in
         `last_reply`. Raises TooLarge if payload and headers exceed max_payload.
         """
@@ -399,10 +400,10 @@ class Client(LabConnection):
             self.usage.last_request, self.last_reply = subject, reply
             if ".CONSUMER.MSG.NEXT." in subject:
                 self._pull_inboxes[subject] = reply
-        if subject.startswith("$JS."):
+        if subject.startswith("$JS.") and strip_domain(subject).startswith("$JS."):
             self.hub.activity.record()
             if subject.startswith("$JS.ACK."):
-                self.hub.record_ack(subject, self.label)
+                self._record_ack(subject, bytes(payload))
             if reply:
                 self._mute(reply)
             if ".API." in subject and not _READ_ONLY_API.search(subject):
@@ -424,6 +425,13 @@ class Client(LabConnection):
         else:
             self._pub_meter.add(subject, subject, payload_size)
         await super()._send_publish(subject, reply, payload, payload_size, headers)
+
+    def _record_ack(self, subject: str, body: bytes) -> None:
+        """Record this client as the sender of an acknowledgement, or report that `body` is none."""
+        if ack_verb(body):
+            self.hub.record_ack(subject, self.label)
+        elif not self._recv_meter.counting:
+            self.hub.add_report(records.make_ignored_reply_report(self.label, subject, body))
 
     def _is_observer(self, pattern: str) -> bool:
         """Return whether `pattern` has wildcards and matches none of this client's pull inboxes.

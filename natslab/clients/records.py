@@ -85,6 +85,7 @@ class Stored(BaseReport, frozen=True, kw_only=True, gc=False):
     """
 
     stream: str
+    domain: str = ""  # its JetStream domain, if `stream` does not tell it from one in another domain yet
     id: str = ""
     subject: str = ""
     seq: int = 0
@@ -142,6 +143,12 @@ Report: TypeAlias = (
 )
 
 
+def make_ignored_reply_report(client: str, reply: str, body: bytes) -> Note:
+    """Return the report, timed now, of a message to the ack subject `reply` that is no acknowledgement."""
+    data = {"reply": reply, "payload": body[:256].decode(errors="replace"), "size": len(body)}
+    return Note(at=time.time(), client=client, kind="reply ignored", data=data)
+
+
 def make_stored_report(
     published: Published,
     stream: str,
@@ -150,6 +157,7 @@ def make_stored_report(
     duplicate: bool = False,
     code: int = 0,
     error: str = "",
+    domain: str = "",
 ) -> Stored:
     """Return the Stored report, timed now, of a stream's reply to the message `published`."""
     return Stored(
@@ -157,6 +165,7 @@ def make_stored_report(
         client=published.client,
         id=published.id,
         stream=stream,
+        domain=domain,
         subject=published.subject,
         seq=seq,
         size=published.size,

@@ -12,6 +12,7 @@ from collections import deque
 from collections.abc import Callable, Collection
 from typing import Any
 
+from natslab._util.jetstream_protocol import strip_domain
 from natslab._util.listeners import Listeners
 from natslab.clients import records
 from natslab.clients.activity import Activity
@@ -57,8 +58,9 @@ class ClientRegistry:
         self.services = Services()
         #: Returns whether messages to a subject may be traced; those that a stream would store may not.
         self.is_traceable: Callable[[str], bool] = _is_user_subject
-        #: The subject patterns that streams store. A source sets them, then notifies `stored_changed`.
-        self.stored_subjects: tuple[str, ...] = ()
+        #: Each subject pattern that streams store -> the accounts in which a publish to it gets a PubAck
+        #: ("" stands for any). A source replaces it, then notifies `stored_changed`.
+        self.stored_subjects: dict[str, list[str]] = {}
         self.stored_changed: Listeners[[]] = Listeners()
         #: Reads what the client proxy has sent so far, which calls `add_relayed`. Set by the proxy.
         self.read_relayed: Callable[[], None] = lambda: None
@@ -66,6 +68,11 @@ class ClientRegistry:
         self.on_stream_subjects: Callable[[list[str]], None] = lambda subjects: None
         #: Returns a stream's name in reports, given its JetStream domain and name. Set by a source.
         self.stream_label: Callable[[str, str], str] = lambda domain, stream: stream
+        #: Returns the account of a stream, given a client's account, the stream's name, and the subject on
+        #: which the client publishes to it or acknowledges. Set by a source.
+        self.find_stream_account: Callable[[str, str, str], str] = lambda account, stream, subject: account
+        #: Returns {user name: account}, for credentials that are not registered. Set by a source.
+        self.find_user_accounts: Callable[[], dict[str, str]] = dict
         #: Returns what an auth callout granted to (server ID, cid): (may trace, account). Set by a source.
         self.find_grant: Callable[[str, int], tuple[bool, str] | None] = lambda server, cid: None
         #: Explains a permissions violation, given the client, the server's message, and whether it has no
@@ -124,6 +131,7 @@ class ClientRegistry:
             login = {**login, "servers": [redirects.get(url, url) for url in login["servers"]]}
         merged = {**login, **options}
         traced, account = self._logins.get(_credentials_key(merged), (False, ""))
+        account = account or self.find_user_accounts().get(str(merged.get("user")), "")
         label = self._reserve_label(name)
         client = Client(self, label, traced, account)
         try:
@@ -243,7 +251,7 @@ class ClientRegistry:
 
     def record_api_request(self, subject: str, client: str, body: bytes) -> None:
         """Remember a JetStream API request by the client with label `client`, for `pop_api_request`."""
-        self._api_requests.append((subject, client, body, time.time()))
+        self._api_requests.append((strip_domain(subject), client, body, time.time()))
 
     def pop_api_request(self, subject: str, client: str) -> bytes | None:
         """Remove and return the body of a client's oldest request to `subject` in the last 10 s, or None.
@@ -252,7 +260,7 @@ class ClientRegistry:
         omit the request's body (measured).
         """
         for request in tuple(self._api_requests):
-            if request[:2] == (subject, client):
+            if request[:2] == (strip_domain(subject), client):
                 with contextlib.suppress(ValueError):
                     self._api_requests.remove(request)
                 if time.time() - request[3] < ADVISORY_TIMEOUT:

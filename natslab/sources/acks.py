@@ -14,6 +14,7 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
+from natslab._util.jetstream_protocol import ack_verb
 from natslab._util.times import GO_UNITS, parse_duration
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
@@ -812,15 +813,12 @@ def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
 
 def parse_ack_body(body: bytes) -> dict[str, Any] | None:
     """Return the Ack fields (verb, and delay or reason) in an ack body; None if the server ignores it."""
-    if body in (b"", b"+ACK", b"+OK") or body.startswith(b"+NXT"):
-        return {"verb": "ack"}
-    if body.startswith(b"-NAK"):
-        return {"verb": "nak", "delay": _parse_delay(body[4:].decode(errors="replace").strip())}
-    if body == b"+WPI":
-        return {"verb": "wpi"}
-    if body.startswith(b"+TERM"):
-        return {"verb": "term", "reason": body[5:].decode(errors="replace").strip()}
-    return None
+    verb = ack_verb(body)
+    if verb == "nak":
+        return {"verb": verb, "delay": _parse_delay(body[4:].decode(errors="replace").strip())}
+    if verb == "term":
+        return {"verb": verb, "reason": body[5:].decode(errors="replace").strip()}
+    return {"verb": verb} if verb else None
 
 
 def _parse_delay(text: str) -> float:

@@ -9,10 +9,12 @@ import time
 from collections.abc import Callable, Iterable, Mapping
 from typing import TypedDict
 
+from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab.clients import records
 from natslab.clients.readings import Reading
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.cluster.user_accounts import find_user_accounts
 from natslab.servers.config.tenancy import may_trace
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.tap.dissector import parse_frame
@@ -59,6 +61,7 @@ class ClientSource:
         self._register_users()
         self._fleet.accounts.listeners.add(self._register_users)
         self._registry.flush = self.flush
+        self._registry.find_user_accounts = lambda: find_user_accounts(self._fleet)
         self._task = asyncio.create_task(self._run())
 
     async def stop(self) -> None:
@@ -148,7 +151,7 @@ class ClientSource:
             if not is_observed and isinstance(report, records.Stored):
                 continue
             if attempt := _parse_attempt(report) if is_observed else None:
-                attempt = attempt._replace(stream=self._stream_label(report.client, attempt.stream))
+                attempt = attempt._replace(stream=self._stream_label(report, attempt.stream))
             if (
                 attempt is not None
                 and attempt.attempt > 1
@@ -166,9 +169,16 @@ class ClientSource:
                     hook(attempt, report)
                 self._tape.append(self._make_deliver_event(report, attempt))
 
-    def _stream_label(self, client: str, stream: str) -> str:
-        """Return the name on the tape of a stream in a client's account; "" stays ""."""
-        return stream and self._fleet.topology.stream_label(self._accounts.get(client, ""), stream)
+    def _stream_label(self, report: records.Report, stream: str) -> str:
+        """Return the name on the tape of the stream that a client's report names; "" stays ""."""
+        account = self._accounts.get(report.client, "")
+        if isinstance(report, records.Stored | records.Delivered):
+            subject = report.subject if isinstance(report, records.Stored) else report.reply
+            account = self._registry.find_stream_account(account, stream, subject)
+        label = stream and self._fleet.topology.stream_label(account, stream)
+        if isinstance(report, records.Stored) and report.domain:
+            return self._registry.stream_label(report.domain, label)
+        return label
 
     def _make_deliver_event(self, report: records.Delivered, attempt: Attempt) -> event.Deliver:
         """Return the Deliver event for a JetStream message that a client received."""
@@ -279,9 +289,9 @@ class ClientSource:
             case records.Stored():
                 return event.Store(
                     **common,
-                    stream=self._stream_label(report.client, report.stream),
+                    stream=self._stream_label(report, report.stream),
                     id=report.id,
-                    subject=report.subject,
+                    subject=strip_api_prefix(report.subject),
                     seq=report.seq,
                     count=report.count,
                     size=report.size,

@@ -13,10 +13,9 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import functools
-import re
 import time
 import zlib
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 import nats.errors
@@ -35,8 +34,9 @@ from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.leader_reports import DomainMerger, JszReply, Key, MergedReport
 from natslab.sources.load import LoadSource
 from natslab.sources.server_links import ServerLinkReports
+from natslab.sources.stored_subjects import StreamInput, find_stored_subjects, find_stream_account
 from natslab.tape.event import Conn, How, Snap, Sub
-from natslab.tape.subject import matches, overlaps
+from natslab.tape.subject import matches
 from natslab.tape.tape import Tape
 
 IDLE_INTERVAL, LIVE_INTERVAL = 1.0, 0.25  # seconds between two polls; see Monitor.poll_interval
@@ -78,7 +78,6 @@ _STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "consume
 # Stream settings and consumer fields with which JetStream changes on a timer, without any client.
 _STREAM_TIMERS = ("max_age", "allow_msg_ttl", "allow_msg_schedules", "mirror", "sources")
 _CONSUMER_TIMERS = ("num_ack_pending", "num_waiting", "paused")
-_TEMPLATE = re.compile(r"\{\{.*?\}\}|\$\d+")
 
 _OPTIONS = {"leafz": {"subscriptions": True}}
 # Subjects that announce the arrival or departure of a client, stream or consumer.
@@ -119,7 +118,7 @@ class Monitor:
         subscriptions; `left_out` counts the rest.
     - slow: `connections` that the server closed as slow consumers, with `client` and `reason`; each once.
     - varz: the few fields that polling does not change, and the name of the `cluster`.
-    - accountz: `account_name`, `mappings`.
+    - accountz: `account_name`, `mappings`, and any `aliases` (`Topology.account_aliases`).
     - routez, gatewayz, leafz: see ServerLinkReports.
     - jsz: `streams` with a replica on that server, each with name, subjects, leader and counts. Outside the
         default account, the name is NAME@ACCOUNT, and the stream also has `account`.
@@ -155,12 +154,11 @@ class Monitor:
         self._emitted_slow: dict[str, set[tuple[int, str]]] = {}
         self._mappings: dict[str, dict[str, list[str]]] = {}  # server -> source -> targets
         self._sharing_data: dict[str, Any] = {}  # the last Snap `accounts`
-        self._stream_subjects: dict[str, set[str]] = {}  # server -> subjects of its streams
+        self._stream_inputs: dict[str, list[StreamInput]] = {}  # by server
         self._stream_counts: dict[str, int] = {}  # server -> how many streams
         self._stream_names: dict[str, frozenset[str]] = {}  # server -> its streams, of all accounts
         self._has_timers: dict[str, bool] = {}  # server -> whether one of its streams changes by itself
         self._new_subjects: frozenset[str] = frozenset()  # subjects of streams that no report has shown yet
-        self._stored_patterns: tuple[str, ...] = ()  # subject patterns that a stream would store
         self._traceable_cache: dict[str, bool] = {}
         self._listeners: Listeners[[MergedReport]] = Listeners()
         self._merger = DomainMerger(lambda server: fleet.topology.domain_of(server))
@@ -189,6 +187,7 @@ class Monitor:
         self._registry.on_stream_subjects = self._add_stream_subjects
         self._fleet.accounts.after_change = self.poll
         self._registry.stream_label = self._merger.reported_name
+        self._registry.find_stream_account = self._find_stream_account
         if self._fleet.store is not None or self._fleet.topology.imported:
             await self._subscribe_to_changes()
             await self.poll()
@@ -485,6 +484,8 @@ class Monitor:
             if not source.startswith(internal)
         }
         data = {"account_name": self._fleet.topology.default_account, "mappings": mappings}
+        if aliases := self._fleet.topology.account_aliases:
+            data["aliases"] = aliases
         if self._emitted.get((server, "accountz")) != data:
             self.rerouting.notify()
         self._emit_if_changed(server, "accountz", data)
@@ -501,11 +502,13 @@ class Monitor:
     async def _update_sharing(self, server: str, seen: list[str]) -> None:
         """Request exports and imports; on a change, notify `rerouting` and append a Snap "accounts".
 
-        `seen` lists accounts that have clients, which reveals those from a user's own configuration or JWTs.
+        `seen` lists accounts that have clients, which reveals those that only another server has loaded.
         A change also recomputes the subjects that must not be traced. It is ignored if a lab account's reply
         is missing.
         """
-        names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen]
+        listed = (await self._request(server, "accountz") or {}).get("accounts") or []
+        defined = [name for name in listed if name not in ("$G", "$SYS")]  # every server has those
+        names = [*self._fleet.accounts.tenants, *self._sharing_data, *seen, *defined]
         shared = await fetch_sharing(
             self._fleet.topology, names, lambda name: self._request(server, "accountz", account=name)
         )
@@ -552,11 +555,14 @@ class Monitor:
             for stream in details
         ]
         self._emit_if_changed(server, "jsz", {"streams": streams})
-        self._stream_subjects[server] = {
-            subject
-            for _, stream in all_streams
-            for subject in (stream.get("config") or {}).get("subjects") or []
-        }
+        same = self._fleet.topology.account_aliases
+        self._stream_inputs[server] = [
+            StreamInput(name, stream["name"], config.get("subjects") or [], not config.get("no_ack"))
+            for account, stream in all_streams
+            if (config := stream.get("config"))
+            for name in {account, *same, *same.values()}
+            if same.get(name, name) == same.get(account, account)
+        ]
         self._update_stored_patterns()
         return details
 
@@ -566,23 +572,25 @@ class Monitor:
         Messages on those must not carry a trace header. If they changed, the cache of `_is_traceable` is
         cleared.
         """
-        stored = set(self._new_subjects).union(*self._stream_subjects.values())
-        for account in self._sharing_data.values():
-            for kind, _, exported, local in account["imports"]:
-                sent, received = (exported, local) if kind == "stream" else (local, exported)
-                if any(overlaps(received, subject) for subject in stored):
-                    stored.add(sent)
-        mapped = {
-            source
+        mappings = [
+            (source, target)
             for mappings in self._mappings.values()
             for source, targets in mappings.items()
-            if any(overlaps(_TEMPLATE.sub("*", target), subject) for target in targets for subject in stored)
-        }
-        patterns = tuple(sorted(stored | mapped))
-        if patterns != self._stored_patterns:
-            self._stored_patterns, self._traceable_cache = patterns, {}
-            self._registry.stored_subjects = patterns
+            for target in targets
+        ]
+        stored = find_stored_subjects(self._iter_streams(), self._new_subjects, self._sharing_data, mappings)
+        if stored != self._registry.stored_subjects:
+            self._registry.stored_subjects, self._traceable_cache = stored, {}
             self._registry.stored_changed.notify()
+
+    def _iter_streams(self) -> Iterator[StreamInput]:
+        """Yield the streams that the servers last reported, once for each replica. Callable on any thread."""
+        for streams in tuple(self._stream_inputs.values()):
+            yield from streams
+
+    def _find_stream_account(self, account: str, stream: str, subject: str) -> str:
+        """Return the account of the stream that a client of `account` reaches on `subject`."""
+        return find_stream_account(self._iter_streams(), self._sharing_data, account, stream, subject)
 
     def _add_stream_subjects(self, subjects: list[str]) -> None:
         """Exclude a newly created stream's subjects from tracing. Callable on any thread."""
@@ -595,7 +603,7 @@ class Monitor:
         traceable = cache.get(subject)
         if traceable is None:
             traceable = not subject.startswith("$") and not any(
-                matches(p, subject) for p in self._stored_patterns
+                matches(p, subject) for p in self._registry.stored_subjects
             )
             if len(cache) < 10_000:
                 cache[subject] = traceable

@@ -63,6 +63,11 @@ class ViewState(msgspec.Struct, kw_only=True):
     servers: dict[str, str] = {}  # name -> state
     default_account: str = "A"
     tenants: dict[str, str] = {}  # lab client -> its account, unless that is the default one
+    account_aliases: dict[str, str] = {}  # a leafnode's account -> its other name on the hub
+    #: account -> (pattern, other account, its pattern there) for each import that takes messages out of it
+    crossings: dict[str, list[tuple[str, str, str]]] = {}
+    #: account -> (local pattern, exporter, its pattern there) for each of its stream imports
+    stream_imports: dict[str, list[tuple[str, str, str]]] = {}
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> its leader, "" if it has none
 
@@ -82,13 +87,9 @@ def fold_common(state: ViewState, event: Event) -> None:
     elif isinstance(event, Server):
         state.servers[event.name] = event.state
     elif isinstance(event, Conn) and event.state == "open" and not state.foreign:
-        state.tenants.pop(event.client, None)
-        if event.account not in ("", state.default_account):
-            state.tenants[event.client] = event.account
-            if len(state.tenants) > _MAX_TENANTS:
-                del state.tenants[next(iter(state.tenants))]
-    elif isinstance(event, Snap) and event.what == "accountz" and not state.foreign:
-        state.default_account = str(event.data.get("account_name") or state.default_account)
+        _set_account(state, event.client, event.account)
+    elif isinstance(event, Snap) and event.what in ("accountz", "accounts", "connz") and not state.foreign:
+        _apply_account_report(state, event.what, event.data)
     elif isinstance(event, Leader):
         state.led_by[event.group] = event.leader
     elif isinstance(event, Snap) and event.what == "group":
@@ -96,6 +97,37 @@ def fold_common(state: ViewState, event: Event) -> None:
         before, state.raft_of[name] = state.raft_of.get(name), str(event.data["group"])
         if before is not None and before != state.raft_of[name]:
             state.led_by.pop(before, None)  # the stream or consumer was recreated
+
+
+def _set_account(state: ViewState, client: str, account: str) -> None:
+    """Record a client's account in `state.tenants`, forgetting the oldest client beyond _MAX_TENANTS."""
+    account = state.account_aliases.get(account, account)
+    if account in ("", state.default_account):
+        state.tenants.pop(client, None)
+    else:
+        state.tenants[client] = account
+        if len(state.tenants) > _MAX_TENANTS:
+            del state.tenants[next(iter(state.tenants))]
+
+
+def _apply_account_report(state: ViewState, kind: str, data: dict[str, Any]) -> None:
+    """Update the default account ("accountz"), the clients' accounts ("connz") or the imports."""
+    if kind == "accountz":
+        state.default_account = str(data.get("account_name") or state.default_account)
+        state.account_aliases = dict(data.get("aliases") or {})
+    elif kind == "connz":  # a client with credentials of its own may not know its account
+        for connection in data.get("connections") or []:
+            if isinstance(connection, dict) and "account" in connection:
+                _set_account(state, str(connection.get("client", "")), str(connection["account"]))
+    else:
+        state.crossings, state.stream_imports = {name: [] for name in data}, {}
+        for importer, account in data.items():
+            for import_type, exporter, exported, local in account["imports"]:
+                if import_type == "stream":
+                    state.crossings.setdefault(exporter, []).append((exported, importer, local))
+                    state.stream_imports.setdefault(importer, []).append((local, exporter, exported))
+                else:
+                    state.crossings[importer].append((local, exporter, exported))
 
 
 def qualify_name(state: ViewState, name: str, client: str) -> str:

@@ -95,7 +95,9 @@ class Control(asyncio.Protocol):
             for server in ports.keys() - endpoint.ports.keys():
                 await endpoint.listen(server)
 
-    async def set_tracing(self, enabled: bool, stored: list[str], accounts: dict[str, str]) -> None:
+    async def set_tracing(
+        self, enabled: bool, stored: dict[str, list[str]], accounts: dict[str, str]
+    ) -> None:
         """Store whether publishes are traced, the subjects that streams store, and the users' accounts."""
         self._shared.tracing, self._shared.accounts = enabled, accounts
         self._shared.set_stored(stored)

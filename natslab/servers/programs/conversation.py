@@ -9,6 +9,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import TypedDict, TypeVar
 
+from natslab._util.jetstream_protocol import ack_verb, strip_api_prefix
 from natslab.clients import records
 from natslab.servers.programs.frames import Frame
 
@@ -17,7 +18,6 @@ T = TypeVar("T")
 MAX_REMEMBERED = 8192  # requests in each direction whose reply can still be recognised
 
 ACK_PREFIX = b"$JS.ACK."
-_ACK_KINDS = {b"-NAK": "nak", b"+TER": "term", b"+WPI": "progress"}
 _PULL = re.compile(r"\.API\.CONSUMER\.MSG\.NEXT\.(.+)")
 _KV_READ = re.compile(r"\.API\.(?:DIRECT\.GET|STREAM\.MSG\.GET)\.KV_([^.]+)(?:\.(.+))?")
 
@@ -40,9 +40,10 @@ class Awaited:
 class Meaning:
     """The kind of a message. `subject` is that of the request if this is a response to one.
 
-    Outgoing kinds: publish, reply, ack, nak, term, progress, pull, api. Incoming kinds: delivery, answer (a
-    reply or a PubAck), read (the result of a key-value get), api, status. `reference` is the ack subject of a
-    JetStream delivery or an acknowledgement, or STREAM.CONSUMER for a pull.
+    Outgoing kinds: publish, reply, ack, nak, term, progress, ignored (a reply to a JetStream delivery that is
+    no acknowledgement), pull, api. Incoming kinds: delivery, answer (a reply or a PubAck), read (the result
+    of a key-value get), api, status. `reference` is the ack subject of a JetStream delivery or of a reply to
+    one, or STREAM.CONSUMER for a pull.
     """
 
     kind: str
@@ -68,6 +69,7 @@ class PubAck(TypedDict):
     """A stream's response to a publish; `code` and `error` are set if it refused the message."""
 
     stream: str
+    domain: str
     seq: int
     duplicate: bool
     code: int
@@ -83,6 +85,7 @@ def parse_pub_ack(payload: bytes) -> PubAck | None:
     code = error.get("err_code", 0)
     return PubAck(
         stream=stream,
+        domain=str(ack.get("domain", "")),
         seq=seq,
         duplicate=bool(ack.get("duplicate")),
         code=code if isinstance(code, int) else 0,
@@ -93,20 +96,22 @@ def parse_pub_ack(payload: bytes) -> PubAck | None:
 class Conversation:
     """The open requests of one copy of a program, across its connections.
 
-    `is_stored(subject)` returns whether a stream stores the subject.
+    `gets_pub_ack(account, subject)` returns whether a stream responds to a publish.
     """
 
-    def __init__(self, is_stored: Callable[[str], bool]) -> None:
-        self._is_stored = is_stored
+    def __init__(self, gets_pub_ack: Callable[[str, str], bool]) -> None:
+        self._gets_pub_ack = gets_pub_ack
         self._awaited: dict[bytes, Awaited] = {}  # by the program's reply subject
         self._received: dict[bytes, str] = {}  # the reply subject of a received request -> its subject
 
-    def interpret_sent(self, frame: Frame) -> Meaning:
-        """Return the meaning of a message from the program, and remember it if it expects a response."""
+    def interpret_sent(self, frame: Frame, account: str = "") -> Meaning:
+        """Return the meaning of a message sent in `account`, and remember it if it expects a response."""
         subject = text(frame.subject)
         if frame.subject.startswith(ACK_PREFIX):
-            meaning, kind = Meaning(_ACK_KINDS.get(frame.payload[:4], "ack"), reference=subject), "api"
-        elif subject.startswith("$JS."):
+            verb = ack_verb(frame.payload) or "ignored"
+            meaning, kind = Meaning("progress" if verb == "wpi" else verb, reference=subject), "api"
+        elif (unprefixed := strip_api_prefix(subject)).startswith("$JS."):
+            subject = unprefixed
             meaning, kind = Meaning("api", subject), "api"
             if pull := _PULL.search(subject):
                 meaning, kind = Meaning("pull", reference=pull[1]), "pull"
@@ -116,7 +121,8 @@ class Conversation:
         elif frame.subject in self._received or subject.startswith("_INBOX."):
             meaning, kind = Meaning("reply", self._received.get(frame.subject, "")), "request"
         else:
-            meaning, kind = Meaning("publish", subject), "store" if self._is_stored(subject) else "request"
+            meaning = Meaning("publish", subject)
+            kind = "store" if frame.reply and self._gets_pub_ack(account, subject) else "request"
         if frame.reply:
             meaning.awaited = Awaited(kind, subject, len(frame.payload))
             _remember(self._awaited, frame.reply, meaning.awaited)

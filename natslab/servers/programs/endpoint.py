@@ -10,6 +10,7 @@ import signal
 import time
 from collections.abc import Callable, Iterable
 
+from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.subjects import matches
 from natslab.servers.programs.conversation import Conversation
 from natslab.servers.programs.injector import Injector
@@ -30,29 +31,36 @@ class Shared:
         self.running: list[str] = []  # the servers that accept clients
         self.accounts: dict[str, str] = {}  # by user name
         self.tracing = False
-        self._stored: set[str] = set()
-        self._stored_cache: dict[str, bool] = {}
+        self._stored: dict[str, list[str]] = {}  # as `ClientRegistry.stored_subjects`
+        self._stored_cache: dict[str, list[list[str]]] = {}
 
-    def set_stored(self, patterns: Iterable[str]) -> None:
-        """Replace the subject patterns that streams store."""
-        self._stored, self._stored_cache = set(patterns), {}
+    def set_stored(self, stored: dict[str, list[str]]) -> None:
+        """Replace the subject patterns that streams store, each with the accounts that get a PubAck."""
+        self._stored, self._stored_cache = stored, {}
 
-    def add_stored(self, patterns: Iterable[str]) -> None:
-        """Add the subject patterns of a new stream."""
-        self.set_stored([*self._stored, *patterns])
+    def add_stored(self, patterns: Iterable[str], accounts: list[str]) -> None:
+        """Add the subject patterns of a new stream, which sends PubAcks in `accounts`."""
+        self.set_stored(self._stored | {p: sorted({*self._stored.get(p, ()), *accounts}) for p in patterns})
 
-    def is_stored(self, subject: str) -> bool:
-        """Return whether a stream stores this subject."""
-        stored = self._stored_cache.get(subject)
-        if stored is None:
-            stored = subject.startswith(("$KV.", "$O.")) or any(matches(p, subject) for p in self._stored)
+    def _match_stored(self, subject: str) -> list[list[str]]:
+        """Return, for each stored pattern that matches a subject, the accounts that get a PubAck."""
+        matching = self._stored_cache.get(subject)
+        if matching is None:
+            matching = [accounts for pattern, accounts in self._stored.items() if matches(pattern, subject)]
+            if strip_api_prefix(subject).startswith(("$KV.", "$O.")):
+                matching.append([""])
             if len(self._stored_cache) < _MAX_CACHED:
-                self._stored_cache[subject] = stored
-        return stored
+                self._stored_cache[subject] = matching
+        return matching
+
+    def gets_pub_ack(self, account: str, subject: str) -> bool:
+        """Return whether a stream responds to a publish in `account`, which is "" if it is unknown."""
+        owners = itertools.chain.from_iterable(self._match_stored(subject))
+        return any(not account or owner in ("", account) for owner in owners)
 
     def is_traceable(self, subject: str) -> bool:
         """Return whether a message may carry a trace header, which a stream would store."""
-        return self.tracing and not subject.startswith("$") and not self.is_stored(subject)
+        return self.tracing and not subject.startswith("$") and not self._match_stored(subject)
 
 
 class Endpoint:
@@ -63,7 +71,7 @@ class Endpoint:
 
     def __init__(self, shared: Shared, label: str, identity: Identity) -> None:
         self.shared, self.label, self.identity = shared, label, identity
-        self.conversation = Conversation(shared.is_stored)
+        self.conversation = Conversation(shared.gets_pub_ack)
         self.relays: set[Relay] = set()
         self.ports: dict[str, int] = {}  # by server
         self.pid = 0  # the copy's process group; 0 if it has none

@@ -123,18 +123,18 @@ def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: St
     """Report that a fault has struck, to the explorer and for the tape."""
     relay.shared.send(Struck(fault, step, relay.observer.server))
     awaited = meaning.awaited.kind if meaning.awaited else ""
-    is_pub_ack = awaited == "store" and meaning.kind == "answer"
+    ack = parse_pub_ack(frame.payload) if awaited == "store" and meaning.kind == "answer" else None
     relay.observer.note(
         "fault",
         action=fault.action,
-        kind="PubAck" if is_pub_ack else step.kind,
+        kind="PubAck" if ack else step.kind,
         subject=step.subject,
         count=step.count,
         reply=meaning.reference,
         payload=frame.payload[:_MAX_PAYLOAD].decode(errors="replace"),
         request=awaited == "request",
         headers=list(parse_header_lines(frame.headers)),
-        ack=parse_pub_ack(frame.payload) if is_pub_ack else None,
+        ack=ack,
         seconds=fault.delay or relay.shared.injector.pause,
     )
 

@@ -158,6 +158,9 @@ class Observer:
             return self._report_publish(frame, meaning.awaited)
         if meaning.kind == "pull":
             self._endpoint.mark_listening(again=False)
+        elif meaning.kind == "ignored":
+            if not self._received.counting:
+                self._send(records.make_ignored_reply_report(self.label, meaning.reference, frame.payload))
         elif meaning.kind != "api":
             if not self._received.counting:
                 self.note("ack sent", verb=meaning.kind, reply=meaning.reference)
@@ -224,7 +227,10 @@ class Observer:
         """Report or count a message for the program, and return its frame without the trace header."""
         block, message_id = strip_trace(frame.headers)
         subscription, awaited = self._subscriptions.get(frame.sid), meaning.awaited
-        if awaited is not None and awaited.kind != "request":
+        if awaited is not None and awaited.kind == "store":
+            if not self._report_pub_ack(frame, awaited) and subscription is not None:
+                self._report_delivery(frame, subscription, message_id)  # a subscriber has replied too
+        elif awaited is not None and awaited.kind != "request":
             self._report_jetstream_response(frame, awaited)
         elif subscription is not None:
             self._report_delivery(frame, subscription, message_id)
@@ -271,10 +277,8 @@ class Observer:
         )
 
     def _report_jetstream_response(self, frame: Frame, request: Awaited) -> None:
-        """Report a PubAck or the result of a key-value get, and learn from the responses of the API."""
-        if request.kind == "store":
-            self._report_pub_ack(frame, request)
-        elif request.kind == "read":
+        """Report the result of a key-value get, and learn from the responses of the API."""
+        if request.kind == "read":
             if self._received.should_report(time.time()):
                 is_direct = b"Nats-Sequence" in frame.headers
                 message = {} if is_direct else load_object(frame.payload).get("message")
@@ -290,7 +294,7 @@ class Observer:
         if not isinstance(config, dict):
             return
         if isinstance(subjects := config.get("subjects"), list):
-            self._shared.add_stored([*map(str, subjects)])
+            self._shared.add_stored(map(str, subjects), [] if config.get("no_ack") else [self.account])
             self._send(StreamSubjects([*map(str, subjects)]))
         if isinstance(subject := config.get("deliver_subject"), str):
             self._push_subjects.add(subject)
@@ -300,15 +304,17 @@ class Observer:
             if any(subscription.subject == subject for subscription in self._subscriptions.values()):
                 self._endpoint.mark_listening()
 
-    def _report_pub_ack(self, frame: Frame, request: Awaited) -> None:
-        """Report or count a stream's response to a publish; ignore other replies to it."""
+    def _report_pub_ack(self, frame: Frame, request: Awaited) -> bool:
+        """Report or count a stream's response to a publish, or a 503. Return False for any other reply."""
         ack = parse_pub_ack(frame.payload)
-        if ack is None:
-            if frame.status == "503":
-                self._report_outcome(frame, request)
+        if frame.status == "503":
+            self._report_outcome(frame, request)
+        elif ack is None:
+            return False
         elif request.report is not None:
             self._send(records.make_stored_report(request.report, **ack))
         elif ack["duplicate"] or ack["code"]:
             self._stored.add_unstored(ack["stream"], ack["code"], ack["error"])
         else:
             self._stored.add(ack["stream"], request.subject, ack["seq"], request.size)
+        return True

@@ -20,6 +20,7 @@ from natslab.clients.registry import ClientRegistry
 from natslab.errors import ServerError
 from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.cluster.user_accounts import find_user_accounts
 from natslab.servers.process.helper import HelperProcess
 from natslab.servers.programs.messages import (
     Decoder,
@@ -157,7 +158,7 @@ class ClientProxy:
             "set_tracing": {
                 "enabled": self._registry.trace,
                 "stored": self._registry.stored_subjects,
-                "accounts": {name: account for name, (account, _) in self._fleet.accounts.users.items()},
+                "accounts": find_user_accounts(self._fleet),
             },
         }
         for op, arguments in settings.items():

@@ -229,7 +229,7 @@ class Relay(asyncio.Protocol):
             if item.op != b"PUB" or not self._announced:
                 self._to_server.append(self._handle_command(item))
                 continue
-            meaning = self.endpoint.conversation.interpret_sent(item)
+            meaning = self.endpoint.conversation.interpret_sent(item, self.observer.account)
             if not (due := self._step(meaning)):
                 self.send_to_server(item, meaning)
             elif faults.strike_sent(self, item, meaning, *due):
@@ -380,7 +380,7 @@ class Relay(asyncio.Protocol):
 
     def _step(self, meaning: Meaning) -> tuple[Fault, Step] | None:
         """While exploring, tell the kernel about a frame, and return the fault that is due at it."""
-        if not self.shared.injector.exploring or meaning.kind in ("api", "status"):
+        if not self.shared.injector.exploring or meaning.kind in ("api", "status", "ignored"):
             return None
         label, number = self.endpoint.label, self.observer.number
         step = Step(time.time(), label, number, meaning.kind, meaning.subject, reference=meaning.reference)

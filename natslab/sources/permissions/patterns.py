@@ -6,6 +6,8 @@ import re
 from collections import defaultdict
 from collections.abc import Collection
 
+from natslab._util.jetstream_protocol import strip_domain
+
 MIN_FAMILY_SIZE = 10  # this many subjects that differ in one token are merged into a pattern
 
 # An id of an inbox, a consumer or a chunk: a NUID (a word that long has few capitals), or hexadecimal.
@@ -15,7 +17,7 @@ _INBOX_ID = re.compile(r"[A-Za-z0-9]{22}(?:[0-9a-f]{4})?")
 _COUNTERS = re.compile(r"^(\$JS\.ACK\..+)(?:\.\d+){5}$")
 _FLOW = re.compile(r"^(\$JS\.FC\..+)\.[^.]+\.[^.]+$")
 _NAMED_BY_SERVER = re.compile(
-    r"(\$JS\.(?:ACK|API\.CONSUMER\.(?:INFO|DELETE|MSG\.NEXT))\.([^.]+))\.[A-Za-z0-9]{8}(\.>)?"
+    r"(\$JS\.(?:ACK|(?:[^.]+\.)?API\.CONSUMER\.(?:INFO|DELETE|MSG\.NEXT))\.([^.]+))\.[A-Za-z0-9]{8}(\.>)?"
 )
 
 
@@ -27,7 +29,7 @@ def generalize(subject: str, published: Collection[str] = ()) -> str:
     subject = _FLOW.sub(r"\1.>", _COUNTERS.sub(r"\1.>", subject))
     match = _NAMED_BY_SERVER.fullmatch(subject)
     # the client created an unnamed consumer
-    if match and f"$JS.API.CONSUMER.CREATE.{match[2]}" in published:
+    if match and f"$JS.API.CONSUMER.CREATE.{match[2]}" in map(strip_domain, published):
         return f"{match[1]}.*{match[3] or ''}"
     inbox = subject.startswith("_INBOX")
     return ".".join(

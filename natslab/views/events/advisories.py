@@ -7,6 +7,8 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.jetstream_protocol import strip_domain
+
 #: The action of a stream or consumer advisory -> verb.
 _ACTIONS = {"create": "created", "delete": "deleted", "modify": "changed"}
 #: Other advisories: the last token of their type -> (kind, verb).
@@ -78,8 +80,10 @@ def _parse_audit(data: dict[str, Any]) -> Found | None:
 
     These API requests have no advisory of their own.
     """
-    parts = str(data.get("subject", "")).removeprefix("$JS.API.").split(".")
+    parts = strip_domain(str(data.get("subject", ""))).removeprefix("$JS.API.").split(".")
     client = str(data.get("client") or "")
+    if "account" in data and len(parts) > 2 and parts[0] in ("STREAM", "CONSUMER"):
+        parts[-1 if parts[0] == "STREAM" else -2] += f"@{data['account']}"
     match parts:
         case ["STREAM", "PURGE", stream]:
             count = int(data.get("purged") or 0)

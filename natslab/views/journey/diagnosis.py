@@ -10,6 +10,7 @@ from natslab._util.text import closest, join_names, natural_key
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches
+from natslab.views._accounts import client_account
 from natslab.views.journey.case import Case, Column, Finding, Listener, Loss, Suspect
 from natslab.views.journey.state import State, Untraced
 from natslab.views.routing.journey import split_by_server
@@ -302,7 +303,10 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
     A former, similarly spelled or later subscriber, if there is one, is added as a listener.
     """
     subject = message.subject
-    ended = [sub_end for sub_end in state.left if sub_end.n < message.n and matches(sub_end.subject, subject)]
+    home = client_account(state, message.publisher)
+    absent = [v for v in absent if client_account(state, v.sub.client) == home]
+    left = [end for end in state.left if end.n < message.n and client_account(state, end.client) == home]
+    ended = [end for end in left if matches(end.subject, subject)]
     late = [v.sub for v in absent if not v.there and matches(v.sub.subject, subject)]
     by_subject = {v.sub.subject.lower(): v.sub for v in absent if v.there and not v.matched}
     reason, evidence = "there were no subscribers", f"No subscription matched {subject}."

@@ -6,10 +6,11 @@ import math
 import re
 from typing import Any
 
+from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload, sanitize_text
 from natslab.tape.event import Conn, Deliver, Drop, Event, Snap, Store, Sub
-from natslab.views._contract import fold_common
+from natslab.views._contract import fold_common, qualify_name
 from natslab.views.kv.state import (
     MAX_ENTRIES,
     MAX_INBOXES,
@@ -46,7 +47,9 @@ def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
     if isinstance(event, Store):
-        bucket = _get_bucket(state, event.stream or _stream_of(event.subject))
+        bucket = _get_bucket(
+            state, event.stream or qualify_name(state, _stream_of(event.subject), event.client)
+        )
         if bucket is not None:
             (_handle_refusal if event.code else _handle_store)(state, bucket, event)
     elif isinstance(event, Drop):
@@ -93,7 +96,7 @@ def _is_key_shown(state: State, bucket: Bucket, key: str) -> bool:
 
 def _stream_of(subject: str) -> str:
     """Return the stream name for a `$KV.<bucket>.<key>` subject, else ""; error replies omit it."""
-    parts = subject.split(".", 2)
+    parts = strip_api_prefix(subject).split(".", 2)
     return STREAM_PREFIX + parts[1] if len(parts) == 3 and parts[0] == "$KV" else ""
 
 
@@ -102,7 +105,7 @@ def key_of(subject: str) -> str:
 
     The bucket token is ignored, because a mirrored bucket keeps its origin's subjects.
     """
-    parts = subject.split(".", 2)
+    parts = strip_api_prefix(subject).split(".", 2)
     return parts[2] if len(parts) == 3 and parts[0] == "$KV" else subject
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
@@ -92,7 +93,8 @@ def _draw_block(
     pen.path(f"line{suffix}", f"M24 {top + HEAD + 0.5:g}H{right}", "edge line")
     rows = {subject: top + HEAD + ROW * (i + 0.5) for i, subject in enumerate(subjects)}
     for subject, y in rows.items():
-        purpose = next((word for start, word in _PURPOSES.items() if wide and subject.startswith(start)), "")
+        local = strip_api_prefix(subject)
+        purpose = next((word for start, word in _PURPOSES.items() if wide and local.startswith(start)), "")
         row, max_width = Pen(f"subject/{subject}{suffix}"), left - 40 - text_width(purpose, "t11")
         row.label("name", 24, y + 4, fit(subject, max_width, "t12 mono", tail=8), "t12 mono")
         if purpose:

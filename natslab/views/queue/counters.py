@@ -6,9 +6,11 @@ from natslab._util.text import command, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
 from natslab.tape.subject import overlaps
 from natslab.views._traffic.chart import Chart, Members, Row, Section, group_rows
+from natslab.views.queue.groups import competes
 from natslab.views.queue.state import State
 
 MAX_GROUPS, MAX_ROWS = 3, 18  # groups that are drawn member by member; approximate total of rows
+MAX_WILDCARDS = 50  # patterns per queue name that are compared with all its other subjects
 
 
 def queue_members(state: State) -> Members:
@@ -21,6 +23,23 @@ def queue_members(state: State) -> Members:
     ]
 
 
+def group_subjects(members: Members) -> dict[tuple[str, str, str], str]:
+    """Return, for each (account, queue name, subject) of the members, the subject that names its group."""
+    by_queue: dict[tuple[str, str], set[str]] = {}
+    for client, meter in members:
+        by_queue.setdefault((client.account, meter.queue), set()).add(meter.subject)
+    names: dict[tuple[str, str, str], str] = {}
+    for key, subjects in by_queue.items():
+        groups = {subject: [subject] for subject in subjects}
+        # Only a wildcard joins different subjects. The widest goes last, so it names the group.
+        wildcards = (subject for subject in subjects if "*" in subject or ">" in subject)
+        for pattern in sorted(wildcards, key=lambda p: (">" in p, -p.count("."), p))[-MAX_WILDCARDS:]:
+            joined = [name for name, group in groups.items() if competes(pattern, group)]
+            groups[pattern] = [subject for name in joined for subject in groups.pop(name)]
+        names |= {(*key, subject): name for name, group in groups.items() for subject in group}
+    return names
+
+
 def build_chart(state: State) -> Chart:
     """Return the chart of queue groups: a row per member, or a row per group if there are many.
 
@@ -28,9 +47,11 @@ def build_chart(state: State) -> Chart:
     service names its queue group "q".
     """
     members = queue_members(state)
-    groups = sorted(
-        group_rows(members, lambda _, meter: meter.subject, _describe_group), key=lambda g: (g.name, g.detail)
+    subjects = group_subjects(members)
+    groups = group_rows(
+        members, lambda c, meter: subjects[c.account, meter.queue, meter.subject], _describe_group
     )
+    groups.sort(key=lambda g: (g.name, g.detail))
     if not groups:
         about = f" matching {short_name(join_names(state.of), 40)}" if state.of else ""
         return Chart(state.traffic, f"The servers report no queue groups{about}.", "")

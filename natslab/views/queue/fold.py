@@ -7,8 +7,10 @@ from collections import Counter
 from itertools import pairwise
 
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
-from natslab.tape.subject import matches, overlaps
-from natslab.views._contract import fold_common, qualify_name
+from natslab.tape.subject import overlaps
+from natslab.views._accounts import client_account, has_interest
+from natslab.views._contract import fold_common
+from natslab.views.queue.groups import find_group, is_rival, join_group
 from natslab.views.queue.state import (
     MAX_BRICKS,
     MAX_CLIENTS,
@@ -23,10 +25,10 @@ from natslab.views.queue.state import (
     Publisher,
     State,
     cluster_of,
-    group_patterns,
     is_for_group,
     iter_lanes,
     member_clusters,
+    overlaps_group,
 )
 
 
@@ -89,8 +91,7 @@ def _on_sub(state: State, event: Sub) -> None:
     if not event.queue:
         lane = _ensure_lane(state.copies, event.client, event.subject)
     elif _is_wanted(state, event.queue, event.subject):
-        name = qualify_name(state, event.queue, event.client)
-        group = state.groups.setdefault(name, Group(name, state.tenants.get(event.client, "")))
+        group = join_group(state, event.client, event.queue, event.subject)
         before = len(group.lanes)
         lane = _ensure_lane(group.lanes, event.client, event.subject)
         if len(group.lanes) > before:
@@ -110,7 +111,7 @@ def _on_sub(state: State, event: Sub) -> None:
         group.apart = len(clusters) > 1 and any(home in state.clusters for home in clusters)
         if group.apart:
             _reset_expected(group)
-    if lane.foreign and group is not None:
+    if group is not None and (lane.foreign or group.mixed):
         _mark_mixed(group)
 
 
@@ -210,12 +211,12 @@ def _on_pub(state: State, event: Pub) -> None:
     if _is_internal(event.subject):
         return
     due = {}
-    for group in _account_groups(state, event.client):
-        among = _candidates(group, event.subject)
+    for group in state.groups.values():
+        among = _candidates(state, group, event.client, event.subject)
         if among:
             group.issued += 1
             due[group.name] = Due(n=group.issued, among=among)
-        elif is_for_group(group, event.subject):
+        elif _has_missed(state, group, event):
             group.missed += 1
     if due:
         _count_published(state, event.client, event.subject, 1)
@@ -223,19 +224,28 @@ def _on_pub(state: State, event: Pub) -> None:
         _remember(state, Message(event.id, event.client, event.subject, event.t, due))
 
 
-def _account_groups(state: State, client: str) -> list[Group]:
-    """Return the queue groups in the client's account."""
-    return [group for group in state.groups.values() if group.account == state.tenants.get(client, "")]
+def _has_missed(state: State, group: Group, event: Pub | Many) -> bool:
+    """Return whether only departed members of a group match a publish, and none with its queue name does."""
+    is_local = group.account == state.tenants.get(event.client, "")
+    return (
+        is_local
+        and is_for_group(group, event.subject)
+        and not any(
+            other.queue == group.queue and _candidates(state, other, event.client, event.subject)
+            for other in state.groups.values()
+        )
+    )
 
 
-def _candidates(group: Group, subject: str) -> list[str]:
-    """Return the labels of the live members that could get `subject`, once per matching subscription."""
+def _candidates(state: State, group: Group, client: str, subject: str) -> list[str]:
+    """Return the live members that could get `subject` from a client's account, once per subscription."""
+    account = client_account(state, client)
     return [
         lane.label
         for lane in group.lanes.values()
         if lane.alive
         for pattern in (lane.patterns if lane.foreign else lane.subs.values())
-        if matches(pattern, subject)
+        if has_interest(state, lane.client, pattern, account, subject)
     ]
 
 
@@ -272,7 +282,7 @@ def _on_recv(state: State, event: Recv) -> None:
         lane = _find_lane(state.copies, event.client, event.sid)
         if lane is None or _is_internal(event.subject):
             return
-        wanted = any(is_for_group(g, event.subject) for g in state.groups.values())
+        wanted = overlaps_group(state, event.client, [event.subject])
         if message is None and (event.id or not wanted):
             return
         if any(brick.id == event.id for brick in lane.bricks):
@@ -291,7 +301,7 @@ def _on_recv(state: State, event: Recv) -> None:
             ),
         )
         return
-    group = state.groups.get(qualify_name(state, event.queue, event.client))
+    group = find_group(state, event.client, event.queue, event.pattern or event.subject)
     lane = _find_lane(group.lanes, event.client, event.sid) if group else None
     if group and lane:
         _record_delivery(state, group, lane, event.id, event.subject, event.t, "here")
@@ -305,10 +315,8 @@ def _on_hop(state: State, event: Hop) -> None:
     """
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
-    group, message = (
-        state.groups.get(qualify_name(state, event.queue, event.client)),
-        state.messages.get(event.id),
-    )
+    group = find_group(state, event.client, event.queue, event.sub or event.subject)
+    message = state.messages.get(event.id)
     if group is None or message is None:
         return
     client = event.client or f"cid {event.cid}"
@@ -359,7 +367,7 @@ def _record_delivery(
     if due is not None and due.to == lane.label:
         return  # already counted; its brick was evicted
     if due is None:
-        due = Due(n=0, among=_candidates(group, subject))
+        due = Due(n=0, among=_candidates(state, group, lane.client, subject))
         if message is not None:
             group.issued += 1
             due.n = group.issued
@@ -407,17 +415,17 @@ def _on_many(state: State, event: Many) -> None:
         return
     if event.way == "pub":
         groups = 0
-        for group in _account_groups(state, event.client):
-            if _candidates(group, event.subject):
+        for group in state.groups.values():
+            if _candidates(state, group, event.client, event.subject):
                 group.issued += event.count
                 groups += 1
-            elif is_for_group(group, event.subject):
+            elif _has_missed(state, group, event):
                 group.missed += event.count
         if groups:
             _count_published(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
     elif event.queue:
-        target = state.groups.get(qualify_name(state, event.queue, event.client))
+        target = find_group(state, event.client, event.queue, event.subject)
         lane = _find_lane(target.lanes, event.client, event.sid) if target else None
         if target and lane:
             if not target.mixed and not target.apart:
@@ -429,7 +437,7 @@ def _on_many(state: State, event: Many) -> None:
             target.last = max(target.last, event.t)
     else:
         lane = _find_lane(state.copies, event.client, event.sid)
-        if lane and any(overlaps(event.subject, p) for g in state.groups.values() for p in group_patterns(g)):
+        if lane and overlaps_group(state, event.client, [event.subject]):
             lane.count += event.count
             lane.bulk += event.count
 
@@ -450,7 +458,7 @@ def _add_expected(state: State, group: Group, lane: Lane, event: Many) -> None:
         begin = end = event.t
     cluster = cluster_of(state, lane.client)
     near = [o for o in group.lanes.values() if cluster_of(state, o.client) == cluster]
-    rivals = [o for o in near if any(overlaps(event.subject, p) for p in o.patterns)]
+    rivals = [o for o in near if is_rival(state, event.client, event.subject, o.client, o.patterns)]
     edges = {begin, end, *(opened(o) for o in rivals), *(o.closed for o in rivals)}
     cuts = sorted(e for e in edges if begin <= e <= end)
     for a, b in list(pairwise(cuts)) or [(begin, end)]:
@@ -466,7 +474,7 @@ def _on_connz(state: State, event: Snap) -> None:
     for conn in event.data.get("connections") or []:
         client = str(conn.get("client", ""))
         for sub in conn.get("subscriptions") or []:
-            group = state.groups.get(qualify_name(state, str(sub.get("qgroup", "")), client))
+            group = find_group(state, client, str(sub.get("qgroup", "")), str(sub.get("subject", "")))
             for lane in (group.lanes if group else state.copies).values():
                 if lane.client != client or not lane.foreign:
                     continue

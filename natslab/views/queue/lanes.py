@@ -22,6 +22,7 @@ from natslab.views.queue.plan import (
     TOP,
     WIDE,
     build_plan,
+    split_groups,
     split_lanes,
 )
 from natslab.views.queue.state import Brick, Group, Lane, State, iter_lanes, plain_lanes
@@ -93,7 +94,7 @@ class Lanes:
             self.pen.label("more/", self.plan.at.names, y - 8, text, "t12 ink3")
             y += 24
         top = y + 48.5 - LANE if self.plain else 150.5
-        for group in self.state.groups.values():
+        for group in split_groups(self.state)[0]:
             top = self.draw_group(group, top) + 22
         return top + 2
 

@@ -9,12 +9,19 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
-from natslab.tape.subject import matches
 from natslab.views._contract import blank_scene
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.lanes import Lanes
-from natslab.views.queue.plan import MAX_PLAIN, MAX_PUBLISHERS, PUBLISHER_PITCH, TOP, Columns, split_lanes
-from natslab.views.queue.state import Brick, Lane, Message, State, is_for_group, iter_lanes
+from natslab.views.queue.plan import (
+    MAX_PLAIN,
+    MAX_PUBLISHERS,
+    PUBLISHER_PITCH,
+    TOP,
+    Columns,
+    split_groups,
+    split_lanes,
+)
+from natslab.views.queue.state import Brick, Lane, Message, State, iter_lanes, publishes_to
 from natslab.views.queue.summary import describe
 
 TITLE = "Queue group"
@@ -42,14 +49,14 @@ def draw(state: State) -> Scene:
 def _controls(state: State) -> list[Action]:
     """Return buttons that publish 10, 100 or 1000 messages, and one that adds a member to the first group.
 
-    Return [] without a group. Publishing needs a subject that was published to, or a subscription without
-    wildcards.
+    Return [] without a group in the default account, where the buttons act. Publishing needs a subject that
+    was published to, or a subscription without wildcards.
     """
-    group = next(iter(state.groups.values()), None)
+    group = next((group for group in state.groups.values() if not group.account), None)
     if group is None:
         return []
     patterns = [p for lane in group.lanes.values() for p in lane.patterns]
-    published = [p.subjects[-1] for p in state.publishers.values()]
+    published = [p.subjects[-1] for p in state.publishers.values() if p.client not in state.tenants]
     literal = [p for p in patterns if "*" not in p and ">" not in p]
     actions = []
     for subject in (published or literal)[-1:]:
@@ -58,7 +65,7 @@ def _controls(state: State) -> list[Action]:
             for n in (10, 100, 1000)
         ]
     for pattern in patterns[:1]:
-        flags = f"--queue {quoted(group.name)}"
+        flags = f"--queue {quoted(group.queue)}"
         actions.append(Action(command("nats sub", pattern, flags=flags), "Add a member"))
     return actions
 
@@ -95,6 +102,15 @@ class _Canvas:
         pen.label("head/count", self.at.end, 132, "messages", "t11 ink3 end")
         if self.publisher_y:
             pen.label("head/publisher", 24, 132, "publisher", "t11 ink3")
+        if rest := split_groups(self.state)[1]:
+            pen.label(
+                "more-groups",
+                self.at.gate,
+                self.bottom + 4,
+                f"and {pluralize(len(rest), 'more group')}",
+                "t12 ink3",
+            )
+            self.bottom += 24
         return [*pen.marks, *lanes.hulls.marks, *self.draw_paths(), *publishers, *lanes.pen.marks]
 
     def caption(self) -> str:
@@ -152,16 +168,15 @@ class _Canvas:
         state = self.state
         thin: list[Mark] = []
         for client, port_y in self.publisher_y.items():
-            subjects = state.publishers[client].subjects
             for name, gate in self.lanes.gates.items():
-                if any(is_for_group(state.groups[name], s) for s in subjects):
+                if publishes_to(state, client, state.groups[name].lanes.values()):
                     points = _route(self.at, port_y, (self.at.gate, gate))
                     thin.append(_draw_path(f"way/{client}>{name}", points, "edge line"))
             for lane in self.lanes.plain[:MAX_PLAIN]:
-                if any(matches(p, s) for p in lane.patterns for s in subjects):
+                if publishes_to(state, client, [lane]):
                     points = _route(self.at, port_y, (self.at.port, self.lanes.places["", lane.label]))
                     thin.append(_draw_path(f"way/{client}>plain/{lane.label}", points, "edge line"))
-        for group in state.groups.values():
+        for group in split_groups(state)[0]:
             for lane in split_lanes(state, group)[0]:
                 points, dash = self.lane_points(group.name, lane), "4 3" if lane.gone else ""
                 thin.append(_draw_path(f"way/{group.name}/{lane.label}", points, "edge line", dash=dash))

@@ -38,6 +38,7 @@ TOP = 168.0  # y of the first lane's centre
 PUBLISHER_PITCH = 46.0  # publisher to publisher
 TIGHT_ABOVE = 12  # with more members than this, lanes are sorted and packed
 MAX_LANES_DRAWN = 30  # per group when packed; the middle ones are only counted
+MAX_GROUPS_DRAWN = 12  # a service has a group for each endpoint
 MAX_PLAIN, MAX_PUBLISHERS = 5, 3  # plain subscribers and publishers drawn individually
 
 
@@ -59,6 +60,13 @@ class Plan(msgspec.Struct):
 def is_tight(state: State) -> bool:
     """Return whether there are so many members that their lanes are sorted and packed closely."""
     return sum(len(g.lanes) for g in state.groups.values()) > TIGHT_ABOVE
+
+
+def split_groups(state: State) -> tuple[list[Group], list[Group]]:
+    """Return the busiest groups, to draw in order of creation, and the others, which are only counted."""
+    rest = sorted(state.groups.values(), key=lambda group: -group.total)[MAX_GROUPS_DRAWN:]
+    hidden = {group.name for group in rest}
+    return [group for group in state.groups.values() if group.name not in hidden], rest
 
 
 def split_lanes(state: State, group: Group) -> tuple[list[Lane], list[Lane]]:

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 import msgspec
 
 from natslab.tape.subject import matches, overlaps
+from natslab.views._accounts import client_account, reaches
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
@@ -83,6 +84,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     #: Some members are behind leafnodes. The server that has the message prefers its own members, and the
     #: choice among the others is uneven (measured), so fairness is not tested.
     apart: bool = False
+    queue: str = ""  # the name that its members subscribe with; `name` is unique in the view
 
     @property
     def members(self) -> dict[str, int]:
@@ -229,16 +231,30 @@ def group_patterns(group: Group) -> set[str]:
 
 
 def plain_lanes(state: State) -> dict[str, Lane]:
-    """Return, by label, the plain subscribers whose subjects overlap those of a shown group.
+    """Return, by label, the plain subscribers that got a shown group's messages, or could get them.
 
     Departed subscribers that received nothing are left out.
     """
-    patterns = {p for group in state.groups.values() for p in group_patterns(group)}
     return {
         name: lane
         for name, lane in state.copies.items()
-        if (lane.alive or lane.count) and any(overlaps(p, q) for p in lane.patterns for q in patterns)
+        if lane.bricks or ((lane.alive or lane.count) and overlaps_group(state, lane.client, lane.patterns))
     }
+
+
+def overlaps_group(state: State, client: str, patterns: list[str]) -> bool:
+    """Return whether one of a client's `patterns` overlaps the subjects of a group in its account."""
+    groups = (group for group in state.groups.values() if group.account == state.tenants.get(client, ""))
+    return any(overlaps(p, q) for group in groups for q in group_patterns(group) for p in patterns)
+
+
+def publishes_to(state: State, publisher: str, lanes: Iterable[Lane]) -> bool:
+    """Return whether one of a publisher's recent subjects leads to one of these subscribers."""
+    return any(
+        reaches(state, publisher, subject, client_account(state, lane.client), lane.patterns)
+        for lane in lanes
+        for subject in state.publishers[publisher].subjects
+    )
 
 
 def is_for_group(group: Group, subject: str) -> bool:

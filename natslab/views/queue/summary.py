@@ -8,7 +8,7 @@ from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views.queue.counters import build_chart
-from natslab.views.queue.plan import MAX_PLAIN, split_lanes
+from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
 from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State, member_clusters, plain_lanes
 
 
@@ -119,6 +119,8 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
         end = f"every message was handled {times}."
     elif state.twice:
         end = "some messages were handled more than once."
+    elif split_groups(state)[1]:
+        end = "the busiest are shown."
     else:
         end = f"they received {join_names([format_int(g.total) for g in groups])} messages."
     return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
@@ -127,13 +129,18 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
     typos = [
-        (a.name, b.name) for i, a in enumerate(groups) for b in groups[i + 1 :] if _is_typo(a.name, b.name)
+        (a.name, b.name)
+        for i, a in enumerate(groups)
+        for b in groups[i + 1 :]
+        if a.account == b.account and _is_typo(a.queue, b.queue)
     ]
     if typos:
         a, b = (short_name(n, 14) for n in typos[0])
         yield f"{a} and {b} have similar names, but they are separate queue groups."
     elif len(groups) > 1 and state.twice:
         yield "Each group receives every message once and delivers it to one of its members."
+    elif len({(g.queue, g.account) for g in groups}) < len(groups):
+        yield "Members with the same queue name share messages only if their subjects overlap."
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
     if len(lossy) == 1:
@@ -253,7 +260,8 @@ def table(state: State) -> Table:
         result.rows.append(list(cells))
         result.keys.append(key)
 
-    for group in state.groups.values():
+    groups, other_groups = split_groups(state)
+    for group in groups:
         name, k = group.name, len(_notable_lanes(group))
         lost = format_int(group.losses) if group.losses else ""
         members = f"{k} member{'' if k == 1 else 's'}"
@@ -277,6 +285,9 @@ def table(state: State) -> Table:
             lost = format_int(hidden) if hidden else ""
             total = format_int(sum(lane.count for lane in rest))
             add_row(f"more/{name}", name, f"{len(rest)} more", total, lost, "", format_spread(rest))
+    if other_groups:
+        total, label = format_int(sum(g.total for g in other_groups)), f"{len(other_groups)} more"
+        add_row("more-groups", label, "", total, "", "", f"of {len(state.groups)} groups")
     lanes = list(plain_lanes(state).values())
     for lane in lanes[:MAX_PLAIN]:
         # The server counts everything that an external subscription got, not only the groups' messages.

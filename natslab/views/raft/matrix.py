@@ -108,7 +108,11 @@ class LogMatrix:
         if x is None:
             return []
         key = f"entry/{entry.index}/{entry.term}"
-        requests = [a for a in self.state.asks.values() if (a.index, a.term) == (entry.index, entry.term)]
+        requests = [
+            a
+            for a in self.state.asks.values()
+            if (a.group, a.index, a.term) == (self.group.name, entry.index, entry.term)
+        ]
         kinds = [OP_LABELS.get(op, op) for op in entry.ops]
         contents = (
             pluralize(entry.messages, "message") if entry.messages else ", ".join(kinds) or "no message"
@@ -162,6 +166,7 @@ class LogMatrix:
                 a
                 for a in self.state.asks.values()
                 if a.outcome == kind
+                and a.group == self.group.name
                 and a.t > last
                 and self.state.now - a.ended < FAILURE_TIME
                 and not a.index

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab.tape.event import Conn, End, Event, Pub, Snap, Store
-from natslab.tape.subject import matches as subject_matches
+from natslab.views._accounts import reaches, stream_account
 from natslab.views.raft import story
 from natslab.views.raft.state import (
     MAX_ENTRIES,
@@ -40,8 +40,8 @@ def handle_publish(state: State, event: Pub) -> None:
     Dry runs and publishes without a reply subject are ignored. Above MAX_PUBLISHES the oldest is dropped,
     finished ones first.
     """
-    group = find_stream_group(state, event.subject)
-    if group is None or not event.reply or event.dry:
+    group = find_stream_group(state, event) if event.reply and not event.dry else None
+    if group is None:
         return
     state.asks[event.id] = Ask(
         id=event.id,
@@ -50,6 +50,7 @@ def handle_publish(state: State, event: Pub) -> None:
         subject=event.subject,
         t=event.t,
         timeout=max(0.0, event.timeout),
+        group=group.name,
     )
     while len(state.asks) > MAX_PUBLISHES:
         old = next((k for k, a in state.asks.items() if a.outcome), next(iter(state.asks)))
@@ -57,10 +58,11 @@ def handle_publish(state: State, event: Pub) -> None:
     match_publishes(state, group)
 
 
-def find_stream_group(state: State, subject: str) -> Group | None:
-    """Return the group of the stream that captures `subject`; None if there is none or it is filtered."""
+def find_stream_group(state: State, event: Pub) -> Group | None:
+    """Return the group of the stream that acknowledges a publish; None if there is none or it is filtered."""
     for stream in state.streams.values():
-        if any(subject_matches(pattern, subject) for pattern in stream.subjects):
+        account = stream_account(state, stream.name)
+        if not stream.no_ack and reaches(state, event.client, event.subject, account, stream.subjects):
             groups = [g for g in state.groups.values() if g.stream == stream.name and g.type == "stream"]
             return next((g for g in groups if not state.of or matches_filter(state.of, g)), None)
     return None
@@ -77,7 +79,9 @@ def match_publishes(state: State, group: Group) -> None:
     entries = [e for e in group.entries.values() if e.asked < e.messages or (e.guess and not e.messages)]
     if not entries:
         return
-    waiting = [a for a in state.asks.values() if not a.index and a.outcome != "refused"]
+    waiting = [
+        a for a in state.asks.values() if a.group == group.name and not a.index and a.outcome != "refused"
+    ]
     for request in sorted(waiting, key=lambda a: a.t):
         for entry in entries:
             if entry.guess and not entry.messages and request.place == entry.by and request.t <= entry.t:
@@ -118,7 +122,7 @@ def handle_pub_ack(state: State, event: Store) -> None:
     leaves `state.asks`; without an entry yet, it stays as "stored". A duplicate is just removed.
     """
     request = state.asks.get(event.id)
-    group = find_stream_group(state, request.subject) if request is not None else None
+    group = state.groups.get(request.group) if request is not None else None
     if request is None or group is None:
         return
     if event.code or event.error:
@@ -144,7 +148,7 @@ def handle_request_end(state: State, event: End) -> None:
     Forget it if it was answered. Untracked and finished publishes are ignored.
     """
     request = state.asks.get(event.id)
-    group = find_stream_group(state, request.subject) if request is not None else None
+    group = state.groups.get(request.group) if request is not None else None
     if request is None or group is None or request.outcome or event.of != "request":
         return
     if event.outcome == "timeout":

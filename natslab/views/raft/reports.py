@@ -189,5 +189,6 @@ def apply_stream_report(state: State, event: Snap) -> None:
             name=name,
             replicas=int(config.get("num_replicas") or 1),
             subjects=[str(s) for s in config.get("subjects") or []][:50],
+            no_ack=bool(config.get("no_ack")),
             place=event.place,
         )

@@ -280,6 +280,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     replicas: int = 1
     subjects: list[str] = []
     place: str = ""  # its server, if it has a single replica
+    no_ack: bool = False  # it sends no PubAck
 
 
 class Ask(msgspec.Struct, omit_defaults=True):
@@ -297,6 +298,7 @@ class Ask(msgspec.Struct, omit_defaults=True):
     why: str = ""
     index: int = 0  # index of its log entry; 0 if none is matched
     term: int = 0
+    group: str = ""  # the RAFT group of its stream
 
 
 class State(ViewState, kw_only=True):

@@ -8,6 +8,7 @@ import msgspec
 
 from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Sub
 from natslab.tape.subject import matches
+from natslab.views._accounts import client_account, reaches
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
 
@@ -205,7 +206,9 @@ def _on_pub(state: State, event: Pub) -> None:
     if not event.timeout or not event.reply or event.dry or not _is_wanted(state, event):
         return
     among = {
-        client: queue for client, pattern, queue in state.subs.values() if matches(pattern, event.subject)
+        client: queue
+        for client, pattern, queue in state.subs.values()
+        if reaches(state, event.client, event.subject, client_account(state, client), [pattern])
     }
     state.total += 1
     state.asked[event.id] = Request(

@@ -6,8 +6,10 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.jetstream_protocol import strip_domain
 from natslab.tape.event import Base, Conn, End, Event, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
 from natslab.tape.subject import matches
+from natslab.views._accounts import stream_account
 from natslab.views._contract import fold_common
 from natslab.views.routing.state import (
     GAP,
@@ -38,6 +40,8 @@ def fold(state: State, event: Event) -> None:
         state.traffic.fold(event)
     if state.pending:
         _expire_pending(state, event.t)
+    if isinstance(event, Pub | Many) and event.subject.startswith("$JS."):
+        event = msgspec.structs.replace(event, subject=strip_domain(event.subject))
     if isinstance(event, Recv):
         _on_recv(state, event)
     elif isinstance(event, Hop):
@@ -529,9 +533,7 @@ def _update_streams(state: State, server: str, reports: list[dict[str, Any]]) ->
             int(s.get("messages", 0)),
         )
         state.streams[name] = stream
-        if stream.last > before and any(
-            matches(p, subject) for p in stream.subjects for subject in state.burst.subjects
-        ):
+        if stream.last > before and state.burst_reaches(stream_account(state, name), stream.subjects):
             _add_stored_range(state.burst, name, before, stream.last)
 
 
@@ -544,6 +546,8 @@ def _on_store(state: State, event: Store) -> None:
     stream = state.streams.get(event.stream, Stream())
     in_burst = event.subject in state.burst.subjects or (event.client and not event.subject)
     if not in_burst or not (event.client or any(matches(p, event.subject) for p in stream.subjects)):
+        return
+    if not event.client and not state.burst_reaches(stream_account(state, event.stream), [event.subject]):
         return
     if event.error or event.duplicate:
         state.burst.refused[event.stream] = event.error or "duplicate Nats-Msg-Id"

@@ -158,12 +158,13 @@ def build_plan(state: State, shown: Shown) -> Plan:
     by_leaf: dict[tuple[str, str], Leaf] = {}
     for v in verdicts:
         if v.sub.key in drawn:
-            leaf = by_leaf.setdefault((v.sub.subject, v.sub.queue), Leaf(v.sub.subject, v.sub.queue, []))
+            queue = state.queue_of(v.sub)
+            leaf = by_leaf.setdefault((v.sub.subject, queue), Leaf(v.sub.subject, queue, []))
             leaf.verdicts.append(v)
     rest: list[Verdict] = []
     for v in verdicts:
         if v.sub.key not in drawn:
-            owner = by_leaf.get((v.sub.subject, v.sub.queue))
+            owner = by_leaf.get((v.sub.subject, state.queue_of(v.sub)))
             (owner.hidden if owner is not None else rest).append(v)
     keys = {v.sub.key: v.sub.key for v in verdicts}
     keys.update((v.sub.key, "sub/more") for v in rest)

@@ -7,10 +7,12 @@ from typing import Any
 
 import msgspec
 
+from natslab._util.subjects import template_pattern
 from natslab._util.text import natural_key
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
-from natslab.views._contract import ViewState
+from natslab.views._accounts import client_account, reaches
+from natslab.views._contract import ViewState, qualify_name
 from natslab.views._traffic.state import Traffic
 
 MAX_MESSAGES = 50  # traced messages that are kept
@@ -289,6 +291,19 @@ class State(ViewState, kw_only=True):
         """Return the account that a subscription is in, or "" if it is not known yet."""
         return sub.account or self.accounts.get(sub.client, "")
 
+    def burst_reaches(self, account: str, patterns: list[str]) -> bool:
+        """Return whether a message of the current burst matches `patterns` in `account`."""
+        publishers = {client_account(self, name): name for name in self.burst.publishers}.values()
+        return any(
+            reaches(self, publisher, subject, account, patterns)
+            for publisher in publishers
+            for subject in self.burst.subjects
+        )
+
+    def queue_of(self, sub: Subscription) -> str:
+        """Return the name of a subscription's queue group, as NAME@ACCOUNT outside the default account."""
+        return qualify_name(self, sub.queue, sub.client)
+
     def hides(self, subject: str) -> bool:
         """Return whether `subject` has an internal prefix (`_INBOX.`, `$JS.`) that no filter starts with."""
         head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
@@ -304,7 +319,7 @@ class State(ViewState, kw_only=True):
         pairs = [(source, to) for rules in self.rules.values() for source in rules for to, _ in rules[source]]
         pairs += [(source, to) for source, taken in self.branches.items() for to in taken]
         targets = [to for source, to in pairs if to and any(overlaps(o, source) for o in self.of)]
-        return [re.sub(r"\{\{.*?\}\}|\$\d+", "*", to) for to in targets]
+        return [template_pattern(to) for to in targets]
 
     @property
     def speakers(self) -> list[str]:

@@ -6,7 +6,8 @@ from collections import Counter
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
-from natslab.tape.subject import example, matches
+from natslab.tape.subject import example
+from natslab.views._accounts import stream_account
 from natslab.views._contract import Table
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.plan import build_plan
@@ -164,7 +165,7 @@ def build_note(state: State, shown: Shown) -> list[Run]:
             capturing = sorted(
                 name
                 for name, info in state.streams.items()
-                if any(matches(p, subject) for p in info.subjects for subject in shown.burst.subjects)
+                if state.burst_reaches(stream_account(state, name), info.subjects)
             )
             text = join_names([short_name(name, 24) for name in capturing[:3]])
             pieces.append([("No client received anything.", "")])

@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_int, pluralize
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
+from natslab.views._accounts import client_account, has_interest
 from natslab.views.routing.state import LINKS, MAX_MESSAGES, Burst, Message, State, Subscription
 
 Run = tuple[str, str]
@@ -137,12 +138,14 @@ def select_shown(state: State) -> Shown:
                     _mark_other_account(v, account)
         verdicts.append(v)
     if burst is not None:
-        served = {(v.sub.subject, v.sub.queue) for v in verdicts if v.got and v.sub.queue}
+        served = {state.queue_of(v.sub) for v in verdicts if v.got and v.sub.queue}
         for v in verdicts:
-            matching = any(matches(v.sub.subject, s) for s in burst.subjects)
+            matching = v.sub.foreign and state.burst_reaches(
+                client_account(state, v.sub.client), [v.sub.subject]
+            )
             # One message goes to one member of a queue group.
-            taken = burst.count == 1 and (v.sub.subject, v.sub.queue) in served
-            if v.sub.foreign and matching and not taken:
+            taken = burst.count == 1 and state.queue_of(v.sub) in served
+            if matching and not taken:
                 v.unknown, v.note = True, "external client"
                 v.why, v.short, v.fail = [], [], -1
     return Shown(None, burst, subject, verdicts, hidden)
@@ -205,6 +208,8 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
         # A subscription that the trace reached existed, even if it appears later on the tape.
         existed = existed or hop is not None
         matched = routed and existed and same_account and matches(sub.subject, subject)
+        if sub.queue and not same_account and has_interest(state, sub.client, sub.subject, origin, subject):
+            same_account, matched = True, routed and existed  # a trace shows an import only if it was chosen
         v = Verdict(sub, existed, matched, hop is not None and not hop.error)
         v.hop = hop
         if hop is not None and hop.error:
@@ -238,12 +243,15 @@ def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> 
     complete = (
         onward <= reported and len(message.hops) < state.most_hops and not message.torn and not state.foreign
     )
-    members: dict[tuple[str, str, str], list[Verdict]] = {}
+    # The server picks among all matching subscriptions with one queue name, whatever their patterns. That
+    # includes those in an account that imports the subject as a stream.
+    served_apart = {h.account for h in message.hops if h.step == "import"}
+    members: dict[tuple[str, str, bool], list[Verdict]] = {}
     for v in verdicts:
         if v.sub.queue:
-            members.setdefault((v.sub.subject, v.sub.queue, state.tenants.get(v.sub.client, "")), []).append(
-                v
-            )
+            account = state.account_of(v.sub)
+            key = v.sub.queue, account if account in served_apart else "", v.matched or v.got
+            members.setdefault(key, []).append(v)
     for group in members.values():
         alive = sum(v.there for v in group)
         served = any(v.got or (v.why and v.matched) for v in group)

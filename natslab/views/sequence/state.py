@@ -8,6 +8,7 @@ from typing import Any, Literal, TypeAlias
 
 import msgspec
 
+from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.text import format_int
 from natslab.drawing.text import preview_payload, short_name
 from natslab.tape import event as events
@@ -110,8 +111,9 @@ def fold(state: State, event: events.Event) -> None:
 def _is_wanted(state: State, step: Step) -> bool:
     """Return whether a step passes the filters. Notes on the server's lane always do."""
     names = (step.client, program_name(step.client))
+    subjects = (step.subject, strip_api_prefix(step.subject)) if state.of and step.subject else ()
     return not (state.of and step.client) or any(
-        name in names or (step.subject and matches(name, step.subject)) for name in state.of
+        name in names or any(matches(name, subject) for subject in subjects) for name in state.of
     )
 
 
@@ -161,9 +163,9 @@ def _publish_label(state: State, subject: str, *, is_request: bool, headers: Con
     """Return the label of a publish: a reply, a key-value write, a request or a plain publish."""
     if subject in state.requests or subject.startswith("_INBOX."):
         return "reply"
-    if subject.startswith("$KV."):
+    if (key := strip_api_prefix(subject)).startswith("$KV."):
         write = "update" if "Nats-Expected-Last-Subject-Sequence" in headers else "put"
-        return f"{'delete' if 'KV-Operation' in headers else write} {_name(subject[4:])}"
+        return f"{'delete' if 'KV-Operation' in headers else write} {_name(key[4:])}"
     return f"{'request' if is_request else 'publish'} {_name(subject)}"
 
 
@@ -175,7 +177,8 @@ def _on_publish(state: State, event: events.Pub) -> Step:
     label = _publish_label(state, event.subject, is_request=bool(event.timeout), headers=headers)
     for key in (event.id, f"reply {event.subject}" if label == "reply" else event.reply):
         _remember(state.payloads, key, detail)
-    if event.reply and event.timeout:
+    # A program's publish to a stream is a request too, to which a subscriber may reply.
+    if event.reply and (event.timeout or event.client.partition("+")[0] in state.programs):
         _remember(state.requests, event.reply, event.subject)
     return Step(event.client, "sent", label, detail, subject=state.requests.get(event.subject, event.subject))
 
@@ -255,6 +258,11 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
     client, subject = str(data.get("client", "")), str(data.get("subject", ""))
     if kind == "ack sent":
         return [_ack_step(state, client, data["verb"], state.deliveries.get(data["reply"], ""))]
+    if kind == "reply ignored":
+        message = state.deliveries.get(data["reply"], "a delivery")
+        detail = preview_payload(str(data["payload"]).encode(), int(data["size"]))
+        subject = state.stored_subjects.get(message, "")
+        return [Step(client, "sent", f"ignored reply to {message}", detail, "retry", subject)]
     if kind == "wait skipped":
         message = _message_name(str(data["stream"]), int(data["seq"]))
         return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
