@@ -8,6 +8,7 @@ import the rest of natslab when they are first used.
 from __future__ import annotations
 
 import asyncio
+import itertools
 import json
 import threading
 from collections.abc import Callable
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _NOTES_HEADER = "X-Natslab-Notes"  # of a download: percent-encoded text about the files that it lacks
+_MAX_LIST_SIZE = 2500  # bytes of names in that header; nginx allows 4 KB for all headers by default
 _folder_lock = threading.Lock()  # two tabs may send requests at once
 
 
@@ -81,11 +83,16 @@ class WorkHandler(APIHandler):
 def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:
     """Return the folder's zip file, and sentences about what it lacks, such as notebooks in `root`."""
     from natslab.learning.restoring import list_files
-    from natslab.learning.work_archive import pack_work
+    from natslab.learning.work_archive import describe_upload_limit, pack_work
+    from natslab.learning.work_files import INDEX, list_work_outside
 
-    omitted = [f"{path.name} (outside {folder.name})" for path in root.glob("*.ipynb") if root != folder]
+    omitted = list_work_outside(folder, root)
     content = pack_work(folder, omitted)
-    return content, list_files("Not included", omitted)
+    sizes = itertools.accumulate(len(quote(f"{entry}, ", errors="replace")) for entry in omitted)
+    shown = omitted[: sum(size <= _MAX_LIST_SIZE for size in sizes)]
+    if rest := len(omitted) - len(shown):
+        shown.append(f"{rest:,} more (see {INDEX} in the zip file)")
+    return content, [*list_files("Not included", shown), *describe_upload_limit(len(content))]
 
 
 def _restore(content: bytes, label: str, folder: Path) -> dict[str, Any]:

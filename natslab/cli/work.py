@@ -25,17 +25,27 @@ def work() -> None:
 @click.argument("file", type=click.Path(path_type=Path, dir_okay=False))
 @_folder_option
 def save(file: Path, folder: Path | None) -> None:
-    """Write your work to a zip file, as "Download my work" does. An earlier FILE is replaced."""
-    from natslab._util.files import write_atomic
+    """Write your work to a zip file, as "Download my work" does. An existing FILE is kept as mine-1-FILE."""
+    from natslab._util.files import rewriting
     from natslab.errors import CommandError
-    from natslab.learning.restoring import list_files
-    from natslab.learning.work_archive import pack_work
+    from natslab.learning.lessons import backup_path
+    from natslab.learning.work_archive import describe_upload_limit, pack_work
 
     if file.suffix.lower() != ".zip":
         raise CommandError(f"{file} does not end in .zip.", "For example, run: natslab work save my-work.zip")
+    if not os.path.isdir(file.parent):
+        raise CommandError(f"There is no folder {file.parent}.", "Create it, or choose another one.")
     omitted: list[str] = []
-    write_atomic(file, pack_work(_choose_folder(folder), omitted))
-    for line in [f"Saved your work as {file}.", *list_files("Not included", omitted)]:
+    content = pack_work(_choose_folder(folder), omitted)
+    lines = [f"Saved your work as {file}."]
+    with rewriting(file, follow_link=False) as out:
+        out.write(content)
+        out.flush()  # a full disk must leave the earlier file in its place
+        if file.is_file() or file.is_symlink():
+            lines.append(f"The earlier file was kept as {file.rename(backup_path(file))}.")
+    if omitted:
+        lines += ["Not included:", *(f"  {entry}" for entry in omitted)]
+    for line in [*lines, *describe_upload_limit(len(content))]:
         click.echo(escape_line(line))
 
 

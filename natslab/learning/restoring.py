@@ -12,12 +12,10 @@ from dataclasses import dataclass, field
 from pathlib import Path, PurePosixPath
 
 from natslab._util.files import Batch, LimitError, read_bytes, writing_together
-from natslab._util.text import pluralize
+from natslab._util.text import command, pluralize
 from natslab.errors import CommandError
 from natslab.learning import course, lessons, notebook_file, outline, progress
 from natslab.learning.work_archive import WorkFile
-
-_MAX_LISTED = 5  # file names in one sentence
 
 
 @dataclass
@@ -46,10 +44,8 @@ class Restoration:
 
 
 def list_files(heading: str, names: list[str]) -> list[str]:
-    """Return a list with the one sentence "HEADING: a, b and 7 more."; an empty list without names."""
-    rest = f" and {len(names) - _MAX_LISTED:,} more" if len(names) > _MAX_LISTED else ""
-    shown = ", ".join(name if len(name) <= 120 else f"…{name[-119:]}" for name in names[:_MAX_LISTED])
-    return [f"{heading}: {shown}{rest}."] if names else []
+    """Return a list with the one sentence "HEADING: a, b, c."; an empty list without names."""
+    return [f"{heading}: {', '.join(names)}."] if names else []
 
 
 def restore_work(files: Mapping[str, WorkFile], folder: Path, omitted: list[str]) -> Restoration:
@@ -71,12 +67,14 @@ def restore_work(files: Mapping[str, WorkFile], folder: Path, omitted: list[str]
         folder.mkdir(parents=True, exist_ok=True)
         with writing_together() as batch:
             for name, file in files.items():
-                if name == progress.FILE or _is_decided_here(folder, name, has_course):
+                if name == progress.FILE:
                     continue
                 if obstacle := _find_obstacle(folder, name):
                     result.omitted.append(f"{name} ({obstacle})")
-                else:
+                elif not _is_decided_here(folder, name, has_course):
                     _stage_file(batch, folder, name, file, reserved, result)
+                elif not (folder / name).exists() or read_bytes(folder / name) != file.content:
+                    result.omitted.append(f"{name} (this folder keeps its own course)")
             if progress.FILE in files:  # last, because a running lesson may append to it
                 _stage_progress(batch, folder, files[progress.FILE].content, reserved, result)
     except (OSError, LimitError) as e:
@@ -91,10 +89,21 @@ def restore_work(files: Mapping[str, WorkFile], folder: Path, omitted: list[str]
                 os.utime(folder / name, (time.time(), min(modified, time.time())))
     if not has_course or any(name.startswith(f"{course.ADDED_FOLDER}/") for name in result.written):
         try:
-            lessons.lay_out(lessons.shipped(), folder, result.problems)
+            _add_course(folder, result.problems)
         except CommandError as e:
             result.problems.append(f"{e.what} {e.hint}")
     return result
+
+
+def _add_course(folder: Path, problems: list[str]) -> None:
+    """Copy the missing lessons into `folder`. Raises CommandError, also if that would follow a link."""
+    for name in (outline.FILE, lessons.MANIFEST, *lessons.catalogue(folder)):
+        if os.path.islink(folder / name):
+            raise CommandError(
+                f"The other lessons were not copied, because {name} is a link.",
+                f"Remove the link, and run: {command('natslab lessons', folder)}",
+            )
+    lessons.lay_out(lessons.shipped(), folder, problems)
 
 
 def _is_decided_here(folder: Path, name: str, has_course: bool) -> bool:

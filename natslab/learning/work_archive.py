@@ -1,6 +1,6 @@
-"""The zip file of "Download my work": which files it contains, writing it, and reading it (docs/formats.md).
+"""The zip file of "Download my work": writing it, and reading it (docs/formats.md).
 
-`restoring` merges such a file into a folder.
+`work_files` selects its content, and `restoring` merges such a file into a folder.
 """
 
 from __future__ import annotations
@@ -14,36 +14,27 @@ import time
 import unicodedata
 import zipfile
 import zlib
-from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path, PurePosixPath
 
 import msgspec
 
 from natslab._util.files import MB, LimitError, decode_text, load_json, read_bytes, read_stream
-from natslab._util.xdg import xdg_home
 from natslab.errors import CommandError
-from natslab.learning import course, lessons, outline, progress
+from natslab.learning import lessons, progress
+from natslab.learning.work_files import COURSE_MARKERS, INDEX, explain_excluded_name, find_files, is_generated
 
-INDEX = "natslab-work.json"  # not hidden, so that it is included when someone compresses the files again
 FORMAT = 1
 MAX_SIZE = 100 * MB  # of all files, unpacked
 MAX_FILES = 5000
 MAX_ZIP_SIZE = MAX_SIZE + 10 * MB  # with the zip format's own headers
 
 _TOP_FOLDER = "natslab-work"
-#: Other hidden files are settings, credentials or caches, above all if the lessons are in a home folder.
-_HIDDEN_WORK = {course.ADDED_FOLDER, ".github", ".gitignore", ".dockerignore", ".helmignore"}
-_CLUTTER = {"__pycache__", "node_modules", "__MACOSX", "Thumbs.db", "desktop.ini"}
-_CACHE_MARKERS = ("CACHEDIR.TAG", "pyvenv.cfg", "conda-meta")
-_COURSE_MARKERS = (outline.FILE, lessons.MANIFEST, progress.FILE)
-_STORE_MARKER = ".natslab.lock"
-_KEY_SUFFIXES = (".creds", ".nk", ".key")
+_MAX_UPLOAD = 64 * MB  # in one request, on mybinder.org
 #: The content of an nkey file, or of a PEM or creds file with a key. Code that contains a key is still work.
 _KEY_FILE = re.compile(
     rb"\s*(S[A-Z][A-Z2-7]{56}\s*\Z|(?=-----BEGIN ).*-----BEGIN [A-Z ]*(PRIVATE KEY|NKEY SEED)-)", re.DOTALL
 )
-_UNPORTABLE = re.compile(r"[\\\x00-\x1f\ud800-\udfff]")
 _ENCRYPTED, _UTF8_NAMES = 0x1, 0x800  # flags of a zip entry
 _NAME_OFFSET = 30  # of the first entry's name in a zip file
 _PICK_HINT = 'Choose the zip file from "Download my work". If it was unpacked, compress its folder again.'
@@ -68,15 +59,15 @@ class _Entry(msgspec.Struct):
 def pack_work(folder: Path, omitted: list[str]) -> bytes:
     """Return a zip file with the learner's work in a folder of lessons. Raises CommandError.
 
-    Unchanged lessons, earlier downloads, caches and most hidden files are left out silently. Any other file
-    that is left out is added to `omitted` as "NAME (reason)". Beyond a limit, the largest are left out.
+    Unchanged lessons and generated files are not work. Anything else that is left out is added to `omitted`
+    as "NAME (reason)", and the archive's index has that list too. Beyond a limit, the largest are left out.
     """
-    if not any(os.path.isfile(folder / name) for name in _COURSE_MARKERS):
+    if not any(os.path.isfile(folder / name) for name in COURSE_MARKERS):
         raise CommandError(
             f"{folder} is not a learner's folder of lessons.", "Specify the folder that has course.natslab."
         )
     candidates = sorted(
-        _find_files(folder, omitted),
+        find_files(folder, omitted),
         key=lambda item: (item[0] != progress.FILE, not item[0].endswith(".ipynb"), item[1].st_size, item[0]),
     )
     entries: dict[str, _Entry] = {}
@@ -95,13 +86,27 @@ def pack_work(folder: Path, omitted: list[str]) -> bytes:
             else:
                 if _KEY_FILE.match(content):
                     omitted.append(f"{name} (credentials)")
-                elif not lessons.is_untouched(folder, name, content) and not _is_download(name, content):
+                elif _is_download(name, content):
+                    omitted.append(f"{name} (an earlier download)")
+                elif not lessons.is_untouched(folder, name, content):
                     remaining -= len(content)
                     entries[name] = _Entry(status.st_mtime, bool(status.st_mode & stat.S_IXUSR))
                     _add_entry(archive, name, content, entries[name])
-        index = msgspec.json.encode({"format": FORMAT, "files": entries})
+        omitted.sort(key=lambda entry: entry.startswith("."))  # a home folder has dozens of hidden files
+        listed = [entry.encode(errors="replace").decode() for entry in omitted[:MAX_FILES]]
+        index = msgspec.json.encode({"format": FORMAT, "omitted": listed, "files": entries})
         _add_entry(archive, INDEX, msgspec.json.format(index, indent=1), _Entry(time.time()))
     return buffer.getvalue()
+
+
+def describe_upload_limit(size: int) -> list[str]:
+    """Return a note if an archive of `size` bytes is too large for "Restore my work" on Binder; else []."""
+    if size <= _MAX_UPLOAD:
+        return []
+    return [
+        f'On mybinder.org, "Restore my work" accepts only {_MAX_UPLOAD // MB} MB. To restore this file '
+        "there, upload it in the file browser and, in a terminal, run: natslab work restore FILE"
+    ]
 
 
 def _add_entry(archive: zipfile.ZipFile, name: str, content: bytes, entry: _Entry) -> None:
@@ -118,56 +123,6 @@ def _is_download(name: str, content: bytes) -> bool:
     return name.lower().endswith(".zip") and content.startswith(f"{_TOP_FOLDER}/".encode(), _NAME_OFFSET)
 
 
-def _is_work(name: str) -> bool:
-    """Return whether a relative path may be part of an archive: not hidden, a cache, or derived."""
-    return name not in (INDEX, outline.FILE) and not any(
-        part in _CLUTTER or (part.startswith(".") and part not in _HIDDEN_WORK) for part in name.split("/")
-    )
-
-
-def _find_files(folder: Path, omitted: list[str]) -> Iterator[tuple[str, os.stat_result]]:
-    """Yield the relative path and status of each regular file that may be work; list others in `omitted`."""
-    private_folders = {(xdg_home(kind) / "natslab").resolve() for kind in ("DATA", "CACHE")}
-    # natslab writes credentials so that only their owner can read them. Under a strict umask all files are.
-    markers = [folder / name for name in _COURSE_MARKERS]
-    others_can_read = any(os.path.isfile(path) and path.stat().st_mode & 0o044 for path in markers)
-    pending = [folder]
-    while pending:
-        parent = pending.pop()
-        try:
-            children = sorted(parent.iterdir())
-        except OSError as e:
-            omitted.append(f"{parent.relative_to(folder)} ({e.strerror})")
-            continue
-        for path in children:
-            name = path.relative_to(folder).as_posix()
-            if not _is_work(name):
-                continue
-            try:
-                status = path.lstat()
-            except OSError as e:
-                omitted.append(f"{name} ({e.strerror})")
-                continue
-            if _UNPORTABLE.search(name):
-                omitted.append(f"{name!a} (a name that zip files cannot store)")
-            elif stat.S_ISLNK(status.st_mode):
-                omitted.append(f"{name} (a link)")
-            elif stat.S_ISDIR(status.st_mode):
-                is_cache = any(os.path.exists(path / marker) for marker in _CACHE_MARKERS)
-                if os.path.exists(path / _STORE_MARKER):
-                    omitted.append(f"{name} (a lab's store)")
-                elif not is_cache and path.resolve() not in private_folders:
-                    pending.append(path)
-            elif stat.S_ISREG(status.st_mode):
-                is_private = others_can_read and not status.st_mode & 0o044
-                if name.endswith(_KEY_SUFFIXES):
-                    omitted.append(f"{name} (credentials)")
-                elif is_private and not name.endswith((".ipynb", progress.FILE)):
-                    omitted.append(f"{name} (only you may read it)")
-                else:
-                    yield name, status
-
-
 def read_work(path: Path, omitted: list[str]) -> dict[str, WorkFile]:
     """Return the files of the archive at `path`, as `unpack_work` does. Raises CommandError."""
     try:
@@ -182,9 +137,9 @@ def read_work(path: Path, omitted: list[str]) -> dict[str, WorkFile]:
 def unpack_work(content: bytes, label: str, omitted: list[str]) -> dict[str, WorkFile]:
     """Return an archive's files by their path relative to the lessons' folder. Nothing is written.
 
-    The archive may have been unpacked and compressed again. Links, and files outside the folder that has the
-    index, are added to `omitted`. Raises CommandError, which calls the archive `label`, if it is damaged,
-    beyond a limit, not from natslab, or has a path that leads outside the folder.
+    The archive may have been unpacked and compressed again. Files that cannot be restored, such as links, are
+    added to `omitted`. Raises CommandError, which calls the archive `label`, if it is damaged, beyond a
+    limit, not from natslab, or has a path that leads outside the folder.
     """
     # Counted first, because ZipFile takes seconds to list a million entries. macOS adds one for each file.
     if len(content) > MAX_ZIP_SIZE or content.count(b"PK\x01\x02") > 20 * MAX_FILES:
@@ -214,15 +169,16 @@ def _read_files(archive: zipfile.ZipFile, label: str, omitted: list[str]) -> dic
     original_names = {unicodedata.normalize("NFC", name): name for name in entries}
     chosen: dict[str, zipfile.ZipInfo] = {}
     for path, info in members.items():
+        name = str(path.relative_to(top) if path.is_relative_to(top) else path)
+        if path == indexes[0] or is_generated(name):
+            continue
         if not path.is_relative_to(top):
-            if _is_work(str(path)):
-                omitted.append(f"{path} (outside the folder {top})")
-        elif _is_work(name := str(path.relative_to(top))):
-            if stat.S_ISLNK(info.external_attr >> 16):
-                omitted.append(f"{name} (a link)")
-            else:
-                composed = unicodedata.normalize("NFC", name)
-                chosen[name if name in entries else original_names.get(composed, name)] = info
+            omitted.append(f"{path} (outside the folder {top})")
+        elif reason := "a link" if stat.S_ISLNK(info.external_attr >> 16) else explain_excluded_name(name):
+            omitted.append(f"{name} ({reason})")
+        else:
+            composed = unicodedata.normalize("NFC", name)
+            chosen[name if name in entries else original_names.get(composed, name)] = info
     if len(chosen) > MAX_FILES or sum(info.file_size for info in chosen.values()) > MAX_SIZE:
         raise _too_large(label)
     if any(str(parent) in chosen for name in chosen for parent in PurePosixPath(name).parents):

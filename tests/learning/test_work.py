@@ -8,10 +8,12 @@ import stat
 import unicodedata
 import zipfile
 from pathlib import Path
+from urllib.parse import quote
 
 import pytest
 from click.testing import CliRunner
 
+from natslab import server_extension
 from natslab.auth import keys
 from natslab.classroom.remote import parse_servers
 from natslab.classroom.server_config import server_files
@@ -117,7 +119,7 @@ def test_existing_work_is_kept_and_progress_is_merged_once(old, fresh):
     assert result.backups == [f"mine-1-{FIRST}", "mine-2-run.sh"]
     assert [after[name] for name in result.backups] == [before[FIRST], before["run.sh"]]
     assert after["mine-1-run.sh"] == b"earlier" and b"my notes" in after[FIRST]
-    assert after[course.FILE] == before[course.FILE]
+    assert after[course.FILE] == before[course.FILE] and course.FILE in result.omitted[0]
     ran = [set(notebook_file.cells_run(notebook_file.parse(after[name]))) for name in (FIRST, SECOND)]
     assert ran == [{"00-a", "00-b"}, {"01-a", "01-b"}]
     assert [record.t for record in progress.read_records(fresh)] == [10, 20, 30]
@@ -172,8 +174,8 @@ def test_credentials_caches_and_links_stay_behind(old, monkeypatch):
     expected = set(unpack_work(pack_work(old, []), "", []))
     assert expected == {FIRST, progress.FILE, course.FILE, "lesson-60/café.py", "run.sh"}
     monkeypatch.setenv("XDG_DATA_HOME", str(old / "data"))
-    silent = ["data/natslab/classes/a.json", ".ssh/id", ".env", "a/__pycache__/b.pyc", "env/pyvenv.cfg"]
-    write(old, dict.fromkeys([*silent, "store/.natslab.lock", "store/n1/a", "a.creds", "private.conf"], "x"))
+    others = ["data/natslab/classes/a.json", ".ssh/id", ".env", "a/__pycache__/b.pyc", "env/pyvenv.cfg"]
+    write(old, dict.fromkeys([*others, "store/.natslab.lock", "store/n1/a", "a.creds", "private.conf"], "x"))
     (old / outline.FILE).chmod(0o644)
     (old / "private.conf").chmod(0o600)
     (old / "link").symlink_to(old / ".env")
@@ -181,7 +183,63 @@ def test_credentials_caches_and_links_stay_behind(old, monkeypatch):
     (old / "earlier.zip").write_bytes(pack_work(old, []))
     omitted = []
     assert set(unpack_work(pack_work(old, omitted), "", [])) == expected
-    assert [entry.split()[0] for entry in omitted] == ["a.creds", "link", "private.conf", "store"]
+    assert [entry.split()[0] for entry in omitted] == [
+        "a.creds", "link", "pipe", "private.conf", "store", "env/pyvenv.cfg", "data/natslab", "earlier.zip",
+        ".env", ".ssh",
+    ]  # fmt: skip
+
+
+def test_every_file_is_saved_or_reported_whatever_its_name(old):
+    parts = ["a", "bin", ".git", "node_modules", "__pycache__", "__MACOSX", ".ipynb_checkpoints", "Thumbs.db"]
+    leaves = ["mine.py", "notes.md", ".env", "pyvenv.cfg", "CACHEDIR.TAG", "conda-meta", INDEX]
+    rng = random.Random(1)
+    names = {"/".join([f"p{i % 40}", *rng.sample(parts, i % 3), rng.choice(leaves)]) for i in range(150)}
+    write(old, dict.fromkeys([*names, INDEX], "mine"))
+    saved = unpack_work(pack_work(old, omitted := []), "", [])
+    reported = [entry.split()[0] for entry in omitted]
+    for name in [*names, INDEX]:
+        assert (name in saved) != any(map(Path(name).is_relative_to, reported)), name
+
+
+def test_project_is_saved_without_the_environment_in_its_folder(old):
+    names = ["worker.py", "pyvenv.cfg", "CACHEDIR.TAG", "lib/python3.11/site-packages/nats.py"]
+    write(old / "queue", dict.fromkeys(names, "x"))
+    assert [name for name in unpack_work(pack_work(old, []), "", []) if "queue" in name] == [
+        "queue/worker.py"
+    ]
+
+
+def test_browser_notes_fit_a_header_and_the_index_has_the_rest(old, tmp_path, monkeypatch):
+    write(old, {f"{'é' * 50}{number}.creds": "x" for number in range(40)})
+    write(tmp_path, {"beside.py": "x", "README.md": "x"})
+    os.utime(tmp_path / "README.md", (0, 0))
+    monkeypatch.setattr(work_archive, "_MAX_UPLOAD", 10)
+    content, (files, upload) = server_extension._download(old, tmp_path)
+    assert len(quote(files + upload)) < 3200 and "beside.py" in files and INDEX in files
+    with zipfile.ZipFile(io.BytesIO(content)) as archive:
+        assert len(json.loads(archive.read(f"natslab-work/{INDEX}"))["omitted"]) == 41
+
+
+def test_save_keeps_earlier_files_and_names_a_missing_folder(old, fresh, tmp_path):
+    def save(name, folder):
+        return CliRunner().invoke(main, ["work", "save", str(tmp_path / name), "--folder", str(folder)])
+
+    write(tmp_path, {"target": "mine"})
+    (tmp_path / "a.zip").symlink_to("target")
+    save("a.zip", old)
+    assert "mine-2-a.zip" in save("a.zip", fresh).output
+    assert FIRST in work_archive.read_work(tmp_path / "mine-2-a.zip", [])
+    assert (tmp_path / "target").read_text() == "mine"
+    missing = save("absent/a.zip", old)
+    assert missing.exit_code == 1 and "absent" in missing.output and "disk" not in missing.output
+
+
+@pytest.mark.parametrize("name", [outline.FILE, lessons.MANIFEST, SECOND])
+def test_course_is_not_copied_through_a_link(old, tmp_path, name):
+    (new := tmp_path / "new").mkdir()
+    (new / name).symlink_to(tmp_path / "elsewhere")
+    assert name in restore(pack_work(old, []), new).problems[0]
+    assert (new / FIRST).exists() and not (tmp_path / "elsewhere").exists()
 
 
 def test_keys_stay_behind_under_any_name_and_permissions(old):
@@ -303,7 +361,7 @@ def test_links_are_neither_created_nor_followed(fresh, tmp_path):
     result = restore(
         zipped({**MARKER, **files, progress.FILE: SAMPLE.with_name("progress-1.jsonl").read_bytes()}), fresh
     )
-    assert result.written == ["good"] and len(result.omitted) == 4
+    assert result.written == ["good"] and len(result.omitted) == 5
     assert contents(outside) == {"file": b"kept"} and not os.path.lexists(fresh / "link")
 
 
