@@ -19,6 +19,7 @@ from natslab.clients.connection import BaseClient
 from natslab.clients.header_block import parse_header_lines
 from natslab.clients.in_flight import untraced
 from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.server_features import is_older, require_release
 from natslab.errors import ClientError, Timeout
 
 MAX_SUBJECTS = 1000  # per multi_last request; the server allows 1024
@@ -61,6 +62,7 @@ class StreamReader:
         self.stream = str(config["name"])
         # mirror_direct lets a mirror answer for its origin, not under its own name.
         self.direct = bool(config.get("allow_direct"))
+        self._can_batch = self.direct and not is_older(api.local_version, "2.11")
         self._one_per_subject = (
             config.get("max_msgs_per_subject") == 1
         )  # every message is the last of its subject
@@ -90,15 +92,17 @@ class StreamReader:
         `first` is the starting point in the server's terms: {"seq": 7} or {"start_time": "…"}.
         """
         start = first or {"seq": 1}
+        if "start_time" in start:
+            require_release(self.api.local_version, "2.11", "Reading from a start time without a consumer")
         while True:
-            if self.direct:
+            if self._can_batch:
                 page = await self._get_batch({**start, "next_by_subj": subject, "batch": batch})
             else:
                 single = await self._get_by_api({**start, "next_by_subj": subject})
                 page = [single] if single is not None else []
             for message in page:
                 yield message
-            if not page or (self.direct and not page[-1].pending):
+            if not page or (self._can_batch and not page[-1].pending):
                 return
             start = {"seq": page[-1].seq + 1}
 
@@ -109,15 +113,15 @@ class StreamReader:
     async def last_per_subject(self, pattern: str, up_to: int = 0) -> list[StoredMessage]:
         """Return the last message of each subject that matches `pattern`, sorted by subject.
 
-        With direct get, a non-zero `up_to` ignores messages after that sequence number.
+        With batched direct get, a non-zero `up_to` ignores messages after that sequence number.
         """
         latest: dict[str, StoredMessage] = {}
-        if self.direct and self._one_per_subject and not up_to:
+        if self._can_batch and self._one_per_subject and not up_to:
             async for message in self.iter_messages(pattern, _MAX_BATCH):
                 latest[message.subject] = message
             return sorted(latest.values(), key=lambda message: message.subject)
         names = sorted(await self.count_subjects(pattern))
-        if not self.direct:
+        if not self._can_batch:
             groups = [names[i : i + _CONCURRENT_GETS] for i in range(0, len(names), _CONCURRENT_GETS)]
             lasts = [message for group in groups for message in await asyncio.gather(*map(self.last, group))]
             return [message for message in lasts if message is not None]

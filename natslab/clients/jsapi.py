@@ -17,8 +17,10 @@ import nats.errors
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
+from natslab._util import notices
 from natslab._util.files import load_json
 from natslab._util.text import available_hint, closest, command, format_size, join_names
+from natslab.clients import server_features
 from natslab.clients.in_flight import untraced
 from natslab.clients.jserrors import explain, parse_api_subject
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
@@ -106,7 +108,8 @@ class Api:
         capped, and extra requests estimate the size of a list of subjects or deleted messages.
 
         Raises JetStreamError if the server refuses, NoResponders if JetStream is not available, Timeout, and
-        ClientError if the reply would be too large for that leafnode connection.
+        ClientError if the reply would be too large for that leafnode connection, or if the server is too old
+        for the request. Fields that an older server drops become warnings of the running command.
         """
         if body and self._is_remote:
             if any(c in body.get("subjects_filter", "") for c in "*>"):
@@ -118,7 +121,20 @@ class Api:
             if subject.startswith("STREAM.SNAPSHOT."):
                 chunk_size = min(body.get("chunk_size") or _SNAPSHOT_CHUNK, self.client.max_payload // 2)
                 body = body | {"chunk_size": chunk_size}
-        return await self._call(subject, body, timeout)
+        if not self.client._server_info.get("cluster"):  # in a cluster, a newer server may reply
+            server_features.require_request(self.local_version, subject)
+        try:
+            reply = await self._call(subject, body, timeout)
+        except (Timeout, NoResponders):
+            server_features.require_request(self.local_version, subject)
+            raise
+        warn_of_dropped_fields(subject, body or {}, reply)
+        return reply
+
+    @property
+    def local_version(self) -> str:
+        """The version of the connected server, or "" if this API is served behind a leafnode connection."""
+        return "" if self._is_remote else str(self.client._server_info.get("version", ""))
 
     @property
     def _is_remote(self) -> bool:
@@ -262,6 +278,12 @@ class Api:
                 return entries
 
 
+def warn_of_dropped_fields(subject: str, body: dict[str, Any], reply: dict[str, Any]) -> None:
+    """Add a warning to the running command for each field of a request that the server did not store."""
+    for warning in server_features.describe_dropped_fields(subject, body, reply):
+        notices.warn(warning)
+
+
 def is_behind_leafnode(client: Client, prefix: str) -> bool:
     """Return whether the JetStream API under `prefix` answers over a leafnode connection.
 
@@ -343,7 +365,9 @@ def make_api_error(subject: str, body: dict[str, Any], error: dict[str, Any]) ->
     """
     code, status = int(error.get("err_code", 0)), int(error.get("code", 0))
     description = str(error.get("description", "no reason given"))
-    problem, hint = explain(code, subject, body, description)
+    problem, hint = server_features.explain_unknown_field(description) or explain(
+        code, subject, body, description
+    )
     return JetStreamError(problem, hint, code, status, description, subject, body)
 
 

@@ -11,6 +11,7 @@ from natslab.clients.direct_get import StoredMessage, StreamReader
 from natslab.clients.headers import header_size
 from natslab.clients.js_publish import store
 from natslab.clients.jsapi import PREFIX, Api, JetStreamError
+from natslab.clients.server_features import require_release
 from natslab.errors import ClientError, CommandError
 
 STREAM_PREFIX = "KV_"
@@ -58,11 +59,11 @@ class Entry:
 def parse_operation(headers: dict[str, str]) -> str:
     """Return the operation (PUT, DEL, PURGE or EXPIRED) of a bucket's message with these headers.
 
-    It is the KV-Operation header if there is one, else follows from Nats-Marker-Reason; PUT without either.
+    It follows from KV-Operation, or else from Nats-Marker-Reason. As in other clients, a message with an
+    unknown operation, or with neither header, is a PUT.
     """
-    explicit = headers.get(OPERATION_HEADER, "")
-    if explicit:
-        return explicit.upper()
+    if explicit := headers.get(OPERATION_HEADER, ""):
+        return explicit if explicit in (DEL, PURGE) else PUT
     return {"": PUT, "MaxAge": EXPIRED, "Remove": DEL}.get(headers.get(MARKER_HEADER, ""), PURGE)
 
 
@@ -219,7 +220,7 @@ class KeyValue:
         The value expires after `ttl` seconds; 0 means never. A deleted, purged or expired key counts as
         having no value.
         """
-        ttl_header = {"Nats-TTL": _format_ttl(ttl)} if ttl else {}
+        ttl_header = self._make_ttl_header(ttl)
         expected = 0
         while True:
             try:
@@ -272,12 +273,19 @@ class KeyValue:
         """Write a delete marker for a key, keeping its older revisions; return the marker's revision."""
         return await self._write(key, b"", {OPERATION_HEADER: DEL})
 
+    def _make_ttl_header(self, ttl: float) -> dict[str, str]:
+        """Return the header for `ttl` seconds; {} for 0. Raises ClientError if the server would ignore it."""
+        if not ttl:
+            return {}
+        require_release(self.api.local_version, "2.11", "A per-key TTL")
+        return {"Nats-TTL": _format_ttl(ttl)}
+
     async def purge(self, key: str, ttl: float = 0.0) -> int:
         """Replace all revisions of a key with a purge marker, and return the marker's revision.
 
         The marker expires after `ttl` seconds; 0 means never.
         """
-        ttl_header = {"Nats-TTL": _format_ttl(ttl)} if ttl else {}
+        ttl_header = self._make_ttl_header(ttl)
         try:
             return await self._write(key, b"", {OPERATION_HEADER: PURGE, "Nats-Rollup": "sub", **ttl_header})
         except JetStreamError as e:

@@ -525,3 +525,11 @@ def test_explain_shows_cas_schedule_and_batch_headers() -> None:
         in parse("pub a x --schedule-every 2s --schedule-dest b --explain").run().bytes
     )
     assert "Nats-Batch-Commit: 1" in parse("pub a x --atomic --explain").run().bytes
+
+
+@pytest.mark.parametrize("operation", ["SET", "PUT", "del", "EXPIRED"])
+def test_unknown_operation_is_a_value(go, operation):
+    go("kv add {S}")
+    go("pub '$KV.{S}.tea' 5 -J -H KV-Operation:" + operation)
+    assert go("kv get {S} tea").entry.value == b"5"
+    assert go("server check kv --bucket {S} --key tea").exit_status == 0

@@ -14,6 +14,7 @@ import click
 from natslab._util.text import quoted
 from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api
+from natslab.clients.server_features import require_release
 from natslab.commands.bench.flags import BATCH, NATS_PY, PURGE
 from natslab.commands.bench.groups import BENCH_JS, JS_GET
 from natslab.commands.bench.results import Measured
@@ -223,6 +224,8 @@ async def _run_direct_get_bench(context: Context, run: str, flags: dict[str, Any
     async with context.jetstream(named=False) as api:
         counter = StreamCounter(api, stream)
         await counter.begin(hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
+        if run == "js-get-batch":
+            require_release(api.local_version, "2.11", "A batched direct get")
         if not counter.config.get("allow_direct"):
             raise ClientError(
                 f"The stream {stream} does not allow direct gets.",

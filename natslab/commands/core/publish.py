@@ -21,6 +21,7 @@ from natslab.clients.js_publish import (
     store,
     store_batch,
 )
+from natslab.clients.server_features import require_release
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
@@ -187,6 +188,9 @@ async def publish(
             f"Send at most {_MAX_BATCH:,} messages, or omit --atomic.",
         )
     async with context.client() as client:
+        if (atomic or planned) and not dry_run:  # an older server would store ordinary messages
+            feature = "An atomic batch" if atomic else "A message schedule"
+            require_release(context.make_api(client).local_version, "2.12", feature)
         before = client.last_error
         if dry_run:
             target, payload, headers = next(outgoing.messages(1))

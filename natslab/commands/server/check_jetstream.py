@@ -7,9 +7,9 @@ import time
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from natslab.clients.direct_get import parse_time
+from natslab.clients.direct_get import StreamReader, parse_time
 from natslab.clients.jsapi import Api, JetStreamError
-from natslab.clients.keyvalue import KeyValue, check_bucket, check_key
+from natslab.clients.keyvalue import PUT, KeyValue, check_bucket, check_key, parse_operation
 from natslab.commands.common.consumer_lookup import fetch_consumer_info as consumer_info
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, NUMBER, Number, flag, parse_seconds, switch
@@ -50,9 +50,13 @@ _NO_MESSAGE = 10037
 @flag(
     "--subjects-warn",
     type=_THRESHOLD,
-    help="warn at this many subjects; treated as a minimum if --subjects-critical is lower",
+    help="warn at this many subjects or fewer; with a higher --subjects-critical, at this many or more",
 )
-@flag("--subjects-critical", type=_THRESHOLD, help="like --subjects-warn, but report critical")
+@flag(
+    "--subjects-critical",
+    type=_THRESHOLD,
+    help="report critical at this many subjects or more; a minimum unless it exceeds --subjects-warn",
+)
 async def check_stream(context: Context, stream: str, **flags: Any) -> Check:
     """Check a stream's replicas, message and subject counts, and mirror or source lag.
 
@@ -549,11 +553,5 @@ async def check_kv(
 
 async def _has_value(api: Api, bucket: str, key: str) -> bool:
     """Fetch the key's last message; return whether it exists and is no delete, purge or expiry marker."""
-    try:
-        response = await api.call(f"STREAM.MSG.GET.KV_{bucket}", {"last_by_subj": f"$KV.{bucket}.{key}"})
-    except JetStreamError as e:
-        if e.code != _NO_MESSAGE:
-            raise
-        return False
-    headers = base64.b64decode(response["message"].get("hdrs") or "")
-    return b"KV-Operation:" not in headers and b"Nats-Marker-Reason:" not in headers
+    message = await StreamReader(api, {"name": f"KV_{bucket}"}).last(f"$KV.{bucket}.{key}")
+    return message is not None and parse_operation(message.headers) == PUT

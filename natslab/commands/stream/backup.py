@@ -29,7 +29,7 @@ from natslab._util.files import (
 )
 from natslab._util.text import format_size, quoted
 from natslab.clients.client import untraced
-from natslab.clients.jsapi import Api, JetStreamError, make_api_error
+from natslab.clients.jsapi import Api, JetStreamError, make_api_error, warn_of_dropped_fields
 from natslab.clients.jserrors import explain
 from natslab.commands.common.config_schema import STREAM as FIELDS
 from natslab.commands.common.config_schema import read_config_file
@@ -288,6 +288,7 @@ async def restore_stream(
         e.args = (e.what, e.hint)
         raise
     result = StreamInfo(response if "config" in response else await api.call(f"STREAM.INFO.{name}"))
+    warn_of_dropped_fields(f"STREAM.RESTORE.{name}", config, result.facts)
     result.heading = f"Stream {name} was restored from {file}"
     missing = int(meta["state"].get("messages", 0)) - result.state.messages
     if missing > 0:
