@@ -58,7 +58,8 @@ def test_omitted_fields_have_the_defaults_of_nack(go: Bench) -> None:
     assert go.api("STREAM.INFO.KV_{S}")["config"]["storage"] == "file"
     assert go.info("plain")["config"]["ack_policy"] == "none"
     assert go.info("acked")["config"]["ack_wait"] == 1
-    memory, no_acks, no_wait = result.notes
+    memory, no_acks, no_wait, no_age = result.notes
+    assert mentions(no_age, go.stream, "maxAge", "--control-loop")
     assert mentions(memory, go.stream, "memory")
     assert mentions(no_acks, "plain", "ackPolicy")
     assert mentions(no_wait, "acked", "1ns")
@@ -98,7 +99,6 @@ def test_prevent_update_keeps_the_existing_stream(go: Bench) -> None:
         (stream(maxMsgs=1), ["2", "max_msgs"]),
         (stream(maxBytes=50), ["50 B"]),
         (stream(maxMsgsPerSubject=2), ["max_msgs_per_subject"]),
-        (stream(retention="interest"), ["interest"]),
         (stream(firstSequence=2), ["firstSequence"]),
         (stream(consumerLimits={"maxAckPending": 5}), ["work", "consumerLimits"]),
         (stream(storage=None), ["storage", "memory"]),
@@ -121,7 +121,7 @@ def test_one_impossible_resource_changes_nothing(go: Bench, change: dict[str, An
     go("js apply", resources(stream(), consumer()))
     go.fill_with(3)
     before = stored(go)
-    error = refusal("js apply --force", go.fill(resources(stream("{S}X", subjects=["x{s}"]), change)))
+    error = refusal("js apply", go.fill(resources(stream("{S}X", subjects=["x{s}"]), change)))
     assert mentions(error, *facts)
     assert stored(go) == before
 
@@ -138,6 +138,75 @@ def test_bucket_history_and_interest_filters_keep_their_messages(go: Bench) -> N
     body = resources(consumer(filterSubject="{s}.b"), resource("KeyValue", bucket="{S}"))
     refused("js apply", CommandError, "KeyValue", "Consumer", body=go.fill(body))
     assert stored(go) == before
+
+
+INTEREST = stream(retention="interest")
+NARROW = {"filterSubject": "{s}.b"}
+COPY = resource("Stream", name="{S}X", sources=[{"name": "{S}"}])
+
+
+def count_messages(go: Bench, name: str = "{S}") -> int:
+    return go.api(f"STREAM.INFO.{name}")["state"]["messages"]
+
+
+def create_and_fill(go: Bench, documents: list[Any]) -> None:
+    go("js apply", resources(*documents))
+    go("pub {s}.a x -J --count 3")
+
+
+@pytest.mark.parametrize(
+    ("existing", "change"),
+    [
+        ([stream()], [stream(maxAge="1s")]),
+        ([stream()], [INTEREST]),
+        ([INTEREST, consumer()], [consumer(inactiveThreshold="50ms")]),
+        ([INTEREST, consumer(), consumer("b")], [consumer(**NARROW), consumer("b", **NARROW)]),
+        ([INTEREST, consumer(), consumer("b", **NARROW)], [consumer(**NARROW), consumer("b")]),
+        ([stream(), consumer()], [INTEREST, consumer(**NARROW)]),
+        ([stream(retention="workqueue")], [COPY]),
+    ],
+)
+def test_a_loss_is_shown_and_needs_force(go: Bench, existing: list[Any], change: list[Any]) -> None:
+    create_and_fill(go, existing)
+    before, body = stored(go), go.fill(resources(*change))
+    assert any("losses" in record for record in go("js apply --dry-run", body).json())
+    refused("js apply", CommandError, "--force", body=body)
+    assert stored(go) == before
+    go("js apply --force", body)
+    wait_until(lambda: count_messages(go) == 0)
+
+
+@pytest.mark.parametrize(
+    ("existing", "change"),
+    [
+        ([stream()], [stream(maxMsgs=3, maxAge="1h", maxMsgsPerSubject=3, allowMsgTtl=True), COPY]),
+        ([stream()], [stream(maxMsgs=1, discard="new")]),
+        ([stream(), consumer()], [INTEREST]),
+        ([INTEREST, consumer()], [consumer(filterSubject="{s}.a")]),
+        ([INTEREST, consumer()], [stream(), consumer(**NARROW)]),
+        ([INTEREST, consumer(), consumer("b")], [consumer(**NARROW)]),
+        ([INTEREST, consumer(inactiveThreshold="1h")], [consumer(inactiveThreshold="2h")]),
+    ],
+)
+def test_a_harmless_change_needs_no_force(go: Bench, existing: list[Any], change: list[Any]) -> None:
+    create_and_fill(go, existing)
+    assert "updated" in actions(go("js apply", resources(*change)))
+    assert count_messages(go) == 3
+
+
+def test_edit_commands_refuse_the_same_losses(go: Bench) -> None:
+    create_and_fill(go, [stream(allowMsgTtl=True), consumer(), COPY])
+    wait_until(lambda: count_messages(go, "{S}X"))
+    refused(go.fill("stream edit {S}X --allow-msg-ttl"), CommandError, "Nats-TTL")
+    go("stream rm {S}X -f")
+    go("consumer next {S} work")
+    refused(go.fill("stream edit {S} --retention interest"), CommandError, "interest")
+    go("stream edit {S} --retention interest -f")
+    refused("js apply", CommandError, "interest", body=go.fill(resources(COPY)))
+    limits = "consumer_limits: {inactive_threshold: 1s}"
+    refused(go.fill("stream edit {S}"), CommandError, "work", "inactive_threshold", body=limits)
+    refused(go.fill("consumer edit {S} work --filter {s}.b"), CommandError, "work", "-f")
+    go("consumer edit {S} work --filter {s}.b -f")
 
 
 def test_first_sequence_is_never_raised(go: Bench) -> None:
@@ -269,6 +338,7 @@ def test_resources_of_two_accounts_are_not_merged(go: Bench) -> None:
     body = go.fill(resources(stream(account="shop"), stream("BANK", account="bank")))
     refused("js apply", CommandError, "shop", "bank", "--account", body=body)
     assert actions(go("js apply --account shop", body)) == ["created", "ignored"]
+    assert not go("js apply --account shop", body).notes
 
 
 def test_terminal_reads_a_pipe(go: Bench) -> None:
@@ -286,6 +356,8 @@ def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
         refused("js apply -f", CommandError, "-f", body=body)  # kubectl's flag for a file confirms nothing
         assert actions(run("js apply --dry-run", body)) == ["created"]
         assert actions(run("js apply --force", body)) == ["created"]
+        run("pub audit.a x -J --count 2 -f")
+        refused("js apply --force", CommandError, "max_msgs", body=resources(stream("AUDIT", maxMsgs=1)))
         body = resources(stream("KEPT"), stream("HUGE", maxBytes=2**60))
         refused("js apply --force", CommandError, "KEPT", "HUGE", body=body)
         assert actions(run("js apply --dry-run", resources(stream("KEPT")))) == ["unchanged"]

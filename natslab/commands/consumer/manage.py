@@ -44,6 +44,7 @@ from natslab.commands.consumer.config_flags import (
     with_server_defaults,
 )
 from natslab.commands.stream.config_flags import drop_replaced_metadata
+from natslab.commands.stream.loss import INTEREST_FIELDS, describe_consumer_loss
 from natslab.errors import CommandError, NatslabError
 
 CONSUMER = NATS.group(
@@ -141,7 +142,9 @@ async def add(
     if validate:
         return Text("The configuration can be used.", config=wanted)
     async with context.jetstream() as api:
-        return await _create_or_update(api, await pick_stream(api, stream, context.all), wanted)
+        return await _create_or_update(
+            api, await pick_stream(api, stream, context.all), wanted, context.force
+        )
 
 
 def _complete_config(config: dict[str, Any], name: str | None, ephemeral: bool) -> dict[str, Any]:
@@ -185,7 +188,7 @@ def _write_config(config: dict[str, Any], path: Path) -> Text:
     )
 
 
-async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Result:
+async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any], force: bool) -> Result:
     """Create the consumer, wait briefly for its replicas and return its info as a Made.
 
     If it exists, update it instead (which may add to `wanted`) and return a Change. The result has notes on
@@ -194,7 +197,7 @@ async def _create_or_update(api: Api, stream: str, wanted: dict[str, Any]) -> Re
     name = str(wanted.get("name", ""))
     before = await find_consumer(api, stream, name) if name else None
     if before is not None:
-        return await _update_consumer(api, stream, wanted, before)
+        return await _update_consumer(api, stream, wanted, before, force)
     created = await _request_create(api, stream, wanted, "create")
     created = await wait_for_replicas(api, f"CONSUMER.INFO.{stream}.{created['name']}", created, CREATE_WAIT)
     result = Made(created)
@@ -219,13 +222,18 @@ async def _request_create(api: Api, stream: str, config: dict[str, Any], action:
         raise await explain_not_found(api, stream, str(name), e) from None
 
 
-async def _update_consumer(api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any]) -> Result:
+async def _update_consumer(
+    api: Api, stream: str, wanted: dict[str, Any], before: dict[str, Any], force: bool
+) -> Result:
     """Update the consumer whose info is `before` to the configuration `wanted`; return a Change.
 
     It has the differences, and notes on overridden values and filters that cannot match. An existing pause
-    and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused.
+    and the `_nats.*` metadata are copied into `wanted`. Raises JetStreamError if refused, and CommandError
+    if messages would be deleted and `force` is unset.
     """
     old, name = before["config"], before["name"]
+    if not force and any(old.get(field) != wanted.get(field) for field in INTEREST_FIELDS):
+        await _refuse_loss(api, stream, name, wanted)
     if "pause_until" not in wanted and old.get("pause_until"):
         wanted["pause_until"] = old["pause_until"]  # only `consumer resume` ends a pause
     reserved = {k: v for k, v in old.get("metadata", {}).items() if k.startswith("_nats.")}
@@ -246,6 +254,18 @@ async def _update_consumer(api: Api, stream: str, wanted: dict[str, Any], before
     if result.diff.keys() & {"filter_subject", "filter_subjects"}:
         result.warn(*await _filter_warnings(api, stream, after["config"]))
     return result
+
+
+async def _refuse_loss(api: Api, stream: str, name: str, wanted: Mapping[str, Any]) -> None:
+    """Raise CommandError if updating the consumer to `wanted` would delete messages from its stream."""
+    retention = (await api.call(f"STREAM.INFO.{stream}"))["config"]["retention"]
+    if retention == "interest" and (
+        lost := await describe_consumer_loss(api, stream, [name], {name: wanted})
+    ):
+        raise CommandError(
+            f"This would permanently remove {lost} from stream {stream}.",
+            "Nothing was changed. To proceed, repeat the command with -f.",
+        )
 
 
 def _update_error(
@@ -314,7 +334,7 @@ async def _filter_warnings(api: Api, stream: str, config: Mapping[str, Any]) -> 
 @click.argument("stream", required=False)
 @click.argument("consumer", required=False)
 @flag("--config", type=FILE, help="read the fields to change from this JSON or YAML file")
-@switch("--force", "-f", help="ignored: no confirmation is needed")
+@switch("--force", "-f", help="apply the change even if it removes messages")
 @switch("--interactive", "-i", help="not possible in natslab")
 @switch("--dry-run", help="show the changes without applying them")
 @config_options(EDITABLE_FLAGS)
@@ -359,7 +379,7 @@ async def edit(
             result.notes.append("nothing was changed (dry run).")
             result.exits(int(bool(diff)))
             return result
-        return await _update_consumer(api, stream, wanted, before)
+        return await _update_consumer(api, stream, wanted, before, force)
 
 
 def _retained_config(

@@ -11,6 +11,7 @@ import click
 
 from natslab._util.text import join_names
 from natslab.clients.jsapi import PREFIX, Api, JetStreamError
+from natslab.clients.server_features import predict_unsupported_fields
 from natslab.commands.common.config_schema import CONSUMER, STREAM
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, flag, switch
@@ -20,7 +21,7 @@ from natslab.commands.common.registry import NATS
 from natslab.commands.common.replication import CREATE_WAIT, create_stream, wait_for_replicas
 from natslab.commands.common.results import Rows, one_line
 from natslab.commands.common.unreachable import explain_failure
-from natslab.commands.deploy.apply_plan import Step, make_plan
+from natslab.commands.deploy.apply_plan import Step, make_plan, refuse_losses
 from natslab.commands.deploy.nack_resources import Resource, parse_resources, read_files
 from natslab.commands.deploy.server_rules import complete_consumer, normalize
 from natslab.errors import CommandError, NatslabError
@@ -42,7 +43,9 @@ _DRY_RUN_ACTIONS = {"created": "would be created", "updated": "would be updated"
 @click.argument("files", nargs=-1, type=FILE)
 @switch("--dry-run", help="show the differences without applying them")
 @flag("--account", help="skip the resources whose spec.account is another one; use --user to log in")
-@switch("--force", help="confirm a change to an attached NATS, or the sealing of a stream")
+@switch(
+    "--force", help="confirm a loss of messages, the sealing of a stream, or a change to an attached NATS"
+)
 async def apply(
     context: Context, files: Sequence[Path], dry_run: bool, account: str | None, force: bool
 ) -> Rows:
@@ -52,15 +55,17 @@ async def apply(
     Omitted fields have NACK's defaults. Other kinds are ignored, and so are the addresses and credentials in
     the resources. This command is natslab's own: neither the nats CLI nor the NACK controller is involved.
 
-    All resources are checked first. Nothing is changed if one is invalid, would have to be removed and
-    created again, or would lose messages. With --dry-run, the exit status is 1 if anything would change.
+    All resources are checked first. Nothing is changed if one is invalid or would have to be removed and
+    created again. A change that deletes stored messages needs --force, and on an attached NATS it is always
+    refused. With --dry-run, the exit status is 1 if anything would change.
     """
     if bool(files) == (context.body is not None):
         raise CommandError(
             "`apply` needs either files or a cell body.", "For example: %js apply resources.yaml"
         )
     resources, ignored = parse_resources(read_files(files) if files else [("the cell", context.body or "")])
-    selected = _select(resources, account, context.common.get("js_domain"))
+    domain = context.common.get("js_domain") or context.common.get("domain")
+    selected = _select(resources, account, domain)
     if not selected:
         raise CommandError(
             "There is no Stream, Consumer, KeyValue or ObjectStore resource to apply.",
@@ -69,9 +74,18 @@ async def apply(
     ignored += [(r.kind, r.name) for r in resources if not any(r is other for other in selected)]
     async with context.jetstream() as api:
         steps = await make_plan(api, selected, _max_replicas(context, api), force or dry_run)
-        if not dry_run:
+        if dry_run:
+            for step in [step for step in steps if step.is_change]:
+                step.resource.warnings += predict_unsupported_fields(api.local_version, step.config)
+        else:
+            # Every change to an attached NATS needs --force, so there it cannot also mean "lose messages".
+            can_force = not (context.attached or (context.is_external and context.session.attached))
+            if not (force and can_force):
+                refuse_losses(steps, can_force)
             await _run_steps(context, api, steps)
-    return _report(steps, ignored, dry_run)
+    result = _report(steps, ignored, dry_run)
+    result.notes += _describe_unused_fields(selected, account, domain)
+    return result
 
 
 def _select(resources: list[Resource], account: str | None, domain: str | None) -> list[Resource]:
@@ -170,7 +184,7 @@ async def _apply_consumer(api: Api, step: Step) -> None:
 
 
 def _report(steps: list[Step], ignored: list[tuple[str, str]], dry_run: bool) -> Rows:
-    """Return a table of the resources and their changes. Its JSON has kind, name, action and changes."""
+    """Return a table of the resources. Its JSON has kind, name, action, changes, and any losses."""
     rows, records = [], []
     for step in steps:
         kind, name, action = step.resource.kind, step.resource.name, step.action
@@ -179,7 +193,8 @@ def _report(steps: list[Step], ignored: list[tuple[str, str]], dry_run: bool) ->
         rows.append([kind, name, "skipped (preventUpdate)" if action == "skipped" else shown, first])
         rows += [["", "", "", change] for change in others]
         changes = {field: list(values) for field, values in step.diff.items()}
-        records.append({"kind": kind, "name": name, "action": action, "changes": changes})
+        losses = {"losses": step.losses} if step.losses else {}
+        records.append({"kind": kind, "name": name, "action": action, "changes": changes} | losses)
     for kind, name in ignored:
         rows.append([kind, name, "ignored", ""])
         records.append({"kind": kind, "name": name, "action": "ignored", "changes": {}})
@@ -192,12 +207,26 @@ def _report(steps: list[Step], ignored: list[tuple[str, str]], dry_run: bool) ->
     )
     resources = [step.resource for step in steps]
     result.warn(*(f"{resource.label}: {text}" for resource in resources for text in resource.warnings))
-    unused = {name for resource in resources for name in resource.connection}
-    unused |= {"account" for resource in resources if resource.account}
-    unused |= {"jsDomain" for resource in resources if resource.domain}
-    if unused:
+    verb = "would permanently remove" if dry_run else "permanently removes"
+    result.warn(*(f"{step.resource.label}: this {verb} {loss}." for step in steps for loss in step.losses))
+    if names := [step.resource.name for step in steps if step.resource.omits_max_age and not step.current]:
         result.notes.append(
-            f"the command used its own connection, and ignored these fields: {', '.join(sorted(unused))}."
+            f"maxAge is not set for {join_names(names)}, which means no limit here, but one year if NACK "
+            "runs with --control-loop. For no limit, set maxAge: 0s."
         )
     result.exits(int(dry_run and any(step.is_change for step in steps)))
     return result
+
+
+def _describe_unused_fields(resources: list[Resource], account: str | None, domain: str | None) -> list[str]:
+    """Return notes on the fields that direct NACK's connection, but not this command's."""
+    notes = []
+    if unused := sorted({name for resource in resources for name in resource.connection}):
+        notes.append(f"the command used its own connection, and ignored these fields: {', '.join(unused)}.")
+    if not account and any(resource.account for resource in resources):
+        notes.append(
+            "account only selects resources for --account. The login decides where they are applied."
+        )
+    if not domain and any(resource.domain for resource in resources):
+        notes.append("jsDomain only selects resources. To apply them in that domain, add --js-domain.")
+    return notes

@@ -12,14 +12,20 @@ from natslab.clients.jsapi import Api
 from natslab.commands.common.config_schema import CONSUMER, STREAM
 from natslab.commands.common.info import diff_configs, format_diff
 from natslab.commands.common.results import one_line, pluralize
-from natslab.commands.consumer.config_flags import filter_subjects, unmatched_filters
+from natslab.commands.consumer.config_flags import unmatched_filters
 from natslab.commands.deploy import server_rules as rules
 from natslab.commands.deploy.nack_resources import Problems, Resource
 from natslab.commands.stream.config_flags import limit_warnings
-from natslab.commands.stream.loss import describe_loss
+from natslab.commands.stream.loss import (
+    INTEREST_FIELDS,
+    describe_consumer_loss,
+    describe_loss,
+    describe_origin_loss,
+)
 from natslab.errors import CommandError
 
 Diff = dict[str, tuple[Any, Any]]
+_EXPIRY_HORIZON = 10.0  # seconds; a message that a new maxAge removes this soon counts as lost
 _COMMAND_GROUPS = {"Stream": "stream", "Consumer": "consumer", "KeyValue": "kv", "ObjectStore": "object"}
 
 
@@ -32,12 +38,14 @@ class Step:
     config: the configuration to send.
     current: the configuration on the server, or {} if the stream or consumer does not exist.
     diff: {field: (old, new)} for an existing one.
+    losses: phrases that name the stored messages which the change deletes.
     """
 
     resource: Resource
     config: dict[str, Any]
     current: dict[str, Any]
     diff: Diff = field(default_factory=dict)
+    losses: list[str] = field(default_factory=list)
 
     @property
     def is_consumer(self) -> bool:
@@ -65,8 +73,8 @@ class Step:
 async def make_plan(api: Api, resources: Sequence[Resource], max_replicas: int, may_seal: bool) -> list[Step]:
     """Return a step for each resource, in an order that the server accepts. Only reads from the server.
 
-    Raises CommandError, which lists the resources that the server would refuse, that would have to be created
-    again, or whose change would delete messages. `max_replicas` is the most that the target can host.
+    Raises CommandError, which lists the resources that the server would refuse or that would have to be
+    created again. `max_replicas` is the most that the target can host.
     """
     problems, seen = Problems(), set()
     for resource in resources:
@@ -81,7 +89,23 @@ async def make_plan(api: Api, resources: Sequence[Resource], max_replicas: int, 
     steps += await planner.plan_consumers([r for r in resources if r.kind == "Consumer"])
     await planner.fit_consumer_limits(steps)
     problems.raise_if_any()
+    await planner.find_consumer_losses(steps)
     return steps
+
+
+def refuse_losses(steps: Sequence[Step], can_force: bool) -> None:
+    """Raise CommandError if a step deletes stored messages. `can_force`: --force would accept that."""
+    problems = Problems()
+    for step in steps:
+        if step.losses:
+            other = f"%js {_COMMAND_GROUPS[step.resource.kind]} {'edit' if step.current else 'add'} … -f"
+            remedy = "repeat the command with --force." if can_force else f"make this change with: {other}"
+            with problems.about(step.resource.label):
+                raise CommandError(
+                    f"This would permanently remove {' and '.join(step.losses)}.",
+                    f"Keep the current setting or, to accept the loss, {remedy}",
+                )
+    problems.raise_if_any()
 
 
 class _Planner:
@@ -113,9 +137,14 @@ class _Planner:
                     _check_not_moved_and_scaled(step)
                     rules.check_stream(step.config, self.streams)
                     self._check_capacity(step, max_replicas)
-                    await self._check_keeps_messages(step)
+                    step.losses = await self._find_stream_losses(step)
                     _check_sealing(step, may_seal)
                 step.resource.warnings += limit_warnings(step.config)
+                step.resource.warnings += [
+                    f"it no longer captures all new messages on {one_line(subject)}."
+                    for subject in step.current.get("subjects", ())
+                    if not any(covers(kept, subject) for kept in step.config.get("subjects", ()))
+                ]
                 step.resource.warnings += [
                     f"the stream {one_line(origin['name'])} does not exist, so nothing is copied from it yet."
                     for origin in rules.origins_of(step.config)
@@ -173,26 +202,49 @@ class _Planner:
                 "Remove a stream, or raise the account's limit.",
             )
 
-    async def _check_keeps_messages(self, step: Step) -> None:
-        """Raise CommandError if updating the stream would delete stored messages."""
-        if not step.current:
-            return
-        info = self.infos[step.resource.stream]
-        if "first_seq" in step.diff and step.config.get("first_seq", 0) > max(1, info["state"]["first_seq"]):
-            raise CommandError(  # also for an empty stream, whose next messages would be lost
-                "A higher firstSequence does not renumber an existing stream. Instead, the server would "
-                "remove all its messages at the next restart, and apply never deletes data.",
-                "Keep the current firstSequence, or use another name.",
+    async def _find_stream_losses(self, step: Step) -> list[str]:
+        """Return the losses that creating or updating a stream causes, in it or in its origins.
+
+        Raises CommandError if they are unknown, or would include future messages.
+        """
+        losses = [
+            await describe_origin_loss(
+                self.api, origin, self.current[origin["name"]].get("retention", "limits")
             )
-        lost = await describe_loss(self.api, info, step.config)
-        if not lost and info["state"]["messages"] and step.diff.get("retention") == ("limits", "interest"):
-            lost = "every message that no consumer is waiting for (retention interest)"
-        if lost:
-            edit = command(f"%js {_COMMAND_GROUPS[step.resource.kind]} edit", step.resource.name, flags="-f")
-            raise CommandError(
-                f"This would permanently remove {lost}, and apply never deletes data.",
-                f"Keep the current setting. To accept the loss, first pass the new one as a flag to: {edit}",
-            )
+            for origin in rules.origins_of(step.config)
+            if "external" not in origin
+            and origin not in rules.origins_of(step.current)
+            and origin["name"] in self.current
+        ]
+        if info := self.infos.get(step.resource.stream):
+            if info["state"]["messages"] is None:
+                raise CommandError(
+                    "It has no leader, so its messages cannot be checked.", "Try again when it has one."
+                )
+            if "first_seq" in step.diff and step.config.get("first_seq", 0) > max(
+                1, info["state"]["first_seq"]
+            ):
+                raise CommandError(
+                    "A higher firstSequence does not renumber an existing stream. Instead, the server would "
+                    "remove all its messages at the next restart.",
+                    "Keep the current firstSequence, or use another name.",
+                )
+            losses.append(await describe_loss(self.api, info, step.config, _EXPIRY_HORIZON))
+        return [loss for loss in losses if loss]
+
+    async def find_consumer_losses(self, steps: list[Step]) -> None:
+        """Record the losses of the consumers' updates, given the final order of all steps."""
+        streams = dict(self.current)
+        planned: dict[str, dict[str, Any]] = {name: {} for name in self.streams}
+        for step in [s for s in steps if s.action == "updated"]:
+            stream, name = step.resource.stream, step.config["name"]
+            if not step.is_consumer:
+                streams[stream] = step.config
+            elif step.diff.keys() & INTEREST_FIELDS:
+                planned[stream][name] = step.config
+                if "interest" in (streams[stream].get("retention"), self.streams[stream].get("retention")):
+                    loss = await describe_consumer_loss(self.api, stream, [name], planned[stream])
+                    step.losses = [loss] if loss else []
 
     async def _fetch_consumers(self, stream: str) -> dict[str, dict[str, Any]]:
         """Return the configurations of an existing stream's consumers, by name."""
@@ -253,18 +305,6 @@ class _Planner:
         rules.check_consumer(config, stream, siblings, not current)
         if 0 < limit < config.get("max_ack_pending", 0):
             raise CommandError(f"The account limits maxAckPending to {limit:,}.", "Lower maxAckPending.")
-        old, new = (filter_subjects(c) or [">"] for c in (current, config))
-        if (
-            current
-            and "interest" in (stream.get("retention"), self.current[resource.stream].get("retention"))
-            and self.infos[resource.stream]["state"]["messages"]
-            and not all(any(covers(kept, subject) for kept in new) for subject in old)
-        ):
-            raise CommandError(
-                "With interest retention, a narrower filter removes the messages that only this consumer "
-                "was waiting for, and apply never deletes data.",
-                "Keep the filter until the stream is empty. To accept the loss, use %js consumer edit.",
-            )
         if not stream.keys() & {"subject_transform", "sources"}:
             resource.warnings += [
                 f"the filter {one_line(subject)} matches none of the stream's subjects."

@@ -39,6 +39,7 @@ class Resource:
     account, domain: the values of `account` and `jsDomain`, or "".
     connection: the names of the connection fields that it sets, such as "servers".
     warnings: the consequences of defaults and of fields that NACK ignores.
+    omits_max_age: it is a Stream without `maxAge`, for which NACK's two controllers have different defaults.
     """
 
     kind: str
@@ -50,6 +51,7 @@ class Resource:
     prevent_update: bool = False
     connection: tuple[str, ...] = ()
     warnings: list[str] = field(default_factory=list)
+    omits_max_age: bool = False
 
     @property
     def label(self) -> str:
@@ -189,6 +191,7 @@ def read_resource(document: dict[str, Any]) -> Resource:
     warnings = []
     if kind == "Stream":
         name = check_name(config["name"], "stream")
+        control["omits_max_age"] = not spec.get("maxAge")
         if not spec.get("storage"):
             warnings.append(
                 "storage is not set, so NACK uses memory. The messages are lost when the servers stop, and "
