@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 
 import click
 
@@ -13,8 +14,9 @@ from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import ServerRef, is_role, pick_server
 from natslab.commands.lab import programs
 from natslab.commands.lab.held_messages import term_message
-from natslab.errors import CommandError, LabError
+from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import loop
+from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process import config_check
 from natslab.session import current_lab
 
@@ -106,16 +108,24 @@ def freeze(context: Context, server: str | None, for_: float | None, force: bool
     consequence = _describe_consequence(target, "in 3 to 11 s")
     if for_ is None:
         return _fault_result(target, f"is frozen.{consequence} Resume it: %natslab thaw")
-    process = context.lab.fleet.servers[target.name]
+    context.lab.do(_schedule_thaw(context.lab.fleet, target.name, for_))
+    return _fault_result(target, f"is frozen for {for_:g} s.{consequence}", append_name=False)
+
+
+async def _schedule_thaw(fleet: Fleet, name: str, seconds: float) -> None:
+    """Start a timer that thaws a frozen server, unless that freeze has ended by then."""
+    server, has_ended = fleet.servers[name], asyncio.Event()
+    unsubscribe = fleet.listen(lambda _: None if server.state == "frozen" else has_ended.set())
 
     async def thaw_later() -> None:
-        """Sleep for the --for duration, then thaw the server if it is still frozen."""
-        await asyncio.sleep(for_)
-        if process.state == "frozen":
-            await process.thaw()
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(has_ended.wait(), seconds)
+        unsubscribe()
+        if not has_ended.is_set():
+            with contextlib.suppress(ServerError):  # it is being stopped
+                await server.thaw()
 
-    loop().post(lambda: loop().spawn(thaw_later()))
-    return _fault_result(target, f"is frozen for {for_:g} s.{consequence}", append_name=False)
+    loop().spawn(thaw_later())
 
 
 @NATSLAB.verb("thaw", "resume", example="%natslab thaw n1", records="fault")

@@ -1,0 +1,12 @@
+"""The timer of a fault ends only the fault that started it."""
+
+from natslab import Lab
+from tests.kit.waiting import wait_until
+
+
+def test_timer_of_a_freeze_does_not_thaw_a_later_one():
+    with Lab.start(2) as lab:
+        for line in ("freeze n1 --for 2s", "thaw n1", "freeze n1", "freeze n2 --for 2.1s -f"):
+            lab.run(f"natslab {line}")
+        wait_until(lambda: lab.server("n2").state == "up")  # so the first timer is due as well
+        assert lab.server("n1").state == "frozen"
