@@ -19,6 +19,7 @@ def test_watch_shows_the_latest_poll(go: Bench, wait_for: Waiting) -> None:
     go.make()
     seen = go("server watch jetstream")
     assert "HA Assets" in repr(seen)
+    assert " as :" not in str(seen._repr_mimebundle_())
     before = seen.json()["n1"]["jetstream"]["stats"]["storage"]
     go("pub {s}.a x --count 100")
     wait_for(lambda: seen.json()["n1"]["jetstream"]["stats"]["storage"] > before)

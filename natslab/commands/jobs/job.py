@@ -574,7 +574,8 @@ class Handle(Result):
     def _caption(self) -> str:
         """Return the job's heading, such as "sub orders.> as sub1: 3 messages"."""
         count = f"{self.count} message{'s' if self.count != 1 else ''}"
-        return f"{self.what} as {self.name}: {count}"
+        client = f" as {self.name}" if self.name else ""
+        return f"{self.what}{client}: {count}"
 
     def _format_row(self, message: Message, _number: int) -> list[str]:
         """Return two table cells for a message: its subject, and its payload with headers."""
