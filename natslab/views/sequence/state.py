@@ -262,7 +262,7 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
         message = state.deliveries.get(data["reply"], "a delivery")
         detail = preview_payload(str(data["payload"]).encode(), int(data["size"]))
         subject = state.stored_subjects.get(message, "")
-        return [Step(client, "sent", f"ignored reply to {message}", detail, "retry", subject)]
+        return [Step(client, "sent", f"ignored reply to {message}", detail, "flight", subject)]
     if kind == "wait skipped":
         message = _message_name(str(data["stream"]), int(data["seq"]))
         return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
