@@ -83,8 +83,11 @@ class Batch:
             raise
 
     def write(self, path: Path, content: str | bytes, mode: int = 0o666) -> None:
-        """Set the future content of `path` (text as UTF-8). Raises OSError."""
-        with self.open(path, mode) as out:
+        """Set the future content of `path` (text as UTF-8). Raises OSError.
+
+        A link is replaced, not followed: the user has named the folder, but not what the link leads to.
+        """
+        with self.open(path, mode, follow_link=False) as out:
             out.write(content.encode() if isinstance(content, str) else content)
 
     def remove(self, path: Path) -> None:
@@ -150,8 +153,8 @@ def rewriting(path: Path, mode: int = 0o666, *, follow_link: bool = True) -> Ite
 
 def write_atomic(path: Path, content: str | bytes, mode: int = 0o666) -> None:
     """Replace `path` with `content` (text as UTF-8), or leave it unchanged and raise OSError."""
-    with writing_together() as batch:
-        batch.write(path, content, mode)
+    with rewriting(path, mode) as out:
+        out.write(content.encode() if isinstance(content, str) else content)
 
 
 @contextlib.contextmanager

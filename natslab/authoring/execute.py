@@ -16,6 +16,7 @@ from typing import Any
 
 from natslab import frontend
 from natslab._util.files import LimitError, decode_text, load_json, read_bytes, rewriting
+from natslab._util.generated import add_checksum
 from natslab.authoring import kernels, nbval_marks
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
@@ -299,10 +300,10 @@ def _to_html(notebook: Any, title: str, theme: str) -> str:
 
 
 def _write(path: Path, text: str) -> None:
-    """Write `text` to `path` atomically. Raises CommandError."""
+    """Write an HTML page to `path` atomically. Raises CommandError."""
     try:
         with rewriting(path) as out:
-            out.write(text.encode(errors="replace"))
+            out.write(add_checksum(text.encode(errors="replace")))
     except OSError as e:
         raise CommandError(
             f"{path} cannot be written: {e.strerror}.",

@@ -55,7 +55,7 @@ def write_skeleton(name: Path) -> Path:
 
     path = name.parent / f"{name.name.removesuffix('.ipynb')}.ipynb"
     rules.check_name(path.name)
-    if path.exists():
+    if path.exists() or path.is_symlink():
         raise CommandError(f"{path} already exists.", "Edit the existing file, or choose another name.")
     number, _, slug = path.stem.partition("-")
     values = {"name": slug, "title": slug.replace("-", " ").capitalize()}

@@ -111,9 +111,10 @@ class Challenge:
         try:
             contents = {name: path.read_bytes() for name, path in files.items()}
             for name, content in contents.items():
-                if (target / name).exists() and (target / name).read_bytes() != content:
+                path = target / name
+                if path.is_symlink() or (path.exists() and path.read_bytes() != content):
                     raise CommandError(
-                        f"{target / name} already exists, so nothing was copied.", "Choose a new folder."
+                        f"{path} already exists, so nothing was copied.", "Choose a new folder."
                     )
             with writing_together() as batch:
                 for name, content in contents.items():

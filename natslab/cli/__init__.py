@@ -193,6 +193,19 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> Non
     )
 
 
+def _default_output(name: str) -> Path:
+    """Return the path for a page called `name`; if the user has such a file, say so and number the name."""
+    from natslab._util.generated import choose_path
+    from natslab._util.text import quoted
+
+    path = choose_path(Path(name))
+    if path.name != name:
+        click.echo(
+            f"{name} may be your own file, so it is kept. To replace it, add: -o {quoted(name)}", err=True
+        )
+    return path
+
+
 def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     """Show progress in the terminal from now on, and return the notebook's path and the output path.
 
@@ -204,7 +217,7 @@ def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
 
     frontend.use(frontend.Frontend(show_progress=ProgressLine(None)))
     path = find_notebook(notebook)
-    output = output or Path(path.with_suffix(".html").name)
+    output = output or _default_output(path.with_suffix(".html").name)
     if not output.parent.is_dir():
         raise CommandError(
             f"{output} cannot be written because its folder does not exist.",
@@ -279,9 +292,9 @@ def progress(folders: tuple[Path, ...]) -> None:
 
 @main.command()
 @click.argument("lessons", nargs=-1, type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), default=Path("summary.html"),
-              show_default=True, help="File to write (.html or .md).")  # fmt: skip
-def summary(lessons: tuple[Path, ...], output: Path) -> None:
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False),
+              help="File to write (.html or .md).  [default: summary.html]")  # fmt: skip
+def summary(lessons: tuple[Path, ...], output: Path | None) -> None:
     """Build a single reference sheet from the terminal commands listed in the lessons.
 
     Specify lesson numbers, notebooks or a folder. By default, all lessons are included.
@@ -301,6 +314,7 @@ def summary(lessons: tuple[Path, ...], output: Path) -> None:
             else numbered or [find_notebook(lesson)]
         )
     problems: list[str] = []
+    output = output or _default_output("summary.html")
     click.echo(f"{pluralize(write_summary(chosen, output, problems), 'lesson')} → {output}")
     authoring.fail_with(problems)
 

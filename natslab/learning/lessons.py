@@ -216,6 +216,9 @@ def stage_copies(
         except CommandError as e:
             problems.append(f"{e.what} {e.hint}")
             continue
+        if target.is_symlink():  # natslab makes no links
+            kept.append(name)
+            continue
         # A truncated copy holds nothing that a complete one lacks.
         if content is not None and not (fresh and fresh.startswith(content) and _is_damaged(content)):
             digest = digest_notebook(content)

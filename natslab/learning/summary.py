@@ -9,6 +9,7 @@ from pathlib import Path
 import mistune
 
 from natslab._util.files import rewriting
+from natslab._util.generated import add_checksum
 from natslab.errors import CommandError
 from natslab.learning import marks, notebook_file
 
@@ -63,7 +64,7 @@ def write_summary(lessons: Sequence[Path], output: Path, problems: list[str] | N
         )
     try:
         with rewriting(output) as out:
-            out.write(text.encode(errors="replace"))
+            out.write(add_checksum(text.encode(errors="replace")))
     except OSError as e:
         raise CommandError(
             f"{output} cannot be written: {e.strerror}.", "Choose another output file."

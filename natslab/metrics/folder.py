@@ -36,7 +36,7 @@ def write_files(folder: Path, port: int, token: str, rules: str) -> None:
     }
     try:
         for path in files:
-            if path.exists() and _MARKER.encode() not in path.read_bytes():
+            if path.is_symlink() or (path.exists() and _MARKER.encode() not in path.read_bytes()):
                 raise CommandError(
                     f"{path} already exists and was not written by natslab.", "Choose another folder."
                 )

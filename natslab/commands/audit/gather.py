@@ -8,6 +8,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Any
 
+from natslab._util.generated import choose_path
 from natslab._util.text import pluralize, quoted
 from natslab.commands.audit import AUDIT
 from natslab.commands.common import capture
@@ -58,7 +59,7 @@ async def gather(context: Context, output: Path | None, cluster: str, **flags: A
     You can use the archive with `audit analyze` or the --archive flag.
     """
     now = datetime.datetime.now(datetime.UTC)
-    output = output or Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip")
+    output = output or choose_path(Path(f"audit-archive-{now:%Y%m%d-%H%M%S}.zip"))
     servers, archive = Servers(context, cluster=cluster), capture.ArchiveWriter()
     varz = await servers.request("VARZ")
     body: dict[str, Any]

@@ -25,6 +25,7 @@ from natslab.errors import ClientError, CommandError
 
 DEFAULT_URL = "nats://127.0.0.1:4222"
 LAB_FIELD = "natslab_folder"  # the field that marks a context as created for a lab
+CHECKSUM_FIELD = "natslab_checksum"  # shows whether the user has edited such a context
 EMBEDDED = "data:;base64,"
 
 #: The file's field for each flag; its empty value is "", for a switch False.
@@ -116,9 +117,8 @@ def save(name: str, fields: dict[str, Any]) -> Path:
     missing.
     """
     # A context that the user has edited is theirs, and outlives the lab.
-    _write_files(
-        {path_of(name): serialize({field: value for field, value in fields.items() if field != LAB_FIELD})}
-    )
+    kept = {field: value for field, value in fields.items() if field not in (LAB_FIELD, CHECKSUM_FIELD)}
+    _write_files({path_of(name): serialize(kept)})
     return path_of(name)
 
 

@@ -7,6 +7,7 @@ from pathlib import Path
 import click
 
 from natslab._util.files import rewriting
+from natslab._util.generated import HASH_COMMENT, add_checksum, choose_path
 from natslab._util.text import available_hint
 from natslab.commands import catalogue
 from natslab.commands.common.context import Context
@@ -28,9 +29,13 @@ def cheat(context: Context, label: str | None, list: bool, save: Path | None) ->
     if list:
         return Names([*topics])
     if save is not None:
+        lines = [f"{len(topics)} files are in {one_line(str(save), 200)}."]
         for name, group in topics.items():
-            _write_sheet(save / name, _format_sheet(group, name, "nats"))
-        return Help(f"{len(topics)} files are in {one_line(str(save), 200)}.")
+            path = choose_path(save / name)
+            _write_sheet(path, _format_sheet(group, name, "nats"))
+            if path.name != name:
+                lines.append(f"{name} may be your own file, so that sheet is called {path.name}.")
+        return Help("\n".join(lines))
     if label is None:
         return Help("\n\n".join(_format_sheet(group, name, "%nats") for name, group in topics.items()))
     topic = NATS.find(label)
@@ -55,7 +60,7 @@ def _write_sheet(path: Path, text: str) -> None:
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         with rewriting(path) as out:
-            out.write(f"{text}\n".encode())
+            out.write(add_checksum(f"{text}\n".encode(), HASH_COMMENT))
     except OSError as e:
         raise CommandError(
             f"{one_line(str(path), 200)} cannot be written: {e.strerror}.", "Specify a different folder."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import json
+import re
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -12,7 +13,7 @@ from typing import Any
 from nats.aio.client import Client
 from nats.aio.msg import Msg
 
-from natslab._util.files import write_atomic
+from natslab._util.files import read_json, write_atomic
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import Message, escape_text, format_message, one_line
 from natslab.commands.jobs import external_program
@@ -40,6 +41,7 @@ class Subscribed(Handle):
         if self._dump is not None:
             if str(self._dump) != "-":
                 make_folder(self._dump)
+                self.notes += _check_dump_folder(self._dump)
             elif self._streaming:
                 self.line_end, self._dump = b"\0", None
             else:
@@ -146,6 +148,26 @@ class Subscribed(Handle):
         if number in self.replies:
             content += f" → {format_message(self.replies[number])}"
         return [subject, content]
+
+
+def _check_dump_folder(folder: Path) -> list[str]:
+    """Return a note if a folder has an earlier dump. Raises CommandError if other files are in the way."""
+    numbered = [path for path in folder.glob("*.json") if re.fullmatch(r"[1-9][0-9]*", path.stem)]
+    if other := next((path for path in numbered if not _is_dump(path)), None):
+        raise CommandError(
+            f"{other} is not a dumped message, and --dump would replace it.", "Specify a different folder."
+        )
+    note = f"{folder} has an earlier dump. New messages replace its files from 1.json on; the rest stay."
+    return [note] if numbered else []
+
+
+def _is_dump(path: Path) -> bool:
+    """Return whether `path` is a file, not a link, with a message that --dump wrote."""
+    try:
+        is_file = path.is_file() and not path.is_symlink()
+        return is_file and {"Subject", "Reply", "Header", "Data"} <= read_json(path).keys()
+    except (OSError, ValueError, AttributeError):
+        return False
 
 
 def _to_dump(message: Message) -> dict[str, Any]:

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import hashlib
+import json
 import os
+import re
 from pathlib import Path
 from typing import Any
 
@@ -15,6 +18,7 @@ from natslab.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
 _MAX_LABS = 50  # simultaneous labs of one user
+_LAB_URLS = re.compile(r"(\w+://127\.0\.0\.1:\d{5},?)*")
 
 
 async def write_context(lab: Lab) -> None:
@@ -40,7 +44,7 @@ async def write_context(lab: Lab) -> None:
         for name in ("natslab", *(f"natslab-{n}" for n in range(2, _MAX_LABS + 1))):
             if _is_stale(name):
                 stored_context.remove(name)
-            path, text = stored_context.path_of(name), stored_context.serialize(fields)
+            path, text = stored_context.path_of(name), _serialize(fields)
             if await supervisor().make_file(path, text, lab.fleet.folder):
                 lab.fleet.accounts.listeners.add(functools.partial(_follow_user, lab, path, fields))
                 return
@@ -49,22 +53,36 @@ async def write_context(lab: Lab) -> None:
 def _follow_user(lab: Lab, path: Path, fields: dict[str, Any]) -> None:
     """If the name of the lab's user has changed, update `fields` and rewrite the context at `path`.
 
-    That happens when a configuration takes the name or frees it. Does nothing if the file is gone, and
-    ignores write errors.
+    That happens when a configuration takes the name or frees it. A file that the user has edited is kept.
     """
     user = lab.login.get("user", "")
-    if user != fields["user"] and path.exists():
-        fields["user"] = user
-        with contextlib.suppress(OSError):
-            write_atomic(path, stored_context.serialize(fields), 0o600)
+    with contextlib.suppress(OSError):
+        if user != fields["user"] and path.read_bytes() == _serialize(fields).encode():
+            fields["user"] = user
+            write_atomic(path, _serialize(fields), 0o600)
+
+
+def _serialize(fields: dict[str, Any]) -> str:
+    """Return the text of a lab's context file, with its checksum."""
+    checksum = _checksum(json.loads(stored_context.serialize(fields)))
+    return stored_context.serialize({**fields, stored_context.CHECKSUM_FIELD: checksum})
+
+
+def _checksum(fields: dict[str, Any]) -> str:
+    """Return the SHA-256 of a context's fields."""
+    return hashlib.sha256(json.dumps(fields, sort_keys=True).encode()).hexdigest()
 
 
 def _is_stale(name: str) -> bool:
-    """Return whether a context belongs to a lab whose folder is gone, for example after a reboot.
-
-    False for a context that is missing or unreadable.
-    """
+    """Return whether a context is the unedited one of a lab whose folder is gone, as after a reboot."""
     with contextlib.suppress(CommandError):
-        folder = stored_context.load(name).get(stored_context.LAB_FIELD)
-        return isinstance(folder, str) and not os.path.isdir(folder)
+        fields = stored_context.load(name)
+        folder, checksum = (
+            fields.get(stored_context.LAB_FIELD),
+            fields.pop(stored_context.CHECKSUM_FIELD, None),
+        )
+        if isinstance(folder, str) and not os.path.isdir(folder):
+            if checksum is None:  # natslab 0.2 wrote none
+                return bool(_LAB_URLS.fullmatch(fields.get("url") or ""))
+            return bool(checksum == _checksum(fields))
     return False

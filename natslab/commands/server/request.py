@@ -8,12 +8,14 @@ import time
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
+from urllib.parse import quote
 
 import click
 import nats.errors
 
 from natslab._util.escaping import json_text
 from natslab._util.files import load_json
+from natslab._util.generated import choose_path
 from natslab._util.text import available_hint, join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, NUMBER, Number, combine_flags, flag, multi_flag, switch
@@ -409,7 +411,7 @@ async def request_profile(context: Context, profile: str, dir: Path, level: int 
             raise ClientError(
                 f"{reply.name} rejected the request: {error}.", "Omit --level, or choose another profile."
             )
-        path = dir / f"{profile}-{stamp}-{reply.name}"
+        path = choose_path(dir / f"{profile}-{stamp}-{quote(reply.name, '')}")  # the name may contain /
         write(path, base64.b64decode(reply.facts.get("profile") or ""))
         files[reply.name] = str(path)
     result = Text(
