@@ -355,6 +355,7 @@ class Lab:
         except BaseException:
             tape.close()
             raise
+        tape.secrets = fleet.secrets
         lab = cls(fleet, ClientRegistry(trace=watch), tape, name, watch)
         try:
             # Start the sources concurrently, so that the tape shows the servers getting ready.

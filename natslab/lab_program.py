@@ -15,7 +15,7 @@ from natslab.errors import CommandError, LabError, Timeout
 from natslab.loop import run
 from natslab.servers.process import disk
 from natslab.servers.programs.copy import POLL_INTERVAL, Copy
-from natslab.servers.programs.launch import CommandLike, prepare
+from natslab.servers.programs.launch import CommandLike, Launch, prepare
 from natslab.servers.programs.manager import Programs
 
 T = TypeVar("T")
@@ -258,6 +258,20 @@ def add_program(
             raise CommandError("A program has either a command or Python code.", "Omit one of them.")
         command = _source_command(source, manager.folder)
     launch = None if command is None else prepare(command, cwd, env)
+    return launch_program(manager, name, launch, copies=copies, user=user, port=port, timeout=timeout)
+
+
+def launch_program(
+    manager: Programs,
+    name: str,
+    launch: Launch | None,
+    *,
+    copies: int = 1,
+    user: str,
+    port: int = 0,
+    timeout: float | None,
+) -> Program:
+    """Add and start a program whose command is already prepared; otherwise like `add_program`."""
     progress = frontend.Progress()
     progress.update(f"{name} is starting")
 

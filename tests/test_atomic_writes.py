@@ -12,6 +12,7 @@ from tests.test_layers import FILES
 #: The modules that may write directly.
 EXEMPT = {
     "natslab._util.files",
+    "natslab.faults.workspace",  # copies into the temporary folder of a run
     "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
     "natslab.servers.process.temp_folders",  # also runs without natslab
     "natslab.servers.programs.output",  # reads a named pipe

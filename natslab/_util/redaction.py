@@ -6,8 +6,9 @@ import os
 import re
 
 from natslab._util.text import redact_urls
+from natslab._util.user_secrets import MASK as MASK
+from natslab._util.user_secrets import Secrets, find_passwords
 
-MASK = "****"
 _LONG_WORD = re.compile(r"[\w-]{16,}")
 
 _CREDENTIAL = re.compile(
@@ -18,6 +19,8 @@ _CREDENTIAL = re.compile(
 )
 _MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
 _secrets: dict[str, None] = {}
+#: The secrets that the user has given to each running lab.
+lab_secrets: set[Secrets] = set()
 
 
 def register_secret(secret: str) -> str:
@@ -44,8 +47,20 @@ def generate_password() -> str:
 
 
 def redact_registered(text: str) -> str:
-    """Return `text` with every secret from `register_secret` replaced by MASK."""
+    """Return `text` with every secret from `register_secret`, and those of the running labs, masked."""
+    for secrets in tuple(lab_secrets):
+        text = secrets.mask_names(text)
     return _LONG_WORD.sub(lambda match: _mask_word(match[0]), text)
+
+
+def redact_value(value: str) -> str:
+    """Return a string that a cell displays, such as `lab.url`, without the passwords of any lab."""
+    for secrets in tuple(lab_secrets):
+        if secrets.is_password(value):
+            return MASK
+        for password in filter(secrets.is_password, find_passwords(value)):
+            value = value.replace(f":{password}@", f":{MASK}@")
+    return redact_registered(value)
 
 
 def _mask_word(word: str) -> str:

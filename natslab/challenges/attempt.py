@@ -13,9 +13,9 @@ from nats.aio.client import Client
 
 from natslab._util.files import MB, decode_text, read_bytes
 from natslab.errors import CommandError, LabError, ServerError
-from natslab.faults.run import locate_files
+from natslab.faults.workspace import describe_files, isolate
 from natslab.lab import Lab
-from natslab.lab_program import READY_TIMEOUT, Program
+from natslab.lab_program import READY_TIMEOUT, Program, launch_program
 from natslab.loop import run
 from natslab.servers.programs.launch import prepare
 
@@ -52,6 +52,7 @@ class Attempt:
     show_progress: shows the learner what the judge is doing.
     output: what the learner's program has printed, for a judge that does not use `start_program`.
     cleanup: callbacks that run after the judge, before its lab stops.
+    notes: remarks for the learner, which are shown with the grade.
     """
 
     stage: str
@@ -61,6 +62,7 @@ class Attempt:
     show_progress: Callable[[str], None]
     output: str = ""
     cleanup: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
+    notes: list[str] = field(default_factory=list)
 
     def start_program(
         self,
@@ -72,11 +74,14 @@ class Attempt:
         wait: bool = True,
         timeout: float = READY_TIMEOUT,
     ) -> Program:
-        """Start the learner's program in a new, empty folder; the stage fails if it does not become ready."""
-        launch = locate_files(prepare(self.command, None, env), Path(tempfile.mkdtemp(dir=self.folder)))
+        """Start the learner's program in a new folder; the stage fails if it does not become ready."""
+        launch = prepare(self.command, None, env)
+        self.notes += [note for note in describe_files(launch) if note not in self.notes]
+        launch = isolate(launch, Path(tempfile.mkdtemp(dir=self.folder)))
+        lab.hub.push()
         with _failing_the_stage():
-            return lab.program(
-                name, launch.argv, env=launch.env, cwd=launch.cwd, user=user, wait=wait, timeout=timeout
+            return launch_program(
+                lab.program_manager, name, launch, user=user, timeout=timeout if wait else None
             )
 
     def restart_program(self, program: Program) -> None:

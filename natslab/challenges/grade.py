@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
-import shlex
 from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from natslab._util.escaping import escape_controls, escape_line
 from natslab.challenges.definition import Challenge, Stage
+from natslab.faults.replay import Replay
 from natslab.faults.result import ExplorationFailed, Finding, display_report
 
 Status: TypeAlias = Literal["passed", "failed", "undecided"]
@@ -80,9 +80,13 @@ class Grade:
 
     def replay_command(self, result: StageResult) -> str:
         """Return the command that repeats a stage's failure, with the same workload and the same fault."""
+        return self._replay(result).command
+
+    def _replay(self, result: StageResult) -> Replay:
+        """Return the Replay of a stage."""
         only = ["--only", result.finding.schedule] if result.finding and result.finding.schedule else []
         options = ["--stage", result.stage.name, "--seed", str(self.seed), *only]
-        return f"{self.prefix} challenge check {shlex.join([self.reference, *options, '--', *self.command])}"
+        return Replay(f"{self.prefix} challenge check", [self.reference, *options], self.command)
 
     def text(self) -> str:
         """Return a line for each stage, and the details of a failure."""
@@ -106,7 +110,8 @@ class Grade:
             lines.append(finding.describe_fault())
         if finding is not None and (output := finding.output.strip().splitlines()[-_OUTPUT_LINES:]):
             lines += ["The program's last output:", *(f"  {line[:200]}" for line in output)]
-        return [*lines, f"Again: {self.replay_command(result)}"]
+        replay = self._replay(result)
+        return [*lines, f"Again: {replay.command}", *(f"Note: {note}" for note in replay.notes)]
 
     def report(self) -> str:
         """Return `text`, followed by the diagram of `finding` as text."""

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import inspect
 import secrets
-import tempfile
 from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
 from natslab import frontend
 from natslab._util.text import pluralize
+from natslab._util.user_secrets import Secrets
 from natslab.challenges.attempt import Attempt, Undecided
 from natslab.challenges.definition import Stage, find_challenge
 from natslab.challenges.grade import Grade, StageResult, Status
@@ -21,9 +21,11 @@ from natslab.faults.result import Exploration, Finding
 from natslab.faults.run import IGNORE_HINT, Plan
 from natslab.faults.scenario import Scenario, Settings, check_cluster_size, check_functions, read_count
 from natslab.faults.schedules import Schedule, declared_faults, parse_schedule
+from natslab.faults.workspace import describe_files
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.playback.recording import Recording
+from natslab.servers.process.supervisor import temporary_folder
 from natslab.servers.programs.launch import CommandLike, prepare, split_command
 from natslab.session import Session
 
@@ -112,6 +114,7 @@ def _explore_stage(
         labs=LabSupply(stage.servers),
         confirm=True,
     )
+    grade.notes += [note for note in describe_files(plan.launch) if note not in grade.notes]
     exploration = Exploration([], grade.command)
     try:
         explorer.search(plan, exploration, progress, chosen, depth=stage.depth, jobs=jobs, limit=stage.limit)
@@ -153,28 +156,34 @@ def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Sta
         )
     status: Status
     with (
-        tempfile.TemporaryDirectory(prefix="natslab-") as folder,
+        temporary_folder() as folder,
         session.activate(),
         progress.showing() as show,
     ):
-        attempt = Attempt(stage.name, grade.command, Random(grade.seed), Path(folder), show)
+        attempt = Attempt(stage.name, grade.command, Random(grade.seed), folder, show, notes=grade.notes)
         try:
             try:
                 with attempt.cleanup:
                     return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
             except AssertionError as e:
-                status, reason = "failed", source.describe_error(e)
+                status, reason = "failed", source.describe_error(e, _find_secrets(session))
             except Undecided as e:
-                status, reason = "undecided", str(e)
+                status, reason = "undecided", _find_secrets(session).mask(str(e))
             except CommandError:
                 raise
             except (Exception, SystemExit) as e:
-                status, reason = "undecided", f"The judge raised {source.describe_error(e)}."
+                error = source.describe_error(e, _find_secrets(session))
+                status, reason = "undecided", f"The judge raised {error}."
             lab = session.lab
             finding = None if lab is None else _record_failure(lab, stage, reason, attempt.output)
             return StageResult(stage, status, reason, finding)
         finally:
             session.close()
+
+
+def _find_secrets(session: Session) -> Secrets:
+    """Return the secrets of a judge's lab; none if it has not started one."""
+    return Secrets() if session.lab is None else session.lab.fleet.secrets
 
 
 def _record_failure(lab: Lab, stage: Stage, reason: str, output: str) -> Finding:

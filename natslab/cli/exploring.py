@@ -2,12 +2,12 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
 import signal
 import tempfile
 from collections.abc import Sequence
-from pathlib import Path
 from typing import Any
 
 import click
@@ -18,7 +18,7 @@ from natslab.challenges.grade import Grade
 from natslab.commands import parse
 from natslab.commands.common.results import Help, Result
 from natslab.commands.lab.explore import Comparison
-from natslab.errors import NatslabError, render
+from natslab.errors import LabError, NatslabError, render
 from natslab.faults.result import EXIT_CODES, Exploration
 
 
@@ -38,7 +38,7 @@ def main(name: str, words: Sequence[str]) -> int:
         if isinstance(result, Comparison):
             click.echo(escape_controls(result.text.removeprefix("[sequence] ")))
             return int(result.difference is not None)
-        _print_exploration(result, command.values["out"])
+        _print_exploration(result)
         return int(result.exit_code)
     except NatslabError as e:
         click.echo("\n".join(render(e)).replace("%natslab", "natslab"), err=True)
@@ -53,13 +53,20 @@ def _print_progress(text: str) -> None:
     click.echo(escape_line(text), err=True)
 
 
-def _print_exploration(result: Exploration | Grade, folder: Path | None) -> None:
-    """Print the report. Unless it was saved in `folder` already, save its run in a new temporary folder."""
+def _print_exploration(result: Exploration | Grade) -> None:
+    """Print the report. Unless it was saved already, save its run in a new temporary folder."""
     click.echo(result.report())
     if (finding := result.finding) is None:
         return
     if finding.skipped and finding.broken:
         click.echo("\nAn ack wait was skipped in this run. To wait for it instead, add --real-time.")
-    if folder is None or not os.path.isfile(os.path.expanduser(folder / "run.html")):
-        folder = finding.save(tempfile.mkdtemp(prefix="explore-"))
-    click.echo(escape_line(f"The recording, the diagram and the program's output are in {folder}"))
+    if finding.folder is None:
+        folder = tempfile.mkdtemp(prefix="explore-")
+        try:
+            finding.save(folder)
+        except LabError as e:  # the verdict stands
+            with contextlib.suppress(OSError):
+                os.rmdir(folder)
+            click.echo(escape_line(f"The run could not be saved in a temporary folder. {e.what}"), err=True)
+            return
+    click.echo(escape_line(f"The recording, the diagram and the program's output are in {finding.folder}"))

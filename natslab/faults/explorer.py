@@ -11,6 +11,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab import frontend
+from natslab._util.user_secrets import Secrets
 from natslab.errors import CommandError, LabError
 from natslab.faults import diagram
 from natslab.faults.labs import LabSupply
@@ -35,6 +36,7 @@ from natslab.faults.schedules import (
     parse_schedule,
 )
 from natslab.faults.tracker import MAX_POINTS
+from natslab.faults.workspace import SCRIPT_SUFFIXES, describe_files
 from natslab.loop import run
 from natslab.servers.programs.launch import CommandLike, prepare, split_command
 from natslab.servers.programs.manager import check_name
@@ -45,7 +47,6 @@ TIMEOUT = 20.0  # seconds
 MAX_DEPTH, MAX_JOBS = 3, 8
 _MAX_UNDECIDED = 3  # in a row
 _MAX_FURTHER = 10  # schedules that are tried after a failure that does not always repeat
-_SCRIPT_SUFFIXES = (".py", ".js", ".mjs", ".cjs", ".ts", ".go", ".rb", ".sh", ".jar", ".dll")
 
 
 def explore(
@@ -67,8 +68,8 @@ def explore(
 ) -> Exploration:
     """Inject each of a scenario's faults at each protocol point of a program, and return what was found.
 
-    Every run has new servers, new processes and an empty working directory. The exploration stops at the
-    first failure that repeats.
+    Every run has new servers, new processes and a new working directory, with copies of the files that the
+    command names. The exploration stops at the first failure that repeats.
 
     Parameters
     ----------
@@ -83,7 +84,7 @@ def explore(
     jobs: how many schedules run at once. Above 1, runs must not share anything outside their folder.
     timeout: the seconds after which a run that has not become quiet is undecided, apart from ack waits.
     name: the program's name in diagrams; by default that of its script.
-    env: additional environment variables for the program.
+    env: additional environment variables for the program. Their values are masked in all results.
     on_progress: called on another thread with a line about each schedule as it begins.
 
     Raises CommandError for a bad argument or scenario, and LabError if the program does not start or connect,
@@ -105,9 +106,10 @@ def explore(
         raise CommandError("The timeout must be longer than 0 seconds.", f"The default is {TIMEOUT:g} s.")
     source = scenario if isinstance(scenario, Scenario) else Scenario.read(scenario)
     argv, faults = split_command(command), [faults] if isinstance(faults, str) else list(faults)
-    launch, chosen = prepare(argv, None, env), None if only is None else parse_schedule(only)
+    launch = prepare(argv, None, env)
+    chosen = None if only is None else parse_schedule(only, launch.secrets)
     check_name(label := name or guess_name(argv))
-    settings = read_settings(run(load_variables(source, timeout)), faults, servers)
+    settings = read_settings(run(load_variables(source, timeout, launch.secrets)), faults, servers)
     check_cluster_size(declared_faults(chosen or ()), settings.servers, "Add --servers 3.")
     flags = {
         "--servers": servers,
@@ -122,7 +124,7 @@ def explore(
         word for variable, value in (env or {}).items() for word in ("--env", f"{variable}={value}")
     ]
     arguments += ["--faults", ",".join(faults)] if faults else []
-    result = Exploration([*arguments, *["--real-time"] * real_time], argv)
+    result = Exploration([*arguments, *["--real-time"] * real_time], argv, notes=describe_files(launch))
     if settings.servers >= 3 and not chosen and set(CLUSTER_FAULTS).isdisjoint(settings.faults):
         result.notes.append(
             'No server was made to fail. To try that, add "leader" and "partition" to FAULTS.'
@@ -164,13 +166,15 @@ def search(
 
 def guess_name(argv: list[str]) -> str:
     """Return a name for a program: that of its script, or else of its executable."""
-    scripts = [word for word in argv[1:] if word.endswith(_SCRIPT_SUFFIXES)]
+    scripts = [word for word in argv[1:] if word.endswith(SCRIPT_SUFFIXES)]
     stem = "".join(c for c in Path([*scripts, argv[0]][0]).stem if c.isalnum() or c in "-_")[:40].lstrip("-")
     is_taken = stem in ("", "workload", "natslab", "meta") or (stem[0] == "n" and stem[1:].isdigit())
     return "program" if is_taken else stem
 
 
-async def load_variables(scenario: Scenario, timeout: float) -> dict[str, Any]:
+async def load_variables(
+    scenario: Scenario, timeout: float, secrets: Secrets | None = None
+) -> dict[str, Any]:
     """Load a scenario once, and return its variables. Raises CommandError."""
     thread = ScenarioThread()
     try:
@@ -183,7 +187,8 @@ async def load_variables(scenario: Scenario, timeout: float) -> dict[str, Any]:
         ) from None
     except ScenarioError as e:
         raise CommandError(
-            f"Loading the scenario failed: {scenario.describe_error(e.error)}.", "Fix it and try again."
+            f"Loading the scenario failed: {scenario.describe_error(e.error, secrets)}.",
+            "Fix it and try again.",
         ) from None
     finally:
         await thread.close()
@@ -199,6 +204,7 @@ class _Search:
         self, plan: Plan, result: Exploration, on_progress: Callable[[str], None], limit: int | None
     ) -> None:
         self._plan, self._result, self._on_progress, self._limit = plan, result, on_progress, limit
+        self._secrets = plan.launch.secrets
         self._undecided_in_a_row = 0
 
     async def run(
@@ -223,7 +229,7 @@ class _Search:
                 in_budget = budget is None or time.monotonic() - began < budget
                 while queue and len(running) < jobs and in_budget:
                     place = f"schedule {done + len(running) + 1} of {result.total}"
-                    self._on_progress(f"{place}: {format_schedule(queue[0])}")
+                    self._on_progress(f"{place}: {format_schedule(queue[0], self._secrets)}")
                     running.append(asyncio.ensure_future(self._try(queue.popleft())))
                 if not running:
                     break
@@ -284,7 +290,7 @@ class _Search:
             result.held += 1
             result.replayed = self._make_finding(number, outcome) if outcome.tape else None
         elif outcome.status == "not reached":
-            result.not_reached.append(format_schedule(outcome.schedule))
+            result.not_reached.append(format_schedule(outcome.schedule, self._secrets))
         elif outcome.status == "undecided":
             result.undecided.append(self._make_finding(number, outcome))
         else:
@@ -306,7 +312,7 @@ class _Search:
         verdict = f"{heading}: {outcome.reason}" if heading else ""
         return Finding(
             number,
-            format_schedule(outcome.schedule),
+            format_schedule(outcome.schedule, self._secrets),
             outcome.reason,
             diagram.compare(outcome.tape, other, "the fault-free run", verdict),
             outcome.output,

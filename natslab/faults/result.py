@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import html
-import shlex
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, escape_line
-from natslab._util.files import write_atomic
 from natslab._util.text import pluralize
 from natslab.errors import LabError
+from natslab.faults.replay import Replay
 from natslab.playback.recording import Recording
+from natslab.playback.result_folder import save_result
 from natslab.views import sequence
 
 EXIT_CODES = {"held": 0, "broken": 1, "undecided": 2}
@@ -39,6 +39,7 @@ class Finding:
     skipped: whether an ack wait was skipped in it.
     broken: whether the invariant failed in it.
     view: the view that draws it; "" for none.
+    folder: where it was last saved; None if it was not.
     """
 
     number: int
@@ -52,6 +53,7 @@ class Finding:
     skipped: bool = False
     broken: bool = False
     view: str = "sequence"
+    folder: Path | None = None
 
     @property
     def fault(self) -> str:
@@ -67,16 +69,11 @@ class Finding:
     def save(self, folder: str | Path) -> Path:
         """Write its recording, an HTML page and the program's output into `folder`, and return that.
 
-        Raises LabError if the files cannot be written.
+        They replace an earlier run's files. Raises LabError, and changes nothing, if they cannot be written.
         """
         target = Path(folder).expanduser()
-        try:
-            target.mkdir(parents=True, exist_ok=True)
-            write_atomic(target / "output.log", self.output)
-        except OSError as e:
-            raise LabError(f"{target} cannot be written: {e.strerror}.", "Choose another folder.") from None
-        self.recording.save(target / "run.tape")
-        self.recording.export(target / "run.html", [self.view or "sequence"])
+        save_result(target, "run", self.recording, [self.view or "sequence"], {"output.log": self.output})
+        self.folder = target
         return target
 
     def diagram(self) -> str:
@@ -148,9 +145,13 @@ class Exploration:
             raise ExplorationFailed(self.report())
 
     def replay_command(self, finding: Finding) -> str:
-        """Return the command that runs one schedule again."""
+        """Return the command that runs one schedule again. It takes secrets from the environment."""
+        return self._replay(finding).command
+
+    def _replay(self, finding: Finding) -> Replay:
+        """Return the Replay of one schedule."""
         only = ["--only", finding.schedule] if finding.schedule else []
-        return f"{self.prefix} explore {shlex.join([*self.arguments, *only, '--', *self.command])}"
+        return Replay(f"{self.prefix} explore", [*self.arguments, *only], self.command)
 
     def text(self) -> str:
         """Return the verdict, with each failure and the command that replays it."""
@@ -166,7 +167,9 @@ class Exploration:
                 lines.append(f"Schedule {run.number} ({run.schedule}) is undecided: {run.reason}.")
             if self.undecided and not self.failures:
                 lines.append(f"Again: {self.replay_command(self.undecided[0])}")
-        return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in self.notes)]))
+        replayable = [run for run in (*self.failures, *self.undecided) if run.number]
+        notes = [*(self._replay(replayable[0]).notes if replayable else ()), *self.notes]
+        return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in notes)]))
 
     def _describe_failure(self, failure: Finding) -> list[str]:
         """Return the lines about one failure."""

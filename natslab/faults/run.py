@@ -4,11 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import os
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
-from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
 import msgspec
@@ -22,6 +20,7 @@ from natslab.faults.labs import LabSupply
 from natslab.faults.scenario import Scenario, ScenarioError, ScenarioThread, Settings
 from natslab.faults.schedules import Schedule
 from natslab.faults.tracker import Tracker
+from natslab.faults.workspace import describe_files, isolate
 from natslab.lab import Lab
 from natslab.lab_program import format_output
 from natslab.servers.programs.copy import POLL_INTERVAL, Copy
@@ -39,7 +38,6 @@ MAX_BUSY = 5.0  # further seconds for a program that is still computing
 MAX_CRASHES = 5
 _STILL_ACTIVE = "the program was still sending or receiving messages"
 IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
-_FILE_SUFFIXES = (".db", ".sqlite", ".sqlite3", ".log")  # state, which every run must begin without
 
 
 @dataclass(frozen=True)
@@ -112,24 +110,6 @@ async def run_schedule(
             await asyncio.shield(asyncio.ensure_future(run.close()))
 
 
-def locate_files(launch: Launch, folder: Path) -> Launch:
-    """Return a launch in `folder`, in which arguments that name the user's files still find them.
-
-    Not if `setup` has created a file of that name, or if it looks like a database or a log. Python also finds
-    the modules in the original folder.
-    """
-
-    def locate(argument: str) -> str:
-        path = launch.cwd / argument
-        is_input = os.path.isfile(path) or (os.path.isdir(path) and (os.sep in argument or argument == "."))
-        is_state = argument != "." and (os.path.exists(folder / argument) or path.suffix in _FILE_SUFFIXES)
-        return str(path) if is_input and not is_state else argument
-
-    python_path = os.pathsep.join(filter(None, (str(launch.cwd), launch.env.get("PYTHONPATH"))))
-    argv = [launch.argv[0], *map(locate, launch.argv[1:])]
-    return Launch(argv, folder, {**launch.env, "PYTHONPATH": python_path})
-
-
 class _Run:
     """The state of one run. Use it on natslab's loop."""
 
@@ -137,6 +117,8 @@ class _Run:
         self._plan, self._baseline, self._lab = plan, baseline, lab
         self._outcome = Outcome(schedule)
         self._folder = lab.fleet.folder / "work"
+        self._secrets = lab.fleet.secrets
+        self._secrets.update(plan.launch.secrets)  # the scenario may use them before the program starts
         self._thread = ScenarioThread()
         self._tracker = Tracker()
         self._copies: list[Copy] = []
@@ -162,7 +144,7 @@ class _Run:
             await self._play()
             outcome.status = "held" if len(tracker.struck) == len(outcome.schedule) else "not reached"
         except _Ended as ended:
-            outcome.status, outcome.reason = ended.status, ended.reason
+            outcome.status, outcome.reason = ended.status, self._secrets.mask_names(ended.reason)
         outcome.points, outcome.handling = tracker.points, tracker.handling
         outcome.finished = any(copy.finished for copy in self._copies)
         outcome.skipped, outcome.guessed = consumers.skipped, consumers.guessed
@@ -193,7 +175,7 @@ class _Run:
         proxy.steps.add(self._on_step)
         faults = msgspec.to_builtins(self._outcome.schedule)
         await proxy.request("arm", schedule=faults, pause=plan.settings.pause, ignored=plan.settings.ignore)
-        launch = locate_files(plan.launch, self._folder)
+        launch = await asyncio.to_thread(isolate, plan.launch, self._folder)
         self._copies = await lab.program_manager.add(plan.name, launch, plan.settings.copies)
         for copy in self._copies:
             await copy.start()
@@ -202,7 +184,8 @@ class _Run:
                 for copy in self._copies:
                     await copy.wait_ready(plan.timeout)
             except LabError as e:
-                raise LabError(e.what, f"{e.hint} Note that it is started in an empty folder.") from None
+                hints = [e.hint, "Note that it is started in an empty folder.", *describe_files(plan.launch)]
+                raise LabError(e.what, " ".join(hints)) from None
         await self._wait(self._describe_unready)
         await proxy.sync(1.0)
         self._started = time.monotonic()
@@ -217,7 +200,8 @@ class _Run:
         if not future.done():
             raise _Ended("undecided", f"{what} did not finish within {self._plan.timeout:g} s")
         if isinstance(failure := future.exception(), ScenarioError):
-            raise _Ended("undecided", f"{what} failed: {self._plan.scenario.describe_error(failure.error)}")
+            reason = self._plan.scenario.describe_error(failure.error, self._secrets)
+            raise _Ended("undecided", f"{what} failed: {reason}")
         return future.result()
 
     # faults and restarts
@@ -293,7 +277,7 @@ class _Run:
         if not workload.done():
             return "the workload had not finished"
         if isinstance(failure := workload.exception(), ScenarioError):
-            reason = self._plan.scenario.describe_error(failure.error)
+            reason = self._plan.scenario.describe_error(failure.error, self._secrets)
             if isinstance(failure.error, AssertionError):
                 raise _Ended("broken", reason)
             raise _Ended("undecided", f"the workload failed: {reason}")
@@ -333,7 +317,7 @@ class _Run:
                 self._outcome.settling = now - first + 5 * POLL_INTERVAL
                 is_overdue = now - quiet_since > retry + (MAX_BUSY if self._is_computing() else 0)
                 if is_overdue and not self._tracker.may_retry:
-                    reason = self._plan.scenario.describe_error(failure.error)
+                    reason = self._plan.scenario.describe_error(failure.error, self._secrets)
                     if isinstance(failure.error, AssertionError):
                         raise _Ended("broken", reason)
                     raise _Ended("undecided", f"the invariant raised {reason}")

@@ -17,7 +17,9 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from natslab._util.redaction import redact
 from natslab._util.text import did_you_mean, join_names
+from natslab._util.user_secrets import Secrets
 from natslab.errors import CommandError
 from natslab.servers.config.topology import MAX_SERVERS
 from natslab.servers.programs.manager import MAX_COPIES
@@ -88,11 +90,11 @@ class Scenario:
         vars(module).update(self._overrides)
         return vars(module)
 
-    def describe_error(self, error: BaseException) -> str:
-        """Return an exception on one line: a failed assertion's message, or its type and place."""
+    def describe_error(self, error: BaseException, secrets: Secrets | None = None) -> str:
+        """Return an exception on one line without secrets: an assertion's message, or its type and place."""
         frames = [frame for frame in traceback.extract_tb(error.__traceback__) if frame.filename == self.name]
         place = f" (line {frames[-1].lineno})" if frames else ""
-        text = " ".join(str(error).split())[:500]
+        text = " ".join(redact((secrets or Secrets()).mask(str(error))).split())[:500]
         if isinstance(error, AssertionError):
             return (
                 text or f"{frames[-1].line if frames and frames[-1].line else 'an assertion'} failed{place}"

@@ -7,6 +7,7 @@ from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import TypeAlias
 
+from natslab._util.user_secrets import Secrets
 from natslab.errors import CommandError
 from natslab.servers.programs.injector import KINDS_BY_ACTION, RECEIVED_KINDS, SENT_KINDS
 from natslab.servers.programs.messages import Fault, Step
@@ -34,20 +35,24 @@ _FAULT = re.compile(
     r"(?:kill (?P<delay>\d{1,6}(?:\.\d{1,6})?)ms after|(?P<action>kill before|kill after|kill leader|\w+))"
     r"(?: at)? (?P<kind>\w+)(?: (?P<subject>\S+))? (?P<count>[1-9]\d{0,8})"
 )
+# A notebook evaluates what is in braces, also in a `!` command.
+_UNSAFE = re.compile(r"[{}\s\x00-\x1f\x7f-\x9f\u061c\u200e\u200f\u202a-\u202e\u2066-\u2069]|\\(?=u)|[,;]$")
+_ESCAPE = re.compile(r"\\u([0-9a-c][0-9a-f]{3})")
 
 
-def format_schedule(schedule: Schedule) -> str:
+def format_schedule(schedule: Schedule, secrets: Secrets | None = None) -> str:
     """Return a schedule as `--only` takes it, such as "kill before ack 1, lose answer orders 2"."""
-    return ", ".join(map(_format_fault, schedule))
+    return ", ".join(_format_fault(fault, secrets or Secrets()) for fault in schedule)
 
 
-def _format_fault(fault: Fault) -> str:
-    """Return one fault as text."""
+def _format_fault(fault: Fault, secrets: Secrets) -> str:
+    """Return one fault as text that is safe to print and to paste."""
     action = f"kill {fault.delay * 1000:g}ms after" if fault.action == "kill later" else fault.action
-    return " ".join(filter(None, (action, fault.kind, fault.subject, str(fault.count))))
+    subject = _UNSAFE.sub(lambda match: f"\\u{ord(match[0]):04x}", secrets.mask_names(fault.subject))
+    return " ".join(filter(None, (action, fault.kind, subject, str(fault.count))))
 
 
-def parse_schedule(text: str) -> Schedule:
+def parse_schedule(text: str, secrets: Secrets | None = None) -> Schedule:
     """Return the schedule that `format_schedule` wrote as `text`. Raises CommandError if it is invalid."""
     faults = []
     for part in re.split(r"(?<=\d)[,;] ", " ".join(text.split())):
@@ -64,7 +69,9 @@ def parse_schedule(text: str) -> Schedule:
                 f"It can strike at: {', '.join(KINDS_BY_ACTION[action])}.",
             )
         delay = round(float(match["delay"] or 0) / 1000, 9)
-        faults.append(Fault(action, match["kind"], match["subject"] or "", int(match["count"]), delay))
+        subject = _ESCAPE.sub(lambda escape: chr(int(escape[1], 16)), match["subject"] or "")
+        subject = secrets.unmask(subject) if secrets else subject
+        faults.append(Fault(action, match["kind"], subject, int(match["count"]), delay))
     return tuple(faults)
 
 

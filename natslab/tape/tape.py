@@ -27,10 +27,12 @@ from natslab._util.files import (
     rewriting,
 )
 from natslab._util.listeners import Listeners
+from natslab._util.user_secrets import Secrets
 from natslab.errors import LabError
 from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
 from natslab.tape.journal import Journal, replace_surrogates
+from natslab.tape.masking import mask_event
 
 RING_SIZE = 50_000  # events kept in memory
 FORMAT = 1
@@ -82,6 +84,7 @@ class Tape:
     torn: whether the file that it was read from lacks its end.
     damaged_lines: the numbers of that file's lines that could not be read.
     retained: whether `close` keeps the journal.
+    secrets: what is masked in the events that are appended.
     views: the views shown last, each as its name followed by its filters.
 
     Examples
@@ -100,6 +103,7 @@ class Tape:
         self.torn = False
         self.damaged_lines: list[int] = []
         self.retained = False
+        self.secrets = Secrets()
         self.views: tuple[tuple[str, ...], ...] = ()
         self.head = 0
         self.cursor = Cursor(self)
@@ -134,7 +138,7 @@ class Tape:
         """Set `event.n` to the next number, append the event, notify the listeners, and return the event."""
         with self._lock:
             event.n = self.head + 1
-            self._store(event)
+            self._store(mask_event(event, self.secrets) if self.secrets else event)
         self._listeners.notify()
         return event
 

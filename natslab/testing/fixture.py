@@ -5,16 +5,17 @@ from __future__ import annotations
 import inspect
 import re
 import zlib
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 from natslab import Lab
-from natslab._util.files import write_atomic
-from natslab._util.redaction import redact
 from natslab._util.text import available_hint, did_you_mean
 from natslab.errors import NatslabError
+from natslab.playback.recording import Recording
+from natslab.playback.result_folder import save_result
 
 
 def start_lab(item: pytest.Item) -> Lab:
@@ -46,8 +47,36 @@ def _find_file(item: pytest.Item, name: Any) -> Path:
     return next((path for path in candidates if path.exists()), Path(name))
 
 
+@dataclass(frozen=True)
+class Evidence:
+    """What is saved of a failed test's lab: its recording, the views of its page, and logs by file name."""
+
+    recording: Recording
+    views: list[str | tuple[str, ...]]
+    logs: dict[str, str]
+
+
+def collect_evidence(lab: Lab) -> Evidence:
+    """Return a lab's evidence, which can still be saved once the lab has stopped."""
+    lab.settle(0.3)
+    logs = {f"program-{name}.log": program.log() for name, program in lab.programs.items()}
+    for name, server in lab.servers.items():
+        logs[f"server-{name}.log"] = "".join(f"[{entry.level}] {entry.text}\n" for entry in server.log())
+    views: list[str | tuple[str, ...]] = ["sequence", "routing"]
+    if lab.monitor.may_have_streams:
+        views += ["stream", "acks"]
+    lab.tape.retained = True
+    return Evidence(Recording(lab.tape), [*views, *["topology"] * (len(lab.servers) > 1)], logs)
+
+
+def discard(evidence: Evidence) -> None:
+    """Delete the journal of a stopped lab's evidence."""
+    evidence.recording.tape.retained = False
+    evidence.recording.tape.close()
+
+
 def report_failure(
-    item: pytest.Item, report: pytest.TestReport, lab: Lab, temporary: pytest.TempPathFactory
+    item: pytest.Item, report: pytest.TestReport, lab: Lab | Evidence, temporary: pytest.TempPathFactory
 ) -> None:
     """Save the lab's files, and add a section that names their folder to a failed test's report."""
     # The checksum keeps apart tests whose names differ only in what is replaced or cut off.
@@ -56,7 +85,8 @@ def report_failure(
     chosen = item.config.getoption("natslab_artifacts")
     folder = item.config.invocation_params.dir / chosen / name if chosen else temporary.getbasetemp() / name
     try:
-        save_lab(lab, folder)
+        evidence = collect_evidence(lab) if isinstance(lab, Lab) else lab
+        save_result(folder, "lab", evidence.recording, evidence.views, evidence.logs)
         text = f"The lab's recording and logs are in {folder}\nOpen {folder / 'lab.html'} in a browser."
     except (NatslabError, OSError) as e:
         text = f"The lab's files could not be saved in {folder}: {e}"
@@ -64,18 +94,3 @@ def report_failure(
         report.longrepr.addsection("natslab", text)  # type: ignore[union-attr]
     else:
         report.sections.append(("natslab", text))
-
-
-def save_lab(lab: Lab, folder: Path) -> None:
-    """Write a lab's tape, an HTML page of its views, and its servers' and programs' logs into `folder`."""
-    folder.mkdir(parents=True, exist_ok=True)
-    lab.save(folder / "lab.tape")
-    for name, server in lab.servers.items():
-        lines = (f"[{entry.level}] {entry.text}\n" for entry in server.log())
-        write_atomic(folder / f"server-{name}.log", redact("".join(lines)))
-    for name, program in lab.programs.items():
-        write_atomic(folder / f"program-{name}.log", program.log())
-    views: list[str | tuple[str, ...]] = ["sequence", "routing"]
-    if lab.monitor.may_have_streams:
-        views += ["stream", "acks"]
-    lab.export(folder / "lab.html", [*views, *["topology"] * (len(lab.servers) > 1)])

@@ -6,15 +6,22 @@ the user's own rules. Every pytest run loads this module, so it must import noth
 
 from __future__ import annotations
 
+import contextlib
+import os
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from natslab.errors import NatslabError
+
 if TYPE_CHECKING:
     from natslab.lab import Lab
+    from natslab.testing.fixture import Evidence
 
 _RUNNING: pytest.StashKey[tuple[Lab, pytest.TempPathFactory]] = pytest.StashKey()
+_STOPPED: pytest.StashKey[tuple[Evidence, pytest.TempPathFactory]] = pytest.StashKey()
+_PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 
 
 def pytest_collectstart(collector: Any) -> None:
@@ -42,7 +49,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         "--natslab-artifacts",
         metavar="DIR",
         help="folder for the recording, logs and HTML page of each failed test that uses nats_lab "
-        "(default: pytest's temporary folder)",
+        "(default: pytest's temporary folder). Write it with =, or pytest takes DIR for a test path",
     )
 
 
@@ -66,13 +73,32 @@ def nats_lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFa
         request.node.stash[_RUNNING] = lab, tmp_path_factory
         yield lab
         del request.node.stash[_RUNNING]
+        # pytest reports a failed teardown only after this fixture has ended too.
+        with contextlib.suppress(NatslabError):  # the test has stopped the lab itself
+            request.node.stash[_STOPPED] = fixture.collect_evidence(lab), tmp_path_factory
 
 
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
-    """Keep the files of a failed test's lab while it still runs, and name their folder in the report."""
+    """Keep the files of a failed test's lab, and name their folder in the report."""
     report = (yield).get_result()
-    if report.failed and _RUNNING in item.stash:
+    if report.failed:
+        _hide_values(report)
+    running, stopped = item.stash.get(_RUNNING, None), item.stash.get(_STOPPED, None)
+    if kept := running or stopped:
         from natslab.testing import fixture
 
-        fixture.report_failure(item, report, *item.stash[_RUNNING])
+        if report.failed:
+            fixture.report_failure(item, report, *kept)
+        if stopped:
+            del item.stash[_STOPPED]
+            fixture.discard(stopped[0])
+
+
+def _hide_values(report: pytest.TestReport) -> None:
+    """Remove the arguments and locals of natslab's own frames from a traceback: they include `env`."""
+    for traceback, _, _ in getattr(report.longrepr, "chain", ()):
+        for entry in traceback.reprentries:
+            place = getattr(entry, "reprfileloc", None)
+            if place is not None and os.path.abspath(place.path).startswith(_PACKAGE):
+                entry.reprfuncargs = entry.reprlocals = None

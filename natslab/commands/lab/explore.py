@@ -14,7 +14,9 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.lab.programs import parse_variables
 from natslab.errors import CommandError, LabError
 from natslab.faults import diagram
+from natslab.faults.replay import fill_in
 from natslab.lab import open as open_tape
+from natslab.playback.result_folder import find_result
 from natslab.playback.view import Picture
 from natslab.views import sequence
 from natslab.views.sequence.state import MAX_STEPS
@@ -37,7 +39,7 @@ if TYPE_CHECKING:
 @flag("--jobs", type=COUNT, default=1, help="number of schedules to run at once (default: 1)")
 @flag("--timeout", type=DURATION, help="how long a run may take to become quiet (default: 20s)")
 @flag("--name", help="the program's name in the diagram (default: the name of its script)")
-@multi_flag("--env", metavar="NAME=VALUE", help="additional environment variable for the program")
+@multi_flag("--env", metavar="NAME[=VALUE]", help="environment variable for the program; its value is masked")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
 def explore(
     context: Context,
@@ -52,7 +54,8 @@ def explore(
     The scenario is a Python file, or the cell body. It lists the FAULTS to try (kill, drop, freeze, lose,
     late, leader, partition) and may set COPIES, PAUSE, SERVERS and IGNORE. It defines three async functions,
     setup, workload and invariant, each of which takes (nc, folder): a nats-py client and the program's
-    working directory. Each run gets new servers and an empty working directory.
+    working directory. Each run gets new servers and a new working directory, with copies of the files that
+    the command names.
 
     In a terminal, the exit status is 0 if the invariant held, 1 if it
     was broken, and 2 if that is undecided.
@@ -67,7 +70,7 @@ def explore(
     out = check_out_folder(out)
     result = explorer.explore(
         scenario.Scenario(context.body, "<cell>", Path.cwd()) if context.body else words[0],
-        words if context.body else words[1:],
+        [fill_in(word) for word in (words if context.body else words[1:])],
         faults=split_commas(faults),
         env=parse_variables(env),
         on_progress=frontend.show_note if frontend.streams_output() else None,
@@ -100,13 +103,19 @@ def check_out_folder(folder: Path | None) -> Path | None:
 
 
 def save_finding(finding: Finding | None, folder: Path | None) -> list[str]:
-    """Save a run in `folder` if both are given; if that fails, return a note instead of raising."""
-    try:
-        if finding is not None and folder is not None:
+    """Save a run in `folder` if both are given; return notes on a failure, and on an earlier run there."""
+    notes: list[str] = []
+    if folder is None:
+        return notes
+    if finding is not None:
+        try:
             finding.save(folder)
-    except LabError as e:
-        return [f"The run was not saved. {e.what}"]
-    return []
+            return notes
+        except LabError as e:
+            notes.append(f"The run was not saved. {e.what} {e.hint}")
+    if find_result(folder, "run"):
+        notes.append(f"{folder} still holds an earlier run.")
+    return notes
 
 
 @NATSLAB.verb("diff", example="%natslab diff before.tape after.tape", records="")

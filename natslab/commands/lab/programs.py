@@ -13,6 +13,7 @@ from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_fla
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text, escape_text
 from natslab.errors import CommandError, LabError
+from natslab.faults.replay import fill_in, read_variable
 from natslab.lab_program import READY_TIMEOUT, STOP_GRACE, Program
 from natslab.loop import loop
 
@@ -28,17 +29,18 @@ PROGRAM = NATSLAB.group(
 
 
 def parse_variables(assignments: tuple[str, ...]) -> dict[str, str]:
-    """Return the values of --env as a dict. Raises CommandError for one that is not NAME=VALUE."""
-    if invalid := next((text for text in assignments if "=" not in text[1:]), None):
-        raise CommandError(f"--env {invalid[:60]!r} has no name or no value.", "Use --env NAME=VALUE")
-    return dict(text.split("=", 1) for text in assignments)
+    """Return the values of --env as a dict; NAME alone passes on that variable. Raises CommandError."""
+    parts = [text.partition("=") for text in assignments]
+    if not all(name for name, _, _ in parts):
+        raise CommandError("A value of --env has no name.", "Use --env NAME=VALUE")
+    return {name: fill_in(value) if equals else read_variable(name) for name, equals, value in parts}
 
 
 @PROGRAM.verb("add", example="%natslab program add billing --copies 2 -- node worker.mjs", takes_body=True)
 @click.argument("name")
 @click.argument("argv", metavar="[-- COMMAND...]", nargs=-1)
 @flag("--copies", type=COUNT, default=1, help="number of processes, shown as NAME#1, NAME#2 and so on")
-@multi_flag("--env", metavar="NAME=VALUE", help="additional environment variable")
+@multi_flag("--env", metavar="NAME[=VALUE]", help="environment variable for the program; its value is masked")
 @flag("--cwd", type=FILE, help="working directory (default: the current one)")
 @flag("--user", default="app", help="lab user to log in as")
 @flag("--port", type=click.IntRange(1, 65535), help="port of the program's address (default: any free port)")
@@ -67,6 +69,8 @@ def add(
     )  # fmt: skip
     if program.state == "external":
         result = Text(f"Start {name} with NATS_URL={program.url}", program=name, url=program.url)
+        for option in sorted({"env", "cwd", "timeout", "wait"}.intersection(context.explicit)):
+            result.warn(f"--{option} has no effect on a program that you start yourself.")
         result.notes.append(
             "Only your own OS user can connect there without credentials. Other users need those in "
             f"lab.programs[{name!r}].env."

@@ -18,6 +18,7 @@ from natslab.commands.common.results import Rows, Text
 from natslab.commands.lab.explore import check_out_folder, expand_folder, save_finding
 from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
+from natslab.faults.replay import fill_in
 from natslab.learning import course, progress
 
 if TYPE_CHECKING:
@@ -160,8 +161,8 @@ def check(
                 grade.notes.append(problem)
 
     grade = check_challenge(
-        name, argv, stage=stage, seed=seed, only=only, jobs=jobs, course=folder, on_stage=record_stage,
-        on_progress=frontend.show_note if frontend.streams_output() else None,
+        name, list(map(fill_in, argv)), stage=stage, seed=seed, only=only, jobs=jobs, course=folder,
+        on_stage=record_stage, on_progress=frontend.show_note if frontend.streams_output() else None,
     )  # fmt: skip
     grade.prefix = "%natslab" if in_notebook else "natslab"
     if is_replay and grade:

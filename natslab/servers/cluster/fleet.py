@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any
 from urllib.parse import quote
 
+from natslab._util.redaction import lab_secrets
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster import first_election, membership
 from natslab.servers.cluster.accounts import Accounts
@@ -244,12 +245,14 @@ class Fleet(ServerGroup):
     async def _start(self) -> None:
         """Open the links and start all servers. On failure, stop them all and remove the links."""
         starts: list[asyncio.Future[None]] = []
+        lab_secrets.add(self.secrets)
         try:
             await self.wiring.open(self.links.values())
             servers = await first_election.prepare(self)
             starts = [asyncio.ensure_future(server.start()) for server in servers]
             await asyncio.gather(*starts)
         except BaseException:
+            lab_secrets.discard(self.secrets)
             for start in starts:
                 start.cancel()
             await asyncio.gather(*starts, return_exceptions=True)
@@ -263,6 +266,7 @@ class Fleet(ServerGroup):
         await self.wiring.remove()  # before the servers notice each other stopping
         await asyncio.gather(*(self._stop_server(server) for server in self.processes))
         await asyncio.gather(*closing, return_exceptions=True)
+        lab_secrets.discard(self.secrets)
         await _release_folders(self.supervisor, self.folder, self.store)
 
     async def _stop_server(self, server: Server) -> None:

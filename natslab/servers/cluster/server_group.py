@@ -16,6 +16,7 @@ from nats.aio.client import Client
 
 from natslab._util.listeners import Listeners
 from natslab._util.text import major_minor
+from natslab._util.user_secrets import Secrets, find_in_settings
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.names import NameTranslator
 from natslab.servers.cluster.system_connections import SystemConnections
@@ -43,6 +44,7 @@ class ServerGroup(abc.ABC):
         self.topology = topology
         self.folder = folder
         self.store = store
+        self.secrets = Secrets()  # the user's, from configurations and programs
         self.servers: dict[str, Server] = {}
         self.connections = SystemConnections(self._login)
         self.wiring = Wiring(ProxyProcess(self._find_peer_port, supervisor, folder))
@@ -146,7 +148,11 @@ class ServerGroup(abc.ABC):
         request = functools.partial(self._request, name)
         oldest = min(self.servers.values(), key=lambda peer: major_minor(peer.version), default=None)
         program = oldest.program if oldest else self._program
-        server = Server(self.configs()[name], program, self.supervisor, self.store, request, self._notify)
+        server = Server(
+            self.configs()[name], program, self.supervisor, self.store, request, self._notify, self.secrets
+        )
+        if self.topology.imported:
+            self.secrets.add(*find_in_settings(server.settings))
         self.servers[name] = server
         return server
 

@@ -8,7 +8,7 @@ from dataclasses import replace
 from urllib.parse import quote, unquote
 
 from natslab._util.subjects import covers, overlaps
-from natslab._util.text import join_names
+from natslab._util.text import join_names, quoted
 from natslab.errors import LabError
 from natslab.servers.config.links import leaf_user
 from natslab.servers.config.overlay import ALIAS_PREFIX, ALIASABLE
@@ -69,12 +69,12 @@ def find_export(exporter: Account, subject: str, importer: str, kind: str = "") 
         raise LabError(
             f"{exporter.name} exports {export.subject} only to {join_names(export.to)}, not to {importer}.",
             f"To make the export available to {importer} too, run: %natslab account export {exporter.name} "
-            f"'{export.subject}'{flags}",
+            f"{quoted(export.subject)}{flags}",
         )
     only = f" (it exports only {join_names(export.subject for export in offered)})" if offered else ""
     raise LabError(
         f"{exporter.name} does not export {subject}{only}.",
-        f"To export it, run: %natslab account export {exporter.name} '{subject}'",
+        f"To export it, run: %natslab account export {exporter.name} {quoted(subject)}",
     )
 
 
@@ -91,7 +91,7 @@ def check_imports(accounts: Mapping[str, Account]) -> None:
                 raise LabError(
                     f"{account.name} still imports {imp.subject} from {imp.account}.",
                     f"Remove the import first by running: %natslab account import {account.name} "
-                    f"'{imp.subject}' --from {imp.account} --rm",
+                    f"{quoted(imp.subject)} --from {imp.account} --rm",
                 ) from None
     for account in accounts.values():
         for imp in () if account.imported else account.imports:

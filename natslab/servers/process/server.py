@@ -18,6 +18,7 @@ from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
 from natslab._util import redaction
+from natslab._util.user_secrets import Secrets, find_in_settings
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
@@ -93,6 +94,7 @@ class Server:
         store: Path | None,
         request: Callable[[str, bytes], Awaitable[dict[str, Any]]],
         on_change: Callable[[StateChange], None],
+        secrets: Secrets | None = None,
     ) -> None:
         self.config = config
         self.overlay: Settings = {}  # the user's settings, merged over `config`
@@ -108,6 +110,7 @@ class Server:
         self._store = store
         self._request = request
         self._on_change = on_change
+        self._secrets = Secrets() if secrets is None else secrets
         self._text: str | None = None  # a configuration given as text, instead of `config`
         self._masks: dict[str, str] = {}  # password -> its stable placeholder in `conf()`
         self._lock = asyncio.Lock()
@@ -291,9 +294,12 @@ class Server:
         min_level = _level_index(level) if level else 0
         levels = list(_LEVELS.values())
         needle = grep.casefold() if grep else ""
+        log = re.sub(
+            r"(?<=MSG_PAYLOAD: ).*", lambda payload: self._secrets.mask(payload[0]), self._read_log()
+        )
         return [
             line
-            for line in parse_log(redaction.redact(self._read_log()))
+            for line in parse_log(redaction.redact(log))
             if (since is None or line.time >= since)
             and levels.index(line.level) >= min_level
             and needle in line.text.casefold()
@@ -383,6 +389,7 @@ class Server:
         Also creates its folders and sets `pid`, `id` and `version`; the state is "starting" in between. On
         failure or cancellation the process is killed, the state becomes "down", and the error is raised.
         """
+        self._secrets.add(*find_in_settings(self.overlay))
         disk.make_folder(self.folder)
         disk.make_folder(self.config.store)
         disk.write(self._conf_path, self._effective_text())
@@ -575,6 +582,7 @@ class Server:
             )
         elif new is not None:
             custom, new_overlay = conf.unmask_passwords(new, conf.mask_passwords(old, self._masks)[1]), {}
+        self._secrets.add(*find_in_settings(new_overlay))
         text = config.text() if custom is None else custom
         text = syntax.dumps(self._merge_overlay(text, new_overlay)) if new_overlay else text
         disk.write(self._conf_path, text)

@@ -15,11 +15,12 @@ import subprocess
 import sys
 import tempfile
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
 
 from natslab.errors import LabError, ServerError
+from natslab.loop import run
 from natslab.servers.process import disk, temp_folders
 
 # Imported rather than run as a script, which would be compiled each time (7 of 28 ms).
@@ -281,6 +282,18 @@ def supervisor() -> Supervisor:
         if _instance is None or not _instance.alive or _instance._process.poll() is not None:
             _instance = Supervisor()
         return _instance
+
+
+@contextlib.contextmanager
+def temporary_folder() -> Iterator[Path]:
+    """Yield a private folder that is removed after the block, or when this process dies."""
+    owner = supervisor()
+    folder = run(owner.make_folder())
+    try:
+        yield folder
+    finally:
+        with contextlib.suppress(ServerError):  # `close` tries again
+            run(owner.remove_folder(folder))
 
 
 def _reset_after_fork() -> None:

@@ -56,7 +56,7 @@ class Copy:
         self.state: State = "exited" if launch else "external"
         self.pid = 0
         self.exit_code: int | None = None
-        self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}")
+        self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}", fleet.secrets)
         self._user, self._server = user, server
         self._fleet, self._registry, self._proxy = fleet, registry, proxy
         self._opened_at_start = 0  # the proxy process that has its addresses

@@ -7,9 +7,10 @@ import shlex
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from pathlib import Path
 
+from natslab._util.user_secrets import Secrets, find_in_arguments, find_passwords
 from natslab.auth.creds_file import parse_creds
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
@@ -36,9 +37,10 @@ _CONNECTION_VARIABLES = {
 class Launch:
     """How to start a program: its arguments, the first being a full path, its folder and its environment."""
 
-    argv: list[str]
+    argv: list[str] = field(repr=False)
     cwd: Path
-    env: dict[str, str]
+    env: dict[str, str] = field(repr=False)
+    secrets: Secrets = field(default_factory=Secrets, repr=False)
 
 
 def split_command(command: CommandLike) -> list[str]:
@@ -62,19 +64,31 @@ def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str]
     if not os.path.isdir(folder):
         raise CommandError(f"The folder {folder} does not exist.", "Specify the program's working directory.")
     variables = {name: value for name, value in os.environ.items() if name not in _CONNECTION_VARIABLES}
-    variables |= {"PATH": _search_path(), "PYTHONUNBUFFERED": "1"}
+    variables |= {"PATH": _search_path(), "PYTHONUNBUFFERED": "1", "PWD": str(folder)}
+    secrets = Secrets()
     for name, value in (env or {}).items():
         if not name or "=" in name or "\0" in f"{name}{value}":
-            raise CommandError(f"{name!r} cannot be set in the environment.", "Use the form NAME=VALUE.")
+            raise CommandError(
+                f"The variable {name.partition('=')[0]!r} cannot be set in the environment.",
+                "Use a name without =, and a value without null characters.",
+            )
         variables[name] = str(value)
+        secrets.add_variable(name, str(value))
+    secrets.add(*(password for _, password in find_in_arguments(argv)))
+    secrets.add(*(password for value in variables.values() for password in find_passwords(value)))
     name = os.path.expanduser(argv[0])
     executable = shutil.which(folder / name if os.sep in name else name, path=variables["PATH"])
     if executable is not None:
-        return Launch([os.path.abspath(executable), *argv[1:]], folder, variables)
+        return Launch([os.path.abspath(executable), *argv[1:]], folder, variables, secrets)
     if os.path.isfile(folder / name):
         raise CommandError(
             f"{argv[0]!r} is a file, but not a command that can be run.",
             "Put its interpreter first, as in: python worker.py",
+        )
+    if "=" in name:
+        raise CommandError(
+            f"The command begins with the assignment {name.partition('=')[0][:200]}=…, which needs a shell.",
+            "Set the variable with --env, or in Python with env=.",
         )
     raise CommandError(
         f"The command {argv[0][:200]!r} was not found.", "Check its name, or specify its full path."

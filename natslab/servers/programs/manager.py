@@ -54,6 +54,8 @@ class Programs:
         """
         self._check(name, launch, count, port)
         self._fleet.accounts.user(user)
+        if launch is not None:
+            self._fleet.secrets.update(launch.secrets)
         labels = [name] if count == 1 else [f"{name}#{n + 1}" for n in range(count)]
         if not self._registry.reserve_labels({name, *labels}):
             raise CommandError(f"A client called {name} is connected to this lab.", "Choose another name.")

@@ -9,6 +9,7 @@ import re
 from pathlib import Path
 
 from natslab._util.redaction import redact
+from natslab._util.user_secrets import Secrets
 
 MAX_KEPT = 256 * 1024  # bytes
 _READ_SIZE = 64 * 1024  # bytes; what a pipe holds
@@ -24,8 +25,8 @@ class Output:
     Use it on natslab's loop. `dropped` counts the bytes that are no longer kept.
     """
 
-    def __init__(self, path: Path) -> None:
-        self.path = path
+    def __init__(self, path: Path, secrets: Secrets) -> None:
+        self.path, self._secrets = path, secrets
         self.dropped = 0
         self._data = bytearray()
         self._process_start = 0  # bytes that earlier processes have written
@@ -77,7 +78,7 @@ class Output:
         text = self._data[max(0, start - self.dropped) :].decode(errors="replace")
         if self.dropped > start:
             text = text.partition("\n")[2] or text  # the first line is incomplete
-        return redact(_COLOUR.sub("", text))
+        return redact(self._secrets.mask(_COLOUR.sub("", text)))
 
     def find_error(self) -> str:
         """Return the line that most likely explains the latest process's failure: its last error or line."""

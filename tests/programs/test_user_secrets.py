@@ -1,0 +1,188 @@
+"""What the user passes to a program, or imports as a password, appears in nothing that natslab writes."""
+
+import json
+import random
+import shlex
+import string
+from pathlib import Path
+from urllib.parse import quote
+
+import pytest
+
+import natslab
+from natslab import CommandError
+from natslab._util.redaction import redact_value
+from natslab._util.user_secrets import Secrets, find_in_arguments
+from natslab.cli import exploring
+from natslab.commands.common import shell_words
+from natslab.commands.lab.programs import parse_variables
+from natslab.faults import replay
+from natslab.faults.replay import Replay, fill_in
+from natslab.faults.schedules import format_schedule, parse_schedule
+from natslab.servers.programs.messages import Fault
+from natslab.tape.event import Ack, End, Pub, Snap
+from natslab.tape.tape import Tape
+from tests.programs.samples import command, source
+from tests.programs.test_fixture import run_pytest
+
+
+def test_password_of_any_shape_is_masked_however_it_is_printed():
+    rng = random.Random(1)
+    for _ in range(300):
+        password = "p" + "".join(rng.choices(string.printable[:94] + "äé€", k=rng.randrange(20)))
+        secrets = Secrets()
+        secrets.add(password)
+        for text in (password, json.dumps(password), repr(password), quote(password, "")):
+            assert secrets.mask(f" {text} ").strip(" '\"") == "****", text
+
+
+def test_ordinary_text_stays_readable():
+    secrets = Secrets()
+    secrets.add("app", "orders", "")
+    for name, value in {"ACK_WAIT": "1", "DEBUG": "true", "DB_PASSWORD": "42", "MODE": "MODE"}.items():
+        secrets.add_variable(name, value)
+    assert (
+        secrets.mask(secrets.mask("apple 1 true app 42 MODE")) == "apple 1 true **** <$DB_PASSWORD> <$MODE>"
+    )
+    assert secrets.mask_names("orders.new app") == "orders.new app"
+
+
+@pytest.mark.parametrize(
+    ("line", "passwords"),
+    [
+        ("--db-password a --token=b --bypass c --token-file d --pass --other", "a b"),
+        (
+            "postgres://u:p/w@rd@db/x redis://:a%21@h nats://tok@h ssh://git@h http://h:80/x",
+            "p/w@rd a%21 a! tok",
+        ),
+        ("nats://u:a@h,nats://u:b@h 'user=u password=c' API_KEY=d", "a b c d"),
+    ],
+)
+def test_passwords_are_found_in_arguments(line, passwords):
+    assert [password for _, password in find_in_arguments(shlex.split(line))] == passwords.split()
+
+
+def test_tape_masks_content_but_keeps_names():
+    tape = Tape()
+    tape.secrets.add("orders", "Marker7391")
+    headers, data = [("Key", "orders"), ("Nats-Expected-Stream", "orders")], {"a": [{"Marker7391": 1}]}
+    tape.append(
+        Pub(id="", client="", subject="orders", payload=b"\xff orders Marke", size=999, headers=headers)
+    )
+    tape.append(Pub(id="", client="", subject="$JS.API.INFO", payload=b'{"name":"orders"}'))
+    tape.append(End(of="request", id="", outcome="error", error="orders"))
+    tape.append(Ack(stream="orders", consumer="", seq=1, verb="term", reason="orders", wire="+TERM orders"))
+    tape.append(Snap(what="connz", data=data))
+    pub, api, end, ack, snap = tape.between(0, 5)
+    assert (pub.subject, pub.payload, pub.headers) == (
+        "orders",
+        b"\xff **** ****",
+        [("Key", "****"), headers[1]],
+    )
+    assert (api.payload, end.error, ack.stream, ack.wire) == (
+        b'{"name":"orders"}',
+        "****",
+        "orders",
+        "+TERM ****",
+    )
+    assert (snap.data, data) == ({"a": [{"****": 1}]}, {"a": [{"Marker7391": 1}]})
+
+
+@pytest.mark.parametrize("password", ["qz", "swordfish", "Mar/ker 7391"])
+def test_imported_password_is_masked(tmp_path, password):
+    conf = tmp_path / "n1.conf"
+    conf.write_text(f'trace: true\naccounts {{ SHOP {{ users: [{{user: app, password: "{password}"}}] }} }}')
+    with natslab.Lab.start(files=[conf]) as lab:
+        body = 'print(p := os.environ["NATS_PASSWORD"]); await nc.publish("a", p.encode())'
+        program = lab.program("worker", command(f"{body}; await nc.drain(); return"))
+        program.wait()
+        lab.settle()
+        assert program.log() == "****\n"
+        assert [e.payload for e in lab.tape.between(0, lab.tape.head) if isinstance(e, Pub)] == [b"****"]
+        assert lab.server("n1").log(grep="****") and not lab.server("n1").log(grep=f'{password}"]')
+        assert ":****@" in redact_value(lab.url) and redact_value(lab.login["password"]) == "****"
+    assert redact_value(password) == password
+
+
+def test_configured_password_and_inherited_url_are_masked(nats_lab, monkeypatch):
+    monkeypatch.setenv("DATABASE_URL", "postgres://shop:tiger@db/shop")
+    nats_lab.configure("accounts { SHOP { users: [{user: till, password: lion}] } }")
+    program = nats_lab.program("worker", "echo lion tiger bear", wait=False)
+    program.wait()
+    assert program.log() == "**** **** bear\n"
+
+
+def test_replay_works_without_showing_a_secret(tmp_path, monkeypatch, capsys):
+    monkeypatch.chdir(tmp_path)
+    Path("worker.py").write_text(
+        source("""
+        print(token := os.environ["SHOP_KEY"], sys.argv)
+        open("starts", "a").write(token + sys.argv[1] + " ")
+        async for _ in (await nc.subscribe("go")).messages:
+            await nc.publish("to." + token + ".{=1/0}", token.encode(), headers={"Key": token})
+        """)
+    )
+    Path("scenario.py").write_text(
+        "FAULTS = ['kill']\n"
+        "async def setup(nc, folder): pass\n"
+        "async def workload(nc, folder): await nc.publish('go')\n"
+        "async def invariant(nc, folder): assert len(s := (folder / 'starts').read_text().split()) == 1, s\n"
+    )
+    url, only = "postgres://u:Marker2@db", "kill after publish to.Marker7391.{=1/0} 1"
+    words = ["scenario.py", "--env", "SHOP_KEY=Marker7391", "--only", only, "--", "python", "worker.py", url]
+    assert exploring.main("explore", ["--out", "out", *words]) == 1
+    printed = "".join(capsys.readouterr())
+    kept = [Path("out/output.log").read_text(), str(natslab.open("out/run.tape").events)]
+    assert all("Marker" not in text and "<$SHOP_KEY>" in text for text in (printed, *kept))
+
+    again = ["--out", "out", *shlex.split(printed.partition("natslab explore ")[2].splitlines()[0])]
+    assert exploring.main("explore", again) == 2
+    assert "ARG2" in capsys.readouterr().err
+    monkeypatch.setenv("SHOP_KEY", "Marker7391")
+    monkeypatch.setenv("ARG2", url)
+    assert exploring.main("explore", again) == 1
+
+
+def test_replay_never_names_a_variable_that_has_another_value(monkeypatch):
+    monkeypatch.setenv("DB", "production")
+    options = ["--env", "DB=test-database", "--env", "RETRIES=3"]
+    first = Replay("x", options, ["w"])
+    assert first.command == "x --env 'DB=<$DB_2>' --env RETRIES=3 -- w" and "DB_2" in first.notes[0]
+    monkeypatch.setenv("TEST_DB", "test-database")
+    assert "'DB=<$TEST_DB>'" in Replay("x", options, ["w"]).command
+    monkeypatch.setenv("DB", "db")
+    last = Replay("x", ["--env", "DB=db"], ["w"])
+    assert (last.command, last.notes) == ("x --env DB -- w", [])
+
+
+def test_kernel_remembers_the_secrets_of_each_replay_and_evaluates_nothing(monkeypatch):
+    monkeypatch.setattr(replay, "_kernel_values", {})
+    argv = ["{=1/0}", "it's", "--token", "hush"]
+    commands = {v: Replay("%x", ["--env", f"SHOP_KEY={v}"], argv).command for v in ("first", "second")}
+    for value, text in commands.items():
+        words = [shell_words.interpolate(word, {}) for word in shell_words.split(text)]
+        assert value not in text and "hush" not in text
+        assert (parse_variables((words[2],)), list(map(fill_in, words[4:]))) == ({"SHOP_KEY": value}, argv)
+
+
+def test_schedule_with_any_subject_is_inert_text_that_reads_back():
+    rng = random.Random(2)
+    pieces = ["a", ".", "{=", "}", "\\", "u007b", "\x1b", "\xa0", "\u202e", "'", "$", "é", "1", ",", ";"]
+    for _ in range(500):
+        schedule = (Fault("drop", "publish", "".join(rng.choices(pieces, k=5)), 1),) * 2
+        text = format_schedule(schedule)
+        assert text.isprintable() and "{" not in text and parse_schedule(text) == schedule
+
+
+@pytest.mark.parametrize("words", ["--env =Marker1 -- true", "--env Marker1 -- true", "-- KEY=Marker1 true"])
+def test_mistyped_variable_is_not_quoted(nats_lab, words):
+    with pytest.raises(CommandError) as raised:
+        nats_lab.run(f"natslab program add a {words}")
+    assert "Marker" not in str(raised.value)
+
+
+def test_traceback_in_pytest_shows_no_variable(tmp_path):
+    test = "def test(nats_lab): nats_lab.program('a', 'no-such-program', env={'KEY': 'Marker' + '7391'})"
+    (tmp_path / "test_mine.py").write_text(test)
+    output = run_pytest(tmp_path, "--tb=long", "--showlocals", "--junitxml=junit.xml")
+    assert "1 failed" in output and "Marker7391" not in output + (tmp_path / "junit.xml").read_text()
