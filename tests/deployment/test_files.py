@@ -143,7 +143,8 @@ def test_built_service_is_read_from_its_dockerfile(write, read, tmp_path):
     settings = settings_of(topology)
     assert topology.names == ("image", "second", "mounted", "d", "e")
     assert (settings["image"]["max_payload"], settings["image"]["max_connections"]) == (2048, 60)
-    assert settings["second"]["jetstream"] and settings["d"]["max_connections"] == 50
+    assert settings["second"]["jetstream"]
+    assert settings["d"] == {}, "an ENTRYPOINT discards the command that names the default file"
     assert all(keyword in " ".join(topology.warnings) for keyword in ("RUN", "ENTRYPOINT"))
     assert not list(tmp_path.rglob("ran"))
 
@@ -334,7 +335,7 @@ REFUSED = {
     "no config map": (
         {
             "k.yaml": "{kind: Pod, metadata: {name: p}, spec: {volumes: [{name: v, configMap: {name: own}}],"
-            " containers: [{image: nats, volumeMounts: [{name: v, mountPath: /etc/nats}]}]}}"
+            " containers: [{image: 'nats:alpine', volumeMounts: [{name: v, mountPath: /etc/nats}]}]}}"
         },
         "configmap own",
     ),
@@ -377,6 +378,40 @@ REFUSED = {
     "not mounted": ({"c.yaml": service("-c /a.conf", volumes=["./gone.conf:/a.conf"])}, "gone.conf"),
     "unknown service": ({"c.yaml": service("--cluster nats://:1 --routes nats://typo:1")}, "typo:1"),
     "extends": ({"c.yaml": service("", extends="base")}, "compose config"),
+    "extends a server": ({"c.yaml": "services: {hub: {image: nats}, edge: {extends: hub}}"}, "extends"),
+    "no replicas": ({"c.yaml": service("", deploy={"replicas": 0})}, "deploy.replicas"),
+    "no pods": ({"k.yaml": manifests("idle", 0, "")}, "spec.replicas"),
+    "switch": ({"c.yaml": service(f"-js={SECRET}")}, "--js"),
+    "password joined to its flag": ({"c.yaml": service(f"--pass{SECRET}")}, "argument 1"),
+    "password with a space": ({"c.yaml": service("--pass two -words")}, "argument 3"),
+    "password as a name": ({"c.yaml": service(f"--name ${{NOT_SET}} --pass={SECRET}")}, "server_name"),
+    "password as a path": ({"c.yaml": service(["-c", f"/a.conf --pass {SECRET}"])}, "/a.conf"),
+    "password as a port": ({"c.yaml": service(f"--cluster nats://u:{SECRET}/x@h:1")}, "--cluster"),
+    "password as a variable": ({"c.yaml": service(["--pass", f"${SECRET}"])}, ".env"),
+    "unquoted password": ({"a.conf": f"authorization {{ password: ${SECRET} }}"}, "Line 1"),
+    "password as a size": ({"a.conf": f"jetstream {{ max_mem: {SECRET}x }}"}, "max_mem"),
+    "proxy password": (
+        {"a.conf": f'leaf {{ remotes: [{{url: "ws://h", proxy {{url: "http://u:{SECRET}/@h"}}}}] }}'},
+        "proxy",
+    ),
+    "misplaced password": ({"a.conf": f"authorization {{ users: [{SECRET}] }}"}, "user"),
+    **{
+        f"variable as {setting}": (
+            {
+                "c.yaml": yaml.safe_dump(
+                    yaml.safe_load(service("-c /main", configs=["main"], environment={"KEY": value}))
+                    | {"configs": {"main": {"content": f"{setting}: $$KEY"}}}
+                )
+            },
+            named,
+        )
+        for setting, value, named in [
+            ("listen", SECRET, "listen"),
+            ("port", f"$${SECRET}", "$KEY"),
+            ("server_name", f"{SECRET}!", "server_name"),
+            ("max_payload", "${NOT_SET}", "NOT_SET"),
+        ]
+    },
     "no server": ({"c.yaml": "services: {db: {image: postgres}}"}, "c.yaml"),
     "values": ({"v.yaml": "config: {cluster: {enabled: true}}"}, "helm template"),
     "bad yaml": ({"c.yaml": f"services:\n  a: b\n   pass: {SECRET}: x"}, "line 3"),

@@ -18,15 +18,13 @@ from datetime import datetime
 from pathlib import Path
 from typing import Any, NoReturn
 
-from natslab._util.files import decode_text
+from natslab._util import files
+from natslab._util.expansion import MAX_NESTING, Budget
 from natslab.errors import LabError
 
-MAX_DEPTH = 30  # maps, lists, includes and environment variables inside each other
 MAX_TEXT = 4 * 1024 * 1024  # characters, with all includes and environment variables
 MAX_SOURCES = 2_000  # included files and environment variables
 MAX_VALUES = 100_000  # as written
-MAX_EXPANDED_VALUES = 500_000  # copied by references to variables
-MAX_EXPANDED_TEXT = 16 * 1024 * 1024  # characters in those copies
 
 _SPACE = r"\t-\r \x85\xa0\u1680\u2000-\u200a\u2028\u2029\u202f\u205f\u3000"
 _COMMENT = r"(?:#|//)[^\r\n]*+"
@@ -49,6 +47,8 @@ _NUMBER = re.compile(r"(-?\d++)(?:(\.\d++)(\.[\d.:-]*+)?|([kmgtpeKMGTPE][bBiI]*+
 _END_OF_INTEGER = re.compile(r"[ \t\r\n;,}]|\Z")
 _DATE = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ", re.ASCII)
 _PUNCTUATION_IN_KEY = re.compile(r"""[{\["'\ufeff]|^[,;]""")
+_SECRET_KEY = re.compile(r"""(?:pass|pwd|token|secret|key|seed)\w*["'\s:=]*\Z""", re.IGNORECASE)
+VARIABLE_NAME = re.compile(r"[A-Z][A-Z0-9_]*")  # by convention
 UNITS = {"": 1} | {
     letter + ending: (1024 if ending else 1000) ** power
     for power, letter in enumerate("kmgtpe", 1)
@@ -83,6 +83,7 @@ class Environment:
     variables: Mapping[str, str] = field(default_factory=lambda: os.environ, repr=False)
     locate: Callable[[Path], Path | str | None] = lambda path: path
     description: str = "the environment"  # where the variables come from, for errors
+    budget: Budget = field(default_factory=Budget)  # shared with the other files of a deployment
 
 
 class Reader:
@@ -97,7 +98,7 @@ class Reader:
         self.environment = environment or Environment()
         self.warnings: list[str] = []
         self.typo: LabError | None = None
-        self.text_size = self.sources = self.values = self.expanded_values = self.expanded_text = 0
+        self.text_size = self.sources = self.values = 0
         self.open_sources: list[str] = []
         self.parsed_variables: dict[str, Any] = {}
 
@@ -136,7 +137,7 @@ class Reader:
                 f"nats-server cannot read {path.name!r} in its current encoding. Save it as UTF-8 without "
                 "a byte order mark."
             )
-            return decode_text(content)
+            return files.decode_text(content)
         except (OSError, ValueError):
             return None
 
@@ -424,8 +425,14 @@ class Parser:
             self._fail("has a variable in braces, which nats-server does not support", "Use the form $NAME.")
         if re.match(r"2[bxy]\$", name):
             self._fail("has a bcrypt hash that would be parsed as a variable", "Put it in quotation marks.")
+        # The "name" may be the rest of a password that begins with $.
+        start = self._pos - len(name) - 1
+        is_secret = self._source.startswith("$") or (
+            _SECRET_KEY.search(self._text, max(0, start - 100), start) and not VARIABLE_NAME.fullmatch(name)
+        )
+        variable = "a variable" if is_secret else f"${name[:30]}"
         self._fail(
-            f"uses ${name[:30]}, which is not defined earlier in the same file or in "
+            f"uses {variable}, which is not defined earlier in the same file or in "
             + self._reader.environment.description,
             "Define the variable. If it is meant as a subject or a hash, put it in quotation marks.",
         )
@@ -474,9 +481,9 @@ class Parser:
         return parsed
 
     def _descend(self) -> None:
-        """Increase the nesting depth by one. Raises LimitError beyond MAX_DEPTH."""
+        """Increase the nesting depth by one. Raises LimitError beyond MAX_NESTING."""
         self._depth += 1
-        if self._depth > MAX_DEPTH:
+        if self._depth > MAX_NESTING:
             self._fail_depth()
 
     def _count_value(self) -> None:
@@ -487,23 +494,24 @@ class Parser:
 
     def _count_expansion(self, value: Any) -> Any:
         """Charge one more copy of a variable's value against the limits, and return the value."""
-        reader, level, depth = self._reader, [value], self._depth
+        level, depth = [value], self._depth
         while level:
-            reader.expanded_values += len(level)
+            characters = 0
             below: list[Any] = []
             for item in level:
                 if isinstance(item, str):
-                    reader.expanded_text += len(item)
+                    characters += len(item)
                 elif isinstance(item, list):
                     below += item
                 elif isinstance(item, dict):
-                    reader.expanded_text += sum(map(len, item))
+                    characters += sum(map(len, item))
                     below += item.values()
-            if reader.expanded_values > MAX_EXPANDED_VALUES:
-                self._fail_limit(MAX_EXPANDED_VALUES, "values copied from variables")
-            if reader.expanded_text > MAX_EXPANDED_TEXT:
-                self._fail_limit(MAX_EXPANDED_TEXT, "characters copied from variables")
-            if depth > MAX_DEPTH:
+            try:
+                self._reader.environment.budget.charge(characters, len(level))
+            except files.LimitError as error:
+                problem = f"exceeds a limit: {error} copied from variables"
+                raise self._make_error(problem, _LIMIT_HINT, LimitError) from None
+            if depth > MAX_NESTING:
                 self._fail_depth()
             level, depth = below, depth + 1
         return value
@@ -521,8 +529,8 @@ class Parser:
         return present
 
     def _fail_depth(self) -> NoReturn:
-        """Raise LimitError for nesting deeper than MAX_DEPTH."""
-        raise self._make_error(f"is nested more than {MAX_DEPTH} levels deep", _LIMIT_HINT, LimitError)
+        """Raise LimitError for nesting deeper than MAX_NESTING."""
+        raise self._make_error(f"is nested more than {MAX_NESTING} levels deep", _LIMIT_HINT, LimitError)
 
     def _fail_limit(self, limit: int, items: str) -> NoReturn:
         """Raise LimitError for more than `limit` of these `items`."""

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
 from natslab.errors import LabError
 from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import MAX_SERVERS
+from natslab.servers.deployment.pod_dns import PodAddress
 
 NOT_IN_LAB = "is removed, because it is not in the lab"  # follows the address of a dropped link
 
@@ -28,6 +29,9 @@ class ServerDefinition:
     published: port on the container's host -> port in the container.
     warnings: sentences about problems in its files that do not stop the lab.
     operator: the claims of its operator's JWT; empty if it has none, or that could not be read.
+    variables: its environment, whose values no message may quote.
+    networks: the Compose networks that it joins; empty if they are not known.
+    pod: its names in Kubernetes, if it is a pod.
     """
 
     name: str
@@ -39,6 +43,9 @@ class ServerDefinition:
     published: dict[int, int] = field(default_factory=dict)
     warnings: list[str] = field(default_factory=list)
     operator: dict[str, Any] = field(default_factory=dict, repr=False)
+    variables: Mapping[str, str] = field(default_factory=dict, repr=False, compare=False)
+    networks: set[str] = field(default_factory=set)
+    pod: PodAddress | None = None
 
     def block(self, name: str) -> Settings:
         """Return a top-level block of the settings, such as "cluster"; {} if there is none."""
@@ -102,6 +109,16 @@ def as_map(value: object) -> dict[str, Any]:
 def as_list(value: object) -> list[Any]:
     """Return a list unchanged, None as an empty list, and any other value as a list of that one item."""
     return value if isinstance(value, list) else [] if value is None else [value]
+
+
+def as_text(value: object) -> str:
+    """Return a YAML scalar as text. None is ""."""
+    return "" if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+
+
+def is_true(value: object) -> bool:
+    """Return whether a YAML scalar is one of the spellings of true."""
+    return as_text(value).lower() in ("true", "yes", "y", "on")
 
 
 def maps_in(value: object) -> list[dict[str, Any]]:

@@ -2,21 +2,24 @@
 
 from __future__ import annotations
 
-import copy
 import glob
 import json
 import os
 import posixpath
 import re
-import shlex
+from collections import ChainMap
 from collections.abc import Iterator, Mapping
-from dataclasses import dataclass, field
-from pathlib import Path, PurePosixPath
+from dataclasses import dataclass, field, replace
+from pathlib import Path
+
+from natslab._util.expansion import Budget
+from natslab.servers.deployment.shell import ShellWords, UnsupportedSyntax
 
 _COMMENT = re.compile(r"^[ \t]*#.*\n?", re.MULTILINE)
-_CONTINUATION = re.compile(r"\\[ \t]*\n\s*?(?=[ \t]*\S)")
+_CONTINUATION = re.compile(r"\\(?:[ \t]*+\n)++")
 _HEREDOC = re.compile(r"""(?:^|\s)<<-?["']?(\w+)""")
-_VARIABLE = re.compile(r"\$(\w+)|\$\{(\w+)(?::-([^}]*))?\}")
+_EXPANDING = ("FROM", "ARG", "ENV", "WORKDIR", "COPY", "ADD")
+_FILE_COST = 20  # looking for a file takes about as long as expanding this many values
 #: Folders of the official image, into which COPY puts a file even without a trailing slash.
 _FOLDERS = ("/", "/etc", "/etc/nats")
 
@@ -31,35 +34,62 @@ class Image:
 
     base: str
     entrypoint: list[str] = field(default_factory=list)
-    command: list[str] = field(default_factory=list)
+    command: list[str] | None = None  # None for that of the base image
+    arguments: dict[str, str] = field(default_factory=dict, repr=False)  # from ARG
     variables: dict[str, str] = field(default_factory=dict, repr=False)
     files: dict[str, Path] = field(default_factory=dict)
     folder: str = "/"  # its working directory
     skipped: set[str] = field(default_factory=set)
 
+    def derive(self, budget: Budget) -> Image:
+        """Return a copy for a stage that is based on this one. Raises LimitError."""
+        budget.charge(values=len(self.arguments) + len(self.variables) + len(self.files))
+        return replace(
+            self,
+            arguments={**self.arguments},
+            variables={**self.variables},
+            files={**self.files},
+            skipped={*self.skipped},
+        )
 
-def read_dockerfile(text: str, context: Path, build_args: Mapping[str, str], target: str = "") -> Image:
-    """Return the stage `target` of a Dockerfile, or else its last stage. COPY reads from `context`."""
+
+def read_dockerfile(
+    text: str, context: Path, build_args: Mapping[str, str], target: str, budget: Budget
+) -> Image:
+    """Return the stage `target` of a Dockerfile, or else its last stage. COPY reads from `context`.
+
+    Raises LimitError if its variables and copies exceed the `budget`.
+    """
+    budget.charge(len(text), text.count("\n"))
     stages: dict[str, Image] = {}
-    image, stage, has_own_command = Image(""), "", False
-    arguments: dict[str, str] = {}
+    image = preamble = Image("")  # a stage sees an ARG before the first FROM only if it declares it again
+    stage, has_own_command = "", False
     for keyword, rest in _split_instructions(text):
-        words = [_expand(word, arguments | image.variables) for word in _split_words(rest)]
+        scope = preamble if keyword == "FROM" else image
+        variables = ChainMap(scope.variables, scope.arguments)
+        try:
+            words = _expand_words(rest, variables, budget) if keyword in _EXPANDING else []
+        except UnsupportedSyntax:
+            image.skipped.add(keyword)
+            words = rest.split()
         values = [word for word in words if not word.startswith("--")]
         if keyword == "FROM" and values:
             if target and stage == target.lower():
                 break
-            image = copy.deepcopy(stages.get(values[0].lower())) or Image(values[0])
+            image = stages.get(values[0].lower(), Image(values[0])).derive(budget)
             stage, has_own_command = "".join(values[2:]).lower(), False
             stages[stage] = image
         elif keyword == "ARG":
             for name, equals, default in (word.partition("=") for word in words):
-                arguments[name] = build_args.get(name, default if equals else arguments.get(name, ""))
+                value = build_args.get(name, default if equals else preamble.arguments.get(name))
+                if value is not None:
+                    image.arguments[name] = value
         elif keyword == "ENV" and words:
             pairs = words if "=" in words[0] else [f"{words[0]}={' '.join(words[1:])}"]
             image.variables.update(pair.partition("=")[::2] for pair in pairs)
         elif keyword == "WORKDIR":
             image.folder = posixpath.normpath(posixpath.join(image.folder, " ".join(words)))
+            budget.charge(len(image.folder))
         elif keyword == "CMD":
             image.command, has_own_command = _parse_command(rest), True
         elif keyword == "ENTRYPOINT":
@@ -69,7 +99,7 @@ def read_dockerfile(text: str, context: Path, build_args: Mapping[str, str], tar
             if re.search(r"--from=|://|<<", rest):
                 image.skipped.add(keyword)
             else:
-                _copy_files(image, context, values[:-1], values[-1])
+                _copy_files(image, context, values[:-1], values[-1], budget)
         elif keyword == "RUN":
             image.skipped.add(keyword)
     return image
@@ -99,37 +129,34 @@ def _parse_command(text: str) -> list[str]:
     return ["/bin/sh", "-c", text] if items is None else items
 
 
-def _split_words(text: str) -> list[str]:
-    """Return the arguments of an instruction, without their quotation marks."""
-    flags, bracket, items = text.partition("[")
-    if all(flag.startswith("--") for flag in flags.split()) and (words := _parse_list(bracket + items)):
-        return words
-    try:
-        return shlex.split(text)
-    except ValueError:
-        return text.split()
+def _expand_words(text: str, variables: Mapping[str, str], budget: Budget) -> list[str]:
+    """Return the arguments of an instruction with their variables replaced. Raises UnsupportedSyntax."""
+    flags, bracket, rest = text.partition("[")
+    if all(flag.startswith("--") for flag in flags.split()) and (items := _parse_list(bracket + rest)):
+        return [" ".join(ShellWords(item, variables, budget, is_script=False).words) for item in items]
+    return ShellWords(text, variables, budget, is_script=False).words
 
 
-def _expand(word: str, variables: Mapping[str, str]) -> str:
-    """Return `word` with $NAME, ${NAME} and ${NAME:-default} replaced. An undefined variable is empty."""
-    return _VARIABLE.sub(lambda match: variables.get(match[1] or match[2]) or match[3] or "", word)
-
-
-def _copy_files(image: Image, context: Path, patterns: list[str], destination: str) -> None:
+def _copy_files(image: Image, context: Path, patterns: list[str], destination: str, budget: Budget) -> None:
     """Record in `image` where a COPY instruction puts the files that match `patterns` in `context`."""
     target = posixpath.normpath(posixpath.join(image.folder, destination))
     is_folder = destination.endswith("/") or target in (image.folder, *_FOLDERS)
     for pattern in patterns:
         inside = posixpath.normpath(f"/{pattern}").lstrip("/")  # Docker never reads above the context
-        matches = glob.glob(inside, root_dir=context) if "\0" not in f"{context}{inside}" else []
+        budget.charge(values=len(inside) ** 2 // 100)  # compiling a pattern takes quadratic time at worst
+        is_possible = "\0" not in f"{context}{inside}" and inside.count("/") < 100  # glob is recursive
+        matches = glob.glob(inside, root_dir=context) if is_possible else []
         for source in (context / name for name in sorted(matches) or [inside]):
+            budget.charge(len(target), _FILE_COST)
             if not os.path.isdir(source):
                 image.files[posixpath.join(target, source.name) if is_folder else target] = source
                 continue
             # A copied folder is merged into the target, and replaces only the files that it has.
-            for earlier in map(PurePosixPath, list(image.files)):
-                if earlier.is_relative_to(target) and os.path.isfile(source / earlier.relative_to(target)):
-                    del image.files[str(earlier)]
+            budget.charge(values=len(image.files))
+            prefix = posixpath.join(target, "")
+            for earlier in list(image.files):
+                if earlier.startswith(prefix) and os.path.isfile(f"{source}/{earlier.removeprefix(prefix)}"):
+                    del image.files[earlier]
             if target in image.files:
                 image.files |= {posixpath.join(target, child.name): child for child in source.glob("*")}
             else:

@@ -21,6 +21,7 @@ from natslab.servers.deployment.definition import (
     as_map,
     maps_in,
 )
+from natslab.servers.deployment.reading import WOULD_NOT_START
 
 _THIS_MACHINE = ("", "localhost", "127.0.0.1", "0.0.0.0", "::", "::1")
 _CONTAINER_HOST = "host.docker.internal"
@@ -104,13 +105,7 @@ class Network:
             # In a container this is the container itself, unless it shares the host's network.
             on_port = [server for server in self._servers if server.port(address.block) == address.port]
             return [source] if source in on_port else on_port
-        named = [server for server in self._servers if address.host in _host_names(server, address.block)]
-        label = address.host.partition(".")[0]
-        # Unless it listens there, a server called nats is not what nats.example.com means.
-        named = named or [
-            server for server in self._servers if label in server.hosts and _listens(server, address)
-        ]
-        named = [server for server in named if server.file == source.file and server.image] or named
+        named = self._find_named(source, address)
         listening = [server for server in named if _listens(server, address)]
         if named and not listening and not self._ignore_external:
             port = named[0].port(address.block)
@@ -121,7 +116,47 @@ class Network:
                 f"Correct the URL in {source.origin}, or the {address.block} block of {named[0].name}. "
                 "Or drop the link with --ignore-external.",
             )
+        for server in listening:
+            if source.networks and server.file == source.file and _are_separated(source, server):
+                source.warnings.append(
+                    f"It shares no Compose network with {server.name}, so outside the lab it cannot "
+                    f"reach {address}."
+                )
         return listening
+
+    def _find_named(self, source: ServerDefinition, address: Address) -> list[ServerDefinition]:
+        """Return the servers that the host of an address means to `source`, and report a guess."""
+        wanted = self._wanted_namespaces(source, address)
+        pods = [
+            (server, server.pod.namespace, wanted[server.name])
+            for server in self._servers
+            if server.pod and server.name in wanted
+        ]
+        others = [server for server in self._servers if server.name not in wanted]
+        named = [server for server, actual, expected in pods if actual == expected]
+        named = named or [server for server, actual, expected in pods if not actual or not expected]
+        named += [server for server in others if address.host in _host_names(server, address.block)]
+        # `helm template` writes the namespace "default" unless it is given one.
+        guessed = [server for server, actual, _ in pods if actual == "default" and "." in address.host]
+        # Unless it listens there, a server called nats is not what nats.example.com means.
+        label = address.host.partition(".")[0]
+        guessed += [server for server in others if label in server.hosts and _listens(server, address)]
+        matches = named or guessed
+        matches = [server for server in matches if server.file == source.file and server.image] or matches
+        matches = [server for server in matches if not _are_separated(source, server)] or matches
+        if not named and any(server.image for server in matches):
+            setting = "cluster.routes" if address.block == "cluster" else "leafnodes.remotes"
+            self._assume(source, setting, address, (server.name for server in matches))
+        return matches
+
+    def _wanted_namespaces(self, source: ServerDefinition, address: Address) -> dict[str, str]:
+        """Return the pods that an address may mean, each with the namespace in which `source` looks."""
+        caller = source.pod.namespace if source.pod else ""
+        return {
+            server.name: namespace
+            for server in self._servers
+            if server.pod and (namespace := server.pod.namespace_in(address.host, caller)) is not None
+        }
 
     def _parse_urls(self, source: ServerDefinition, setting: str, urls: object) -> list[Address]:
         """Return the addresses in a setting. An invalid URL raises LabError, or is dropped as external."""
@@ -236,8 +271,10 @@ class Network:
                 self._report.add(server.name, "cluster.name", f"set to {name}")
 
     def _check_startup(self, server: ServerDefinition) -> None:
-        """Warn of what would stop a JetStream cluster's server at startup, but not in the lab."""
+        """Warn of cluster settings that nats-server would ignore, or refuse at startup outside the lab."""
         cluster = server.block("cluster")
+        if cluster.get("routes") and not server.port("cluster"):
+            server.warnings.append("nats-server ignores its routes, because its cluster block has no port.")
         if not (server.jetstream and server.port("cluster")):
             return
         required = {
@@ -248,10 +285,7 @@ class Network:
             or self.remotes[server.name],
         }
         if missing := [setting for setting, value in required.items() if not value]:
-            server.warnings.append(
-                "Outside the lab, nats-server would not start: JetStream in a cluster needs "
-                f"{join_names(missing)}."
-            )
+            server.warnings.append(f"{WOULD_NOT_START} JetStream in a cluster needs {join_names(missing)}.")
 
     # gateways
 
@@ -313,6 +347,7 @@ class Network:
             if (
                 is_inside_file
                 or self._is_named(address)
+                or self._wanted_namespaces(leaf, address)
                 or len({self.system_of(server.name) for server in hubs}) != 1
             ):
                 self._reject_external(leaf, "leafnodes.remotes", address)
@@ -355,15 +390,24 @@ def _host_names(server: ServerDefinition, block: str) -> set[str]:
     addresses += [server.settings.get("listen")]
     names = {str(address).rpartition(":")[0] or str(address) for address in addresses if address}
     names |= {str(part["host"]) for part in (settings, server.settings) if "host" in part}
-    return server.hosts | {name.lower().strip("[]") for name in names}
+    # Kubernetes does not resolve the bare name of a pod.
+    return (set() if server.pod else server.hosts) | {name.lower().strip("[]") for name in names}
+
+
+def _are_separated(a: ServerDefinition, b: ServerDefinition) -> bool:
+    """Return whether two servers are in different namespaces, or have no Compose network in common."""
+    if a.pod and b.pod:
+        return a.pod.namespace != b.pod.namespace
+    return bool(a.networks and b.networks) and a.networks.isdisjoint(b.networks)
 
 
 def _listens(server: ServerDefinition, address: Address) -> bool:
     """Return whether a server accepts connections at the port of `address`, directly or as advertised."""
     port = server.port(address.block)
     advertised = str(server.block(address.block).get("advertise", "")).endswith(f":{address.port}")
+    target = server.pod.target_port(address.host, address.port) if server.pod else address.port
     # A WebSocket listener is usually behind an ingress with another port.
-    return port is not None and (port == address.port or advertised or address.block == "websocket")
+    return port is not None and (port == target or advertised or address.block == "websocket")
 
 
 def _listens_on_host(server: ServerDefinition, address: Address) -> bool:

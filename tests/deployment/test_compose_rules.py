@@ -1,0 +1,194 @@
+"""Compose's rules for env files, variables, YAML and commands, compared with `docker compose config`."""
+
+import json
+import random
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from natslab._util.expansion import Budget
+from natslab._util.files import load_yaml
+from natslab.servers.deployment.compose import Project
+from natslab.servers.deployment.yaml_scalars import Loader
+from tests.kit.wording import mentions
+from tests.plugins.missing_programs import require
+
+NAMES = ["VA", "VB", "VC", "vd", "V_5"]
+TEXTS = [
+    "tea",
+    "7",
+    " ",
+    "$$",
+    "$ ",
+    "$1",
+    "#",
+    " #",
+    "=",
+    ":",
+    "-",
+    "é",
+    "}",
+    "{x}",
+    "{}",
+    "{{x}}",
+    "{",
+    "\t",
+]
+ESCAPES = [r"\n", r"\\", r"\$ ", r"\x", r"\"", r"\'", r"\0101", r"\09", r"\t"]
+SCALARS = (
+    "NO yes on Off y True FALSE tRue null ~ 010 089 0o17 0x1F 0b11 1_000 _1 +1 -0 1.50 1. .5 1e3 1e999 1e-7 "
+    "1234567.0 22:22 = 1.2.3 8MB 12345678901234567890 123456789012345678901234 '010' 0.0001"
+).split()
+WORDS = [
+    "-js",
+    " ",
+    " ",
+    "\n",
+    "''",
+    "'a \\b'",
+    '"c \\d\\""',
+    "\\ ",
+    "\\n",
+    "#",
+    "`a b`",
+    "$$(a b)",
+    " 2>x",
+    "a&b",
+]
+
+
+def random_template(rng, texts, depth=0):
+    def piece():
+        name, kind = rng.choice(NAMES), rng.random()
+        if kind < 0.3 and depth < 3:
+            return f"${{{name}{rng.choice([':-', '-', ':+', '+'])}{random_template(rng, texts, depth + 1)}}}"
+        return rng.choice([f"${name}", f"${{{name}}}"] if kind < 0.55 else texts)
+
+    return "".join(piece() for _ in range(rng.randrange(4)))
+
+
+def random_env_file(rng, *, raw=False):
+    lines = []
+    for name in rng.choices(NAMES, k=rng.randrange(7)):
+        quote = rng.choice(["", "'", '"'])
+        value = random_template(rng, TEXTS + ESCAPES) + rng.choice(
+            ["", "\nmore" if quote and not raw else ""]
+        )
+        start = f"{name}=" if raw else rng.choice(["{}=", "{}=", "export {}=", " {} = ", "{}: "]).format(name)
+        assignment = f"{start}{quote}{value}{quote}{rng.choice(['', ' ', ' # note'])}"
+        lines.append(rng.choice([assignment] * 6 + [name, "", f"# {name}='"]))
+    return "".join(line + rng.choice(["\n", "\r\n"]) for line in lines)
+
+
+def random_service(rng, name):
+    files = []
+    for number in range(rng.randrange(3)):
+        path, raw = f"{name}-{number}.env", rng.random() < 0.3
+        Path(path).write_bytes(random_env_file(rng, raw=raw).encode())
+        files.append({"path": path, "format": "raw"} if raw else path)
+    values = {name: f"x{random_template(rng, TEXTS)}" for name in rng.sample(NAMES, 2)}
+    values["PROJECT"] = "${COMPOSE_PROJECT_NAME}"
+    as_list = json.dumps([rng.choice([name, f"{name}={value}"]) for name, value in values.items()])
+    as_map = "".join(
+        f"\n      {name}: {rng.choice([json.dumps(value), rng.choice(SCALARS)])}"
+        for name, value in values.items()
+    )
+    command = rng.choice(["-D " + "".join(rng.choices(WORDS, k=6)), [f"-{random_template(rng, TEXTS)}"]])
+    return (
+        f"  {name}:\n    image: nats\n    env_file: {json.dumps(files)}\n    command: {json.dumps(command)}\n"
+        f"    profiles: {rng.choice([[], [], ['one'], ['two', 'three']])}\n"
+        f"    environment: {rng.choice([as_list, as_map])}\n"
+    )
+
+
+@pytest.mark.parametrize(
+    "seeds",
+    [pytest.param(range(8), id="quick"), pytest.param(range(8, 400), id="long", marks=pytest.mark.soak)],
+)
+def test_containers_get_what_the_real_compose_gives_them(write, monkeypatch, seeds):
+    program, compared = require("docker-compose"), 0
+    for seed in seeds:
+        rng = random.Random(seed)
+        profiles = rng.choice(["", "*", "one", "one, three"])
+        Path(".env").write_bytes(f"COMPOSE_PROFILES={profiles}\n{random_env_file(rng)}".encode())
+        text = rng.choice(["", "name: shop\n"]) + "services:\n  always: {image: nats}\n"
+        text += "".join(random_service(rng, f"s{n}") for n in range(15))
+        path = Path(write("compose.yaml", text))
+        with monkeypatch.context() as patch:
+            patch.setenv(rng.choice(NAMES), rng.choice(["", "from $the shell"]))
+            real = subprocess.run([program, "config", "--format", "json"], capture_output=True, text=True)
+            services = Project(path, load_yaml(text, Loader), Budget()).select_servers()
+        if real.returncode:
+            assert "invalid" in real.stderr.lower(), seed  # such as a ${ that a comment has cut off
+            continue
+        compared += 1
+        expected = json.loads(real.stdout.replace("$$", "$"))["services"]
+        assert {service.name for service in services} == expected.keys(), seed
+        for service in services:
+            container, wanted = service.container("host"), expected[service.name]
+            variables = {
+                name: value for name, value in wanted.get("environment", {}).items() if value is not None
+            }
+            assert container.variables == {"HOSTNAME": "host", "HOME": "/root"} | variables, (
+                seed,
+                service.name,
+            )
+            assert container.command == wanted.get("command"), (seed, service.name)
+    assert compared > len(seeds) / 2
+
+
+def test_env_file_problems_are_reported_by_line_without_their_text(write, read):
+    write(".env", "GOOD=tea$$time\nCUT=tea$hunter2\n\nhunter2 !\nOPEN='hunter2\nLAST=${GOOD:-${UNSET}}")
+    topology = read(write("c.yaml", "services: {a: {image: nats, command: '--user $CUT --pass $LAST'}}"))
+    assert topology.definitions["a"].block("authorization") == {"user": "tea", "password": "tea$time"}
+    unset, invalid = topology.warnings
+    assert mentions(unset, "2", ".env") and mentions(invalid, "4", "5") and "hunter2" not in unset + invalid
+
+
+@pytest.mark.parametrize(
+    ("options", "named"),
+    [
+        ("command: '-js ${MORE_FLAGS}'", "MORE_FLAGS"),
+        ("command: '--auth tea$HUNTER2'", "$"),
+        ("command: '--auth tea&HUNTER2'", "&"),
+        ("command: '--auth tea${HUNTER2'", "$$"),
+        ("command: [-p, 4222]", "command"),
+        ("environment: ['A=${NEEDED:?HUNTER2}']", "NEEDED"),
+        ("profiles: [off]", "COMPOSE_PROFILES"),
+        ("scale: many", "replicas"),
+    ],
+)
+def test_what_compose_would_drop_or_refuse_is_reported(write, read, options, named):
+    (warning,) = read(write("c.yaml", f"services: {{a: {{image: nats, {options}}}}}")).warnings
+    assert named in warning and "HUNTER2" not in warning
+
+
+def test_parts_that_are_not_merged_are_reported(write, read):
+    write("compose.override.yml", "services: {}")
+    text = "services: {a: {image: nats}, edge: {extends: {file: b.yaml, service: b}}}\n---\nservices: {}"
+    override, extends, document = read(write("compose.yaml", text)).warnings
+    assert "compose.override.yml" in override and "edge" in extends and "YAML" in document
+
+
+def test_environment_selects_the_env_files(write, read, monkeypatch):
+    write(".env", "WHO=beside")
+    file = write("c.yaml", "services: {a: {image: nats, command: '-n ${WHO:-nobody}'}}")
+    monkeypatch.setenv("COMPOSE_DISABLE_ENV_FILE", "true")
+    assert read(file).names == ("nobody",)
+    monkeypatch.setenv("COMPOSE_ENV_FILES", write("other.env", "WHO=other"))
+    assert read(file).names == ("other",)
+
+
+def test_containers_are_reached_by_their_generated_names_and_links_on_a_shared_network(write, read):
+    text = """
+        name: shop
+        services:
+          a: {image: nats, command: "--cluster nats://:1"}
+          b: {image: nats, command: "--cluster nats://:1 --routes nats://shop-a-1:1"}
+          c: {image: nats, command: "--cluster nats://:1 --routes nats://seed:1", links: ["a:seed"]}
+          d: {image: nats, command: "--cluster nats://:1 --routes nats://a:1", networks: [apart]}
+        """
+    topology = read(write("c.yaml", text))
+    (warning,) = topology.warnings
+    assert list(topology.clusters.values()) == [tuple("abcd")] and mentions(warning, "d", "a:1")
