@@ -26,7 +26,7 @@ def test_dropped_fields_and_missing_requests_are_reported(tmp_path):
             assert mentions(" ".join(lab.run(line, body).notes), field, "2.12"), line
         lab.run("consumer add A work")
         for line, release in [
-            ("consumer reset A work -f", "2.14"),
+            ("consumer reset A work -f --timeout 1h", "2.14"),  # a single server needs no waiting
             ("consumer add A other --prioritized-groups a", "2.12"),
             ("pub a x --atomic --count 2", "2.12"),
             ("pub a x --schedule-after 1h --schedule-dest b", "2.12"),

@@ -15,6 +15,7 @@ import click
 
 from natslab._util.text import closest, did_you_mean
 from natslab.commands.common import shell_words as shell
+from natslab.commands.common.flag_effects import describe_unused_flags
 from natslab.commands.common.flags import common_flags, parse_seconds, parse_size
 from natslab.errors import CommandError
 from natslab.session import current_session
@@ -433,7 +434,8 @@ def parse_command(
         notes = shell.bare_variable_notes(raw_args, current_session().variables() if names is None else names)
     try:
         parsed = _parse_args(root, args)
-        parsed.expanded, parsed.notes = expanded, notes
+        parsed.expanded = expanded
+        parsed.notes += notes
         parsed.common["quiet"] = quiet or parsed.common["quiet"]
         return parsed
     except HelpRequested as request:
@@ -520,6 +522,8 @@ def _parse_args(root: Group, args: list[str]) -> Parsed:
     shared["quiet"] = values.pop("quiet", False) if "quiet" in values else False
     parsed = Parsed(root, ctx.command_path, command, values, shared)
     parsed.explicit = frozenset(n for level in contexts for n in level.params if _was_given(level, n))
+    full_name = parsed.path.partition(" ")[2]
+    parsed.notes += describe_unused_flags(full_name, command.params, shared | values, parsed.explicit)
     return parsed
 
 

@@ -80,7 +80,7 @@ async def step_down(
 async def balance(context: Context, stream: str | None, **flags: Any) -> Balanced:
     """Balance the leaders of a stream's consumers across the servers that hold their replicas."""
     async with context.jetstream() as api:
-        stream, consumers = await find_consumers(api, stream, flags)
+        stream, consumers = await find_consumers(api, stream, flags, context.all)
         if not consumers:
             raise CommandError(
                 f"None of the consumers on {one_line(stream)} match the filters.",

@@ -196,6 +196,8 @@ async def _durable_reader(
         reader = PushReader(context, stream, durable, flags["queue"], start.at_end)
     else:
         reader = PullReader(context, stream, durable, start.at_end)
+        if flags["queue"]:
+            context.warnings.append("--queue has no effect, because clients share a pull consumer anyway.")
     reader.notes = notes
     return reader
 
