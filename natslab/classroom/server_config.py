@@ -18,6 +18,16 @@ CA_FILE = "ca.pem"
 ACCOUNT_FILE = "class-account.conf"
 CLUSTER_PORT = 6222
 _VALIDITY = timedelta(days=365)
+_ACCOUNT_HEADER = """\
+# The teacher, then the learners. Include this file in the accounts block.
+#
+# Warning: a server that has users refuses anonymous clients. If yours accepts them now, also add
+# these lines outside the accounts block:
+#   authorization { users: [{user: anonymous}] }
+#   no_auth_user: anonymous
+# Any account also turns off JetStream for the clients that have none (the global account).
+# If they use it, run the class on a separate server.
+"""
 
 
 def server_files(
@@ -71,9 +81,7 @@ def _account(teacher_seed: str) -> str:
 
     teacher = user(teacher_seed, FROM_TEACHER, FROM_TEACHER, FROM_LEARNERS)
     learner = user(learner_seed(class_code(teacher_seed)), FROM_LEARNERS, FROM_TEACHER)
-    return "# The teacher, then the learners. Include this file in the accounts block.\n" + dumps(
-        {"CLASS": {"users": [teacher, learner]}}
-    )
+    return _ACCOUNT_HEADER + dumps({"CLASS": {"users": [teacher, learner]}})
 
 
 def _client_settings(address: Address, tls: dict[str, str]) -> Settings:

@@ -170,6 +170,23 @@ def test_open_refuses_a_server_that_gives_learners_more_rights(configure, operat
     assert attendance.current_member() is None
 
 
+def test_another_ca_for_an_open_class_is_refused(configure):
+    servers, other = configure(), configure()
+    open_class(servers)
+    assert not go(servers.open_command).notes
+    assert mentions(refusal(f"natslab class open -s {servers.urls} --tlsca {other.ca}"), "--tlsca")
+
+
+def test_lines_in_the_account_file_keep_anonymous_clients(configure):
+    servers = configure("tls")
+    assert mentions(servers.result.notes[0], "no_auth_user")
+    advice = re.findall(r"^#   (.*\n)", (servers.folder / "class-account.conf").read_text(), re.MULTILINE)
+    with (servers.folder / "n1.conf").open("a") as conf:
+        conf.writelines(advice)
+    open_class(servers)
+    assert go(f"rtt -s {servers.urls} --tlsca {servers.ca}").exit_status == 0
+
+
 def test_open_and_join_name_what_is_missing(configure, monkeypatch):
     servers, other = configure(), configure()
     unreachable = refusal(servers.open_command)

@@ -75,4 +75,9 @@ def write_configuration(
     if not certificate:
         lines.append(f"Learners need a copy of {server_config.CA_FILE}, and none of the other files.")
     written = [str(folder / name) for name in files]
-    return Text("\n".join(lines), files=written, key=str(path), open_command=command)
+    result = Text("\n".join(lines), files=written, key=str(path), open_command=command)
+    result.notes.append(
+        f"in a server that you already run, {server_config.ACCOUNT_FILE} locks out anonymous clients unless "
+        "you set no_auth_user, and turns off JetStream in the global account. Read its first lines."
+    )
+    return result

@@ -78,6 +78,11 @@ def open_(
             raise LabError(
                 "The class is already open with another key.", "To close it, run: %natslab class close"
             )
+        if tlsca and not (teacher.ticket.ca and read_file(tlsca) == read_file(Path(teacher.ticket.ca))):
+            raise LabError(
+                "The class is already open with another CA, so --tlsca would have no effect.",
+                "To close it, run: %natslab class close",
+            )
         return ClassCard(teacher)
     if servers:
         seed = class_server.read_teacher_seed(nkey)
