@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _NOTES_HEADER = "X-Natslab-Notes"  # of a download: percent-encoded text about the files that it lacks
-_MAX_LIST_SIZE = 2500  # bytes of names in that header; nginx allows 4 KB for all headers by default
+_MAX_LIST_SIZE = 1200  # bytes of names in that header, so that they fit a dialog and a proxy's buffer
 _folder_lock = threading.Lock()  # two tabs may send requests at once
 
 
@@ -86,8 +86,9 @@ def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:
     from natslab.learning.work_archive import describe_upload_limit, pack_work
     from natslab.learning.work_files import INDEX, list_work_outside
 
-    omitted = list_work_outside(folder, root)
+    outside = set(omitted := list_work_outside(folder, root))
     content = pack_work(folder, omitted)
+    omitted.sort(key=lambda entry: entry in outside)  # the learner expects the folder's own files above all
     sizes = itertools.accumulate(len(quote(f"{entry}, ", errors="replace")) for entry in omitted)
     shown = omitted[: sum(size <= _MAX_LIST_SIZE for size in sizes)]
     if rest := len(omitted) - len(shown):

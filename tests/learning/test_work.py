@@ -215,9 +215,10 @@ def test_browser_notes_fit_a_header_and_the_index_has_the_rest(old, tmp_path, mo
     os.utime(tmp_path / "README.md", (0, 0))
     monkeypatch.setattr(work_archive, "_MAX_UPLOAD", 10)
     content, (files, upload) = server_extension._download(old, tmp_path)
-    assert len(quote(files + upload)) < 3200 and "beside.py" in files and INDEX in files
+    assert len(quote(files + upload)) < 3200 and ".creds" in files and INDEX in files
     with zipfile.ZipFile(io.BytesIO(content)) as archive:
-        assert len(json.loads(archive.read(f"natslab-work/{INDEX}"))["omitted"]) == 41
+        omitted = json.loads(archive.read(f"natslab-work/{INDEX}"))["omitted"]
+    assert len(omitted) == 41 and "beside.py" in omitted[0]
 
 
 def test_save_keeps_earlier_files_and_names_a_missing_folder(old, fresh, tmp_path):
