@@ -12,7 +12,7 @@ from typing import TypeVar
 from natslab import frontend
 from natslab._util.text import command as format_command
 from natslab.errors import CommandError, LabError, Timeout
-from natslab.loop import run
+from natslab.loop import loop, run
 from natslab.servers.process import disk
 from natslab.servers.programs.copy import POLL_INTERVAL, Copy
 from natslab.servers.programs.launch import CommandLike, Launch, prepare
@@ -144,9 +144,20 @@ class Program:
         """
         return all(self._end(lambda copy: copy.stop(grace), "stop", "running", "frozen"))
 
-    def freeze(self) -> None:
-        """Suspend it (SIGSTOP). Its connections stay open."""
-        self._each(Copy.freeze, "freeze", "running")
+    def freeze(self, seconds: float | None = None) -> None:
+        """Suspend it (SIGSTOP) until it is thawed, or for at most `seconds`. Its connections stay open."""
+
+        async def thaw_later(copy: Copy, number: int, delay: float) -> None:
+            await asyncio.sleep(delay)
+            if copy.state == "frozen" and copy.freezes == number:
+                await copy.thaw()
+
+        async def freeze_copy(copy: Copy) -> None:
+            await copy.freeze()
+            if seconds is not None:
+                loop().spawn(thaw_later(copy, copy.freezes, seconds))
+
+        self._each(freeze_copy, "freeze", "running")
 
     def thaw(self) -> None:
         """Resume it (SIGCONT)."""

@@ -2,9 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
-import contextlib
-
 import click
 
 from natslab._util.text import available_hint, command
@@ -15,7 +12,6 @@ from natslab.commands.common.results import Rows, Text, escape_text
 from natslab.errors import CommandError, LabError
 from natslab.faults.replay import fill_in, read_variable
 from natslab.lab_program import READY_TIMEOUT, STOP_GRACE, Program
-from natslab.loop import loop
 
 _MAX_LOG_LINES = 200  # shown without --tail
 
@@ -160,16 +156,9 @@ def stop(program: Program) -> Text:
 
 def freeze(program: Program, seconds: float | None) -> Text:
     """Freeze a program, for `seconds` if that is not None, and return the result."""
-    program.freeze()
+    program.freeze(seconds)
     if seconds is None:
         return report(program, command("is frozen. Resume it: %natslab thaw", program.name))
-
-    async def thaw_later() -> None:
-        await asyncio.sleep(seconds)
-        with contextlib.suppress(LabError):  # it is no longer frozen
-            await asyncio.to_thread(program.thaw)
-
-    loop().post(lambda: loop().spawn(thaw_later()))
     return report(program, f"is frozen for {seconds:g} s.")
 
 

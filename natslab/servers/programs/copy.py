@@ -56,6 +56,7 @@ class Copy:
         self.state: State = "exited" if launch else "external"
         self.pid = 0
         self.exit_code: int | None = None
+        self.freezes = 0  # lets a timer recognise the freeze that it belongs to
         self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}", fleet.secrets)
         self._user, self._server = user, server
         self._fleet, self._registry, self._proxy = fleet, registry, proxy
@@ -209,6 +210,7 @@ class Copy:
 
     async def freeze(self) -> None:
         """Suspend its processes (SIGSTOP)."""
+        self.freezes += 1
         await self._signal(signal.SIGSTOP)
         if self.state == "running":
             self.state = "frozen"
