@@ -192,3 +192,10 @@ def test_containers_are_reached_by_their_generated_names_and_links_on_a_shared_n
     topology = read(write("c.yaml", text))
     (warning,) = topology.warnings
     assert list(topology.clusters.values()) == [tuple("abcd")] and mentions(warning, "d", "a:1")
+
+
+def test_raw_env_file_with_an_invalid_name_is_reported(write, read):
+    write("raw.env", "A=1\nexport B=2")
+    text = "services: {a: {image: nats, env_file: [{path: raw.env, format: raw}]}}"
+    (warning,) = read(write("c.yaml", text)).warnings
+    assert mentions(warning, "2", "raw.env")
