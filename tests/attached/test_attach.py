@@ -28,9 +28,9 @@ def test_attach_uses_only_the_expected_subjects(tmp_path):
             assert next(s for c, op, s in sent if (c, op) == (cid, "PUB")) == "$SYS.REQ.USER.INFO"
         heard = {re.sub(r"\w{22}", "ID", s) for _, op, s in sent if op == "SUB"}
         assert heard == {"_INBOX.natslab.ID.*", "$SYS.SERVER.*.LAMEDUCK"}
-        pings = {f"$SYS.REQ.SERVER.PING.{report}" for report in ("VARZ", "CONNZ", "JSZ")}
+        pings = {f"$SYS.REQ.SERVER.{report}" for report in ("PING.VARZ", "ID.CONNZ", "ID.JSZ")}
         others = {"$SYS.REQ.USER.INFO", "$SRV.STATS", "$JS.API.INFO"}
-        assert {s for _, op, s in sent if op == "PUB"} == others | pings
+        assert {re.sub(r"\w{56}", "ID", s) for _, op, s in sent if op == "PUB"} == others | pings
         until(lambda: "watching" not in repr(go(f"server report connections -s {shop.url('admin')}")))
 
 

@@ -12,7 +12,9 @@ import click
 import nats.errors
 from nats.aio.client import Client
 
+from natslab._util.listeners import Listeners
 from natslab._util.text import available_hint, join_names
+from natslab.clients.connection import BaseClient
 from natslab.commands.common.capture import AuditArchive
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FILE, NUMBER, Number, combine_flags, flag, multi_flag
@@ -22,7 +24,7 @@ from natslab.commands.common.quorum import SEPARATE_SYSTEM
 from natslab.commands.common.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, Timeout
-from natslab.sources.survey.observer import decode_reply
+from natslab.sources.survey.observer import Observer, decode_reply
 from natslab.sources.survey.paging import ROLL_CALL, SMALL, Json, Pager
 from natslab.tape.subject import matches
 
@@ -129,15 +131,17 @@ async def _request_paged(
 ) -> list[ServerReply]:
     """Request a report from external servers in pages and return up to `expect` replies (0: all).
 
-    A roll call, and with several clusters VARZ, is requested first. Paging keeps a large reply from closing a
-    leafnode connection. Notes on omitted data are added to `context.notes`; raises ClientError if everything
-    was omitted. The replies have an `rtt` of 0.
+    Paging keeps a large reply from closing a leafnode connection. Notes on omitted data are added to
+    `context.notes`; raises ClientError if everything was omitted. The replies have an `rtt` of 0.
     """
+    connected_to = client._server_info.get("server_id")
 
-    async def send(subject: str, options: Mapping[str, Any], names: Collection[str]) -> list[Json]:
-        """Publish one request and return the raw reply of each server, waiting for those in `names`."""
+    async def send(subject: str, options: Mapping[str, Any], ids: Collection[str]) -> list[Json]:
+        """Publish one request and return the raw reply of each server, waiting for those in `ids`."""
+        if client._server_info.get("server_id") != connected_to:
+            return []  # after a reconnect, replies take another path than they were sized for
         results = await _collect_replies(
-            context, client, subject, options, 0, context.timeout, names, gzip=True
+            context, client, subject, options, 0, context.timeout, ids, gzip=True
         )
         return list({reply.id: reply.reply for reply in results if reply.id}.values())
 
@@ -145,18 +149,37 @@ async def _request_paged(
     # Collect all replies, not just `expect`: the first ones may not be those that a filter selects.
     roll_call = await _collect_replies(context, client, f"{subject}.{report}", ROLL_CALL, 0, context.timeout)
     servers = [reply.server for reply in roll_call if reply.id]
-    watcher = context.attached.survey.system if context.attached else None
+    may = await _read_permissions(context, client) if servers and scope == "SERVER" else lambda subject: False
     varz: dict[str, Json] = context.attached.survey.latest.varz if context.attached else {}
     several_clusters = len({server.get("cluster") or server["id"] for server in servers}) > 1
-    if scope == "SERVER" and several_clusters and (watcher is None or watcher.may(f"{subject}.VARZ")):
-        replies = await send(f"{subject}.VARZ", {}, [server["name"] for server in servers])
+    if several_clusters and may(f"{subject}.VARZ"):
+        replies = await send(f"{subject}.VARZ", {}, [server["id"] for server in servers])
         varz = {reply["server"]["id"]: reply.get("data") or {} for reply in replies}
-    pager = Pager(send, client._server_info, servers, varz, scope)
+    elif scope == "SERVER" and not context.has_attached_login:
+        varz = {}  # the pager would take them as proof that this user is in the system account
+    pager = Pager(send, client._server_info, servers, varz, scope, may)
     results = [ServerReply(reply, 0.0) for reply in await pager.request(report, body)]
     context.notes += [note for note in pager.omitted if note not in context.notes]
     if pager.omitted and not results:
         raise ClientError(pager.omitted[0])
     return results[: expect or None]
+
+
+async def _read_permissions(context: Context, client: Client) -> Callable[[str], bool]:
+    """Return a function that reports whether `client` may publish to a subject; may request USER.INFO."""
+    for observer in context.attached.survey.observers if context.attached else ():
+        if observer.client is client:
+            return observer.may
+    assert isinstance(client, BaseClient)
+    observer = Observer(client)
+    listeners, client.refused = client.refused, Listeners()  # this refusal must not fail the command
+    try:
+        await observer.start(system=False)
+    except ClientError:
+        return lambda subject: ".PING." in subject  # what the nats CLI needs
+    finally:
+        client.refused = listeners
+    return observer.may
 
 
 async def _collect_replies(
@@ -166,17 +189,17 @@ async def _collect_replies(
     body: Mapping[str, Any],
     expect: int,
     first: float,
-    names: Collection[str] = (),
+    ids: Collection[str] = (),
     *,
     gzip: bool = False,
 ) -> list[ServerReply]:
     """Publish one request and return the replies in order of arrival; [] if none comes in `first` seconds.
 
-    Stops once the servers in `names` have replied, or else after `expect` replies or a gap; also, silently,
+    Stops once the servers in `ids` have replied, or else after `expect` replies or a gap; also, silently,
     on no responders or at the command's timeout. Undecodable replies are skipped, and account names are
     translated both ways. With --trace, the exchange is appended to `context.trace`.
     """
-    awaited = list(names)  # servers of different clusters may have the same name
+    awaited = set(ids)
     inbox = system.new_inbox()
     sub = await system.subscribe(inbox)
     started = time.monotonic()
@@ -188,9 +211,9 @@ async def _collect_replies(
         )
         if context.tracing:
             context.trace.append(f">>> {subject}: {payload.decode() or '(nothing)'}")
-        while awaited if names else (not expect or len(replies) < expect):
+        while awaited if ids else (not expect or len(replies) < expect):
             remaining = started + (context.timeout if replies else first) - time.monotonic()
-            if replies and not names:
+            if replies and not ids:
                 remaining = min(remaining, _EXPECTED_GAP if expect else _GAP)
             if remaining <= 0:
                 break
@@ -208,8 +231,7 @@ async def _collect_replies(
             replies.append(
                 ServerReply(context.account_names.translate_reply(reply), time.monotonic() - started)
             )
-            if replies[-1].name in awaited:
-                awaited.remove(replies[-1].name)
+            awaited.discard(replies[-1].id)
     finally:
         if not system.is_closed:
             await sub.unsubscribe()

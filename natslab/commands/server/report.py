@@ -33,6 +33,8 @@ from natslab.commands.server.polling import (
     server_flags,
 )
 from natslab.errors import CommandError
+from natslab.frontend import streams_output
+from natslab.sources.survey.connections import describe_silent_links
 
 REPORT = SERVER.group(
     "report",
@@ -280,7 +282,8 @@ async def fetch_connections(
     """
     body = {
         "auth": True,
-        "subscriptions": True,
+        # Only the JSON has the lists, which take many requests. Outside a terminal, `.json()` may follow.
+        "subscriptions": bool(servers.context.common.get("json")) or not streams_output(),
         "limit": _MAX_CONNECTIONS,
         "state": ["open", "closed", "all"].index(state),
         "acc": flags.get("account"),
@@ -298,6 +301,8 @@ async def fetch_connections(
                 "For example: --closed-reason kicked",
             ) from None
         conns = [c for c in conns if pattern.search(str(c.details.get("reason", "")))]
+    if servers.context.is_external and not (servers.filter or servers.expect):
+        return replies, conns, [one_line(note) for note in describe_silent_links([a.json() for a in replies])]
     if all or servers.context.is_external:
         return replies, conns, []
     internal = [c for c in conns if c.name.startswith(INTERNAL_PREFIX)]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections import defaultdict
 from collections.abc import Iterator
 
@@ -21,10 +22,17 @@ def _growth_evidence(total: int, grown: int, label: str, seconds: float) -> Evid
 
 
 def check_subscriptions(poll: PollResult) -> Iterator[Candidate]:
-    """Yield a finding for each connection that keeps adding inboxes; other subscriptions are ignored."""
+    """Yield a finding for each connection that keeps adding inboxes; a note if its subjects are unknown."""
     for entry in poll.connections.values():
         total, grown = entry.get("subscriptions"), entry.delta("subscriptions")
         if total < MIN_COUNT or grown < _MIN_GROWTH or entry.span < MIN_SPAN or entry.before is None:
+            continue
+        evidence = _growth_evidence(total, grown, "subscriptions", entry.span)
+        if not entry.subscriptions:
+            text = "It keeps adding subscriptions, and has too many to check whether they are inboxes."
+            finding = client_finding(poll, entry, "subscription leak", text, evidence)
+            finding.advice = "To read its subscriptions, attach to its server with the system account."
+            yield Candidate(finding, note_for=math.inf)
             continue
         earlier = {sub["subject"] for sub in entry.before.subscriptions if is_inbox(sub["subject"])}
         current = {sub["subject"] for sub in entry.subscriptions if is_inbox(sub["subject"])}
@@ -33,7 +41,6 @@ def check_subscriptions(poll: PollResult) -> Iterator[Candidate]:
             earlier
         ):
             continue
-        evidence = _growth_evidence(total, grown, "subscriptions", entry.span)
         finding = client_finding(
             poll,
             entry,

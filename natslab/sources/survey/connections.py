@@ -127,6 +127,8 @@ async def collect_connections(observer: Observer, pager: Pager, poll: PollResult
     if 0 < len(replies) < min_server_count(observer) and not observer.system:
         # After a reload, only one server replies to an account (2.10 to 2.15).
         poll.gaps.append(f"Only {join_names(sorted(map(server_of, replies)))} reported connections.")
+    if not observer.system:  # the system account often does not span such a connection
+        poll.gaps += describe_silent_links(replies)
     all_entries = list(iter_connections(observer, replies))
     poll.names |= {
         entry.get("account"): entry.get("name_tag") for entry in all_entries if entry.get("name_tag")
@@ -153,6 +155,22 @@ async def collect_connections(observer: Observer, pager: Pager, poll: PollResult
             )
             if not readings or entry.at - readings[-1][0] >= READING_INTERVAL:
                 readings.append((entry.at, entry.get("out_msgs"), entry.get("in_msgs")))
+
+
+def describe_silent_links(replies: list[Json]) -> list[str]:
+    """Return a note if CONNZ replies list an open leafnode connection whose other end sent none; else []."""
+    servers = [reply["server"] for reply in replies]
+    names = {server.get("server_name") or server.get("name") for server in servers}
+    alone = len({server.get("cluster") or server.get("id") for server in servers}) == 1
+    silent = {
+        row.get("name") or f"the hub of {server_of(reply)}"  # only a hub lists the other end's name
+        for reply in replies
+        for row in (reply.get("data") or {}).get("connections") or []
+        if row.get("kind") == "Leafnode" and not row.get("stop")
+        if (row["name"] not in names if row.get("name") else alone)
+    }
+    listed = join_names(sorted(silent)) if len(silent) < 4 else f"{len(silent)} servers"
+    return [f"No report arrived over the leafnode connection to {listed}."] if silent else []
 
 
 def min_server_count(observer: Observer) -> int:

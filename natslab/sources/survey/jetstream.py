@@ -249,18 +249,24 @@ async def _iter_pages(
     Where a page might be too large for a leafnode link, the items are requested singly and yielded as one
     page.
     """
+    failures: list[Json] = []
 
     async def names(subject: str) -> list[str]:
-        """Return all stream or consumer names from a paged NAMES request."""
-        pages = _iter_pages(account, prefix, subject, timeout)
-        return [name async for page in pages for name in page.get("streams") or page.get("consumers") or []]
+        """Return all stream or consumer names from a paged NAMES request, and note a failure."""
+        pages = [page async for page in _iter_pages(account, prefix, subject, timeout)]
+        failures.extend(page for page in pages if "total" not in page or page.get("error"))
+        return [name for page in pages for name in page.get("streams") or page.get("consumers") or []]
 
     async def info(subject: str) -> Json | None:
         """Return the reply to an INFO request, or None if it failed."""
         reply = await account.request(f"{prefix}.{subject}") or {}
         return reply if "config" in reply else None
 
-    if combined := await list_singly(account.client, prefix, subject, names, info, max_reply):
+    combined = await list_singly(account.client, prefix, subject, names, info, max_reply)
+    if failures:  # without the names, the size of the list is unknown
+        yield failures[0]
+        return
+    if combined:
         yield combined
         return
     offset = 0

@@ -184,11 +184,15 @@ class Observer:
         else:
             servers = await self.roll_call(report)
 
+        connected_to = self.info.get("server_id")
+
         async def send(subject: str, body: Mapping[str, Any], expect: Collection[str]) -> list[Json]:
             """Send one request for the pager, and return the replies that come from servers."""
-            # A roll call may have missed a slow member of a cluster.
-            gap = 0 if expect and (varz or "server_name" in body) else GAP
-            replies = await self.gather(subject, body, expect=expect, gap=gap, timeout=timeout)
+            if self.info.get("server_id") != connected_to:
+                return []  # after a reconnect, replies take another path than they were sized for
+            replies = await self.gather(
+                subject, body, expect=expect, gap=0 if expect else GAP, timeout=timeout
+            )
             return [reply for reply in replies if server_of(reply)]
 
         return Pager(send, self.info, servers, varz, scope, self.may)

@@ -2,13 +2,14 @@
 
 A server closes a leafnode connection that carries a message larger than its `max_payload`, and makes no
 exception for the replies of the system account. Routes, gateways and client connections have no such limit
-on what a server sends. So the servers that are reached without a leafnode link are asked for whole reports,
-and every other server is asked on its own, in pages. A part that cannot be paged and may not fit is left
-out, and named in `Pager.omitted`.
+on what a server sends.
 
-Where both an account and the system account span a leafnode link, that account's request comes back over
-the system account's link. Every server then answers it a second time, and that reply crosses the link. So a
-server that answers a roll call twice is paged too, even the one that the client is connected to.
+A server acts on a request however late it arrives, so no waiting time proves that there is no such link.
+Every request therefore names one server, and asks for a page unless a reply has proved that more is safe: a
+late server makes a report incomplete, but no reply larger. Only the system account gets whole reports, from
+servers that it reaches without a leafnode link. Another account's request may come back over the system
+account's link, and then even the client's own server sends a copy of its reply across it. A part that cannot
+be paged and may not fit is left out, and named in `Pager.omitted`.
 
 No report states its size in advance. Each is estimated from the number of its items and the sizes below.
 """
@@ -16,14 +17,16 @@ No report states its size in advance. Each is estimated from the number of its i
 from __future__ import annotations
 
 import asyncio
-from collections import Counter
+import contextlib
+import itertools
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import Any, TypeAlias
 
-from natslab._util.text import join_names, major_minor, natural_key, pluralize
+from natslab._util.text import join_names, natural_key, pluralize
+from natslab.sources.survey.roster import NAME_FILTERS, UNKNOWN_MAX_PAYLOAD, Roster, make_filters, matches
 
 Json: TypeAlias = dict[str, Any]
-#: Publishes a request and returns the compressed replies: subject, body, names of the servers to wait for.
+#: Publishes a request and returns the compressed replies: subject, body, ids of the servers to wait for.
 Send: TypeAlias = Callable[[str, Mapping[str, Any], Collection[str]], Awaitable[list[Json]]]
 
 #: Every server replies to this malformed filter with a short error that carries its identity. Unlike VARZ, it
@@ -35,15 +38,19 @@ SMALL = ("VARZ", "STATSZ", "IDZ")
 # Bytes that one item is assumed to take in a gzipped reply: several times what typical ones take.
 CONNECTION, SUBSCRIPTION, ACCOUNT, ASSET, ASSET_WITH_CONFIG = 1536, 256, 128, 256, 512
 _ENVELOPE = 2048
-#: Assumed where replies pass through servers whose limit an account cannot read.
-_UNKNOWN_MAX_PAYLOAD = 128 * 1024
 _PROFILE = 512 * 1024
 _SERVER_PAGE = 1024  # the server's default limit for CONNZ, SUBSZ and the accounts of JSZ
-_MAX_DETAIL_REQUESTS = 256  # for the subscriptions of one server's connections
+_MAX_DETAIL_REQUESTS = 1024  # for the subscriptions of one server's connections
 _CONCURRENT_SERVERS = 16
-_FILTERS = ("server_name", "cluster", "host")  # these match substrings
 _SUBSCRIPTIONS = ("subscriptions", "subscriptions_detail")
 _JSZ_DETAILS = ("accounts", "streams", "consumer", "config", "account")
+
+# Why data was left out.
+_TOO_LARGE = (
+    "The reply could exceed max_payload and close a leafnode connection, so connect to that server directly, "
+    "with a user of the system account."
+)
+_LATE = "The reply did not arrive in time."
 
 
 class _NoReply(Exception):
@@ -51,6 +58,10 @@ class _NoReply(Exception):
 
     def __init__(self, reply: Json | None) -> None:
         self.reply = reply
+
+
+class _NoReplyById(Exception):
+    """A server did not reply on its own subject."""
 
 
 class Pager:
@@ -77,57 +88,33 @@ class Pager:
         may: Callable[[str], bool] = lambda subject: False,
     ) -> None:
         self._send, self._scope, self._may = send, scope, may
-        self._info = info
-        self._varz = {report.get("server_id"): report for report in (varz or {}).values()}
-        servers = list(servers)
-        self._servers = list({server["id"]: server for server in servers}.values())
-        echoed = {id for id, replies in Counter(server["id"] for server in servers).items() if replies > 1}
-        limits = [report.get("max_payload") for report in (info, *self._varz.values())]
-        if echoed and not self._varz:
-            limits.append(_UNKNOWN_MAX_PAYLOAD)
-        self.max_payload: int = min(filter(None, limits), default=1 << 20)
-        self._behind_leafnode = echoed | {server["id"] for server in servers if not self._is_near(server)}
-        self._omitted: dict[str, set[str]] = {}  # description -> server names
+        self._roster = Roster(info, servers, (varz or {}).values())
+        self._unreachable_by_id: set[str] = set()  # server ids
+        self._neighbours_lock = asyncio.Lock()
+        self._neighbours_read = False
+        self._omitted: dict[tuple[str, str], set[str]] = {}  # (description, reason) -> server names
+
+    @property
+    def servers(self) -> list[Json]:
+        """The `server` block of each server that is asked for reports."""
+        return self._roster.servers
 
     @property
     def omitted(self) -> list[str]:
-        """One sentence for each kind of data that was not requested because it might not fit."""
+        """One sentence for each kind of data that might not have fitted, or that did not arrive."""
         sentences = []
-        for description, names in sorted(self._omitted.items()):
+        for (description, reason), names in sorted(self._omitted.items()):
             servers = (
                 join_names(sorted(names, key=natural_key))
                 if len(names) < 4
                 else pluralize(len(names), "server")
             )
-            sentences.append(
-                f"Some data was not read from {servers}: {description}. The reply could exceed max_payload "
-                "and close a leafnode connection, so connect to that server directly."
-            )
+            sentences.append(f"Some data was not read from {servers}: {description}. {reason}")
         return sentences
 
     def is_partial(self, server_name: str, report: str) -> bool:
         """Return whether any of that server's `report` ("streams", "consumers" or "JSZ") was left out."""
-        return any(report in text and server_name in names for text, names in self._omitted.items())
-
-    def _is_near(self, server: Json) -> bool:
-        """Return whether a server's replies reach the client over routes and gateways only."""
-        cluster = server.get("cluster")
-        if server["id"] == self._info.get("server_id") or (cluster and cluster == self._info.get("cluster")):
-            return True
-        return cluster in self._supercluster()
-
-    def _supercluster(self) -> set[str]:
-        """Return the names of the client's cluster and of all clusters connected to it by gateways."""
-        names = {self._info["cluster"]} if self._info.get("cluster") else set()
-        gateways = [report.get("gateway") or {} for report in self._varz.values()]
-        groups = [
-            {gateway["name"], *(remote["name"] for remote in gateway.get("gateways") or [])}
-            for gateway in gateways
-            if gateway.get("name")
-        ]
-        while joined := [group for group in groups if group & names and not group <= names]:
-            names.update(*joined)
-        return names
+        return any(report in text and server_name in names for (text, _), names in self._omitted.items())
 
     async def request(self, report: str, body: Mapping[str, Any] | None = None) -> list[Json]:
         """Return one reply for each server that answers, with the pages of its report merged.
@@ -136,19 +123,13 @@ class Pager:
         error. Parts that might not fit are left out and recorded in `omitted`.
         """
         options = dict(body or {})
-        filters = {key: options.pop(key) for key in (*_FILTERS, "tags", "domain") if key in options}
-        targets = [server for server in self._servers if _matches(server, filters)]
+        filters = {key: options.pop(key) for key in (*NAME_FILTERS, "tags", "domain") if key in options}
+        targets = [server for server in self.servers if matches(server, filters)]
         if options.pop("leader_only", False):
             leaders = await self._send(self._ping_subject(report), {"leader_only": True}, ())
             targets = [server for server in targets if server["id"] in {r["server"]["id"] for r in leaders}]
-        clusters: dict[str, list[Json]] = {}
-        singles = []
-        for server in targets:
-            cluster = server.get("cluster", "")
-            if cluster and not filters and self._selects_no_leaf({"cluster": cluster}):
-                clusters.setdefault(cluster, []).append(server)
-            else:
-                singles.append(server)
+        if not all(map(self._roster.is_near, targets)):
+            await self._read_neighbours()
         slots = asyncio.Semaphore(_CONCURRENT_SERVERS)
 
         async def from_server(server: Json) -> list[Json]:
@@ -159,42 +140,56 @@ class Pager:
                 except _NoReply as error:
                     return [error.reply] if error.reply else []
 
-        replies = await asyncio.gather(
-            *(self._request_cluster(name, members, report, options) for name, members in clusters.items()),
-            *map(from_server, singles),
-        )
+        replies = await asyncio.gather(*map(from_server, targets))
         return [reply for group in replies for reply in group]
 
     def _ping_subject(self, report: str) -> str:
         """Return the subject on which all servers receive requests for `report`."""
         return f"$SYS.REQ.{self._scope}.PING.{report}"
 
-    def _selects_no_leaf(self, filters: Json, but: str = "") -> bool:
-        """Return whether the filters match no server behind a leafnode link, ignoring the id `but`."""
-        return not any(
-            # Before 2.12 a server ignores exact_match and looks for a substring.
-            _matches(server, filters, exact=major_minor(server.get("ver", "")) >= (2, 12))
-            for server in self._servers
-            if server["id"] in self._behind_leafnode and server["id"] != but
-        )
+    def _direct_subject(self, server: Json, report: str) -> str:
+        """Return the subject on which only this server receives the request; "" if it cannot be used."""
+        subject = f"$SYS.REQ.SERVER.{server['id']}.{report}"
+        usable = self._scope == "SERVER" and server["id"] not in self._unreachable_by_id
+        return subject if usable and self._may(subject) else ""
 
-    async def _request_cluster(
-        self, name: str, members: list[Json], report: str, options: Json
-    ) -> list[Json]:
-        """Request an unpaged report from all servers of one cluster, and return their replies.
+    async def _read_neighbours(self) -> None:
+        """Request the near servers' LEAFZ once, to learn whose replies pass no server of unknown limit."""
 
-        JSZ replies are completed with the accounts beyond their first page.
-        """
-        body = options | {"cluster": name, "exact_match": True}
-        replies = await self._send(self._ping_subject(report), body, [server["name"] for server in members])
-        replies = [reply for reply in replies if reply["server"].get("cluster") == name]
-        if report == "JSZ":
-            await asyncio.gather(*(self._add_accounts(reply, options) for reply in replies))
-        return replies
+        async def read_names(server: Json) -> set[str]:
+            """Return the names of the leafnodes or hubs that a server's system account is linked to."""
+            varz = self._roster.varz.get(server["id"], {})
+            subject = self._direct_subject(server, "LEAFZ")
+            if not (subject and varz.get("leafnodes")):
+                return set()
+            replies = await self._send(subject, {"account": varz.get("system_account")}, [server["id"]])
+            return {leaf.get("name") for r in replies for leaf in (r.get("data") or {}).get("leafs") or []}
+
+        async with self._neighbours_lock:
+            if not self._neighbours_read and self._roster.lowest_max_payload > UNKNOWN_MAX_PAYLOAD:
+                names = await asyncio.gather(*map(read_names, filter(self._roster.is_near, self.servers)))
+                self._roster.add_neighbours(set().union(*names))
+            self._neighbours_read = True
+
+    def _is_unlimited(self, server: Json, report: str) -> bool:
+        """Return whether it is proved that no copy of this server's reply crosses a leafnode link."""
+        if self._scope != "SERVER" or server["id"] in self._unreachable_by_id:
+            return False
+        # Every account imports SERVER.PING.CONNZ, so a reply to that does not identify the system account.
+        is_system = report != "CONNZ" or self._roster.varz or self._direct_subject(server, report)
+        return bool(is_system) and self._roster.is_near(server)
 
     async def _request_server(self, server: Json, report: str, options: Json) -> Json:
-        """Return one server's report, paged if the server is behind a leafnode link. Raises _NoReply."""
-        if server["id"] not in self._behind_leafnode:
+        """Return one server's report, asking by id if possible and else by name. Raises _NoReply."""
+        with contextlib.suppress(_NoReplyById):
+            return await self._request_report(server, report, options)
+        # The client may be in an account that imports only the PING subjects.
+        self._unreachable_by_id.add(server["id"])
+        return await self._request_report(server, report, options)
+
+    async def _request_report(self, server: Json, report: str, options: Json) -> Json:
+        """Return one server's report, whole if that is safe and else in pages. Raises _NoReply."""
+        if self._is_unlimited(server, report):
             reply = await self._request_once(server, report, options)
             return await self._add_accounts(reply, options) if report == "JSZ" else reply
         if report == "CONNZ":
@@ -205,37 +200,51 @@ class Pager:
             return await self._request_subsz(server, options)
         return await self._request_unpaged(server, report, options)
 
-    async def _request_once(self, server: Json, report: str, options: Json) -> Json:
-        """Send one request to one server, and return its reply. Raises _NoReply unless it contains data.
+    def _is_ambiguous(self, server: Json, report: str) -> bool:
+        """Return whether a request to this server also reaches another one whose replies must be small."""
+        return not self._direct_subject(server, report) and not all(
+            self._is_unlimited(other, report) for other in self._roster.find_namesakes(server)
+        )
 
-        If the server cannot be addressed without also selecting one behind a leafnode link, nothing is sent:
-        the omission is recorded, and _NoReply is raised.
+    async def _request_once(self, server: Json, report: str, options: Json) -> Json:
+        """Send one request to one server, and return its reply.
+
+        Raises _NoReply or _NoReplyById unless it contains data. A request that was sized for this server is
+        not sent if another one would reply too. Omissions are recorded.
         """
-        direct = f"$SYS.REQ.SERVER.{server['id']}.{report}"
-        filters = {key: value for key in (*_FILTERS, "domain") if (value := _filter_value(server, key))}
-        selective = self._selects_no_leaf(filters, but=server["id"])
-        # Every server receives a filtered request, which adds up over the pages of many leafnodes.
-        prefer_direct = server["id"] in self._behind_leafnode or not selective
-        if prefer_direct and self._scope == "SERVER" and self._may(direct):
-            replies = await self._send(direct, options, [server["name"]])
-        elif selective:
-            body = options | filters | {"exact_match": True}
-            replies = await self._send(self._ping_subject(report), body, [server["name"]])
+        if direct := self._direct_subject(server, report):
+            if not (replies := await self._send(direct, options, [server["id"]])):
+                raise _NoReplyById
+        elif self._fits_every_server(server, report, options) or not self._is_ambiguous(server, report):
+            body = options | make_filters(server)
+            replies = await self._send(self._ping_subject(report), body, [server["id"]])
         else:
             self._omit(server, f"its {report}, because its name also matches another server")
             raise _NoReply(None)
         reply = next((reply for reply in replies if reply["server"].get("id") == server["id"]), None)
+        if reply is None:
+            self._omit(server, f"its {report}", _LATE)
         if reply is None or not (reply.get("data") or reply.get("statsz")):
             raise _NoReply(reply)
         return reply
 
-    def _omit(self, server: Json, description: str) -> None:
-        """Record that `description` was not read from `server`, for `omitted`."""
-        self._omitted.setdefault(description, set()).add(server["name"])
+    def _fits_every_server(self, server: Json, report: str, options: Json) -> bool:
+        """Return whether the size of the reply to this request is limited, whichever server sends it."""
+        if report == "CONNZ" and not any(map(options.get, _SUBSCRIPTIONS)):
+            return bool(0 < options.get("limit", 0) <= self._capacity(server, CONNECTION))
+        return report == "STATZ"
 
-    def _capacity(self, item_size: int) -> int:
-        """Return how many items of `item_size` bytes fit into one reply; at least 1."""
-        return max(1, (self.max_payload - _ENVELOPE) // item_size)
+    def _omit(self, server: Json, description: str, reason: str = _TOO_LARGE) -> None:
+        """Record that `description` was not read from `server`, for `omitted`."""
+        self._omitted.setdefault((description, reason), set()).add(server["name"])
+
+    def _budget(self, server: Json) -> int:
+        """Return how many bytes of items fit into one reply of this server."""
+        return self._roster.max_reply(server) - _ENVELOPE
+
+    def _capacity(self, server: Json, item_size: int) -> int:
+        """Return how many items of `item_size` bytes fit into one reply of this server; at least 1."""
+        return max(1, self._budget(server) // item_size)
 
     async def _request_pages(
         self, server: Json, report: str, options: Json, field: str, page_size: int
@@ -266,41 +275,46 @@ class Pager:
         Connections are listed first, because their subscription counts determine how to page the rest.
         """
         plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
-        reply = await self._request_pages(server, "CONNZ", plain, "connections", self._capacity(CONNECTION))
+        reply = await self._request_pages(
+            server, "CONNZ", plain, "connections", self._capacity(server, CONNECTION)
+        )
         # A connection that closes between two pages moves the others.
         connections = {connection["cid"]: connection for connection in reply["data"]["connections"]}
         if any(map(options.get, _SUBSCRIPTIONS)):
-            selections, oversized = self._selections(list(connections.values()), options)
-            for selection in selections[:_MAX_DETAIL_REQUESTS]:
-                page = await self._request_once(server, "CONNZ", options | selection)
-                connections |= {row["cid"]: row for row in page["data"]["connections"] or []}
-            if oversized or len(selections) > _MAX_DETAIL_REQUESTS:
+            if not self._is_ambiguous(server, "CONNZ"):
+                await self._add_subscriptions(server, connections, options)
+            if any(map(_lacks_subscriptions, connections.values())):
                 self._omit(server, "the subscriptions of some connections")
         reply["data"] |= {"connections": list(connections.values()), "num_connections": len(connections)}
         return reply
 
-    def _selections(self, connections: list[Json], options: Json) -> tuple[list[Json], int]:
-        """Return the options of each request for subscriptions, and how many connections fit into none."""
-        budget = self.max_payload - _ENVELOPE
-        sizes = [CONNECTION + SUBSCRIPTION * row.get("subscriptions", 0) for row in connections]
-        oversized = [index for index, size in enumerate(sizes) if size > budget]
-        # Open connections in order of their ids only ever move to a lower offset. So a range after the last
-        # oversized connection cannot come to include it; all others are requested by id.
-        by_id = not options.get("state") and options.get("sort", "cid") in ("cid", "start", "")
-        first_range = (oversized[-1] + 1 if oversized else 0) if by_id else len(connections)
-        selections: list[Json] = [
-            {"cid": row["cid"], "offset": 0}
-            for row, size in zip(connections[:first_range], sizes, strict=False)
-            if CONNECTION < size <= budget
+    async def _add_subscriptions(self, server: Json, connections: dict[int, Json], options: Json) -> None:
+        """Replace the rows of `connections` by ones with subscription lists, as far as those fit.
+
+        Clients that have disconnected in the meantime are removed.
+        """
+
+        async def read(selection: Json) -> bool:
+            """Request and store the selected connections, and return whether there were any."""
+            page = await self._request_once(server, "CONNZ", options | selection)
+            rows = page["data"]["connections"] or []
+            connections.update({row["cid"]: row for row in rows})
+            return bool(rows)
+
+        budget, ranges = self._budget(server), []
+        if not options.get("state") and options.get("sort", "cid") in ("cid", "start", ""):
+            ranges = plan_ranges(list(map(_connection_size, connections.values())), budget)
+        for offset, limit in ranges[:_MAX_DETAIL_REQUESTS]:
+            await read({"offset": options.get("offset", 0) + offset, "limit": limit})
+        remaining = [
+            row
+            for row in connections.values()
+            if _lacks_subscriptions(row) and _connection_size(row) <= budget
         ]
-        used = budget
-        for index in range(first_range, len(connections)):
-            if used + sizes[index] > budget:
-                selections.append({"offset": options.get("offset", 0) + index, "limit": 0})
-                used = 0
-            selections[-1]["limit"] += 1
-            used += sizes[index]
-        return selections, len(oversized)
+        for row in remaining[: max(0, _MAX_DETAIL_REQUESTS - len(ranges))]:
+            # The server does not find an open leafnode connection by its id.
+            if not await read({"cid": row["cid"], "offset": 0, "limit": 1}) and row.get("kind") == "Client":
+                del connections[row["cid"]]
 
     async def _request_subsz(self, server: Json, options: Json) -> Json:
         """Return a server's SUBSZ, with any subscription list requested in pages and deduplicated.
@@ -309,7 +323,7 @@ class Pager:
         """
         if not options.get("subscriptions"):
             return await self._request_once(server, "SUBSZ", options)
-        page_size = self._capacity(SUBSCRIPTION)
+        page_size = self._capacity(server, SUBSCRIPTION)
         reply = await self._request_pages(server, "SUBSZ", options, "subscriptions_list", page_size)
         # The server lists subscriptions in no fixed order, so pages repeat some and miss others.
         rows = reply["data"]["subscriptions_list"]
@@ -352,8 +366,8 @@ class Pager:
         if totals.get("disabled") or not any(map(options.get, _JSZ_DETAILS)):
             return summary
         asset = ASSET_WITH_CONFIG if options.get("config") else ASSET
-        budget = (self.max_payload - _ENVELOPE) * 7 // 8
-        page_size = self._capacity(8 * ACCOUNT)  # the remaining eighth
+        budget = self._budget(server) * 7 // 8
+        page_size = self._capacity(server, 8 * ACCOUNT)  # the remaining eighth
         streams = totals.get("streams", 0) if options.get("streams") or options.get("consumer") else 0
         consumers = totals.get("consumers", 0) if options.get("consumer") else 0
 
@@ -388,17 +402,19 @@ class Pager:
         If even that may not fit, record the omission and raise _NoReply.
         """
         if report in ("ROUTEZ", "GATEWAYZ", "LEAFZ"):
-            varz = self._varz.get(server["id"], {})
-            if varz.get("leafnodes", 0) + varz.get("routes", 0) <= self._capacity(SUBSCRIPTION):
+            varz = self._roster.varz.get(server["id"])
+            if varz and varz.get("leafnodes", 0) + varz.get("routes", 0) <= self._capacity(
+                server, SUBSCRIPTION
+            ):
                 plain = {key: value for key, value in options.items() if key not in _SUBSCRIPTIONS}
                 reply = await self._request_once(server, report, plain)
                 if not any(map(options.get, _SUBSCRIPTIONS)):
                     return reply
-                if _count_subscriptions(reply["data"]) <= self._capacity(SUBSCRIPTION):
+                if _count_subscriptions(reply["data"]) <= self._capacity(server, SUBSCRIPTION):
                     return await self._request_once(server, report, options)
                 self._omit(server, f"the subscriptions in {report}")
                 return reply
-        elif await self._estimate(server, report, options) <= self.max_payload - _ENVELOPE:
+        elif await self._estimate(server, report, options) <= self._budget(server):
             return await self._request_once(server, report, options)
         self._omit(server, f"its {report}")
         raise _NoReply(None)
@@ -426,19 +442,31 @@ class Pager:
         )
 
 
-def _filter_value(server: Json, key: str) -> str:
-    """Return the server's value for the filter `key`, or ""; its real name is preferred to a label."""
-    return str(server.get(key) or (server["name"] if key == "server_name" else ""))
+def plan_ranges(sizes: list[int], budget: int) -> list[tuple[int, int]]:
+    """Return the (offset, limit) of pages of connections with these sizes, each within `budget` bytes.
+
+    When a connection closes, all later ones move to a lower offset. So a page has room for the largest of
+    the later connections in each place, and no page begins before one that exceeds the budget.
+    """
+    largest_from = list(itertools.accumulate(reversed(sizes), max))[::-1]
+    ranges, offset = [], 0
+    while offset < len(sizes):
+        limit = min(budget // largest_from[offset], len(sizes) - offset) if sizes[offset] > CONNECTION else 0
+        if limit > 0:
+            ranges.append((offset, limit))
+        offset += max(1, limit)
+    return ranges
 
 
-def _matches(server: Json, filters: Mapping[str, Any], exact: bool = False) -> bool:
-    """Return whether a server would reply to a request with these filters, as nats-server decides it."""
-    for key in _FILTERS:
-        wanted, actual = filters.get(key), _filter_value(server, key)
-        if wanted and (wanted != actual if exact else wanted not in actual):
-            return False
-    tags = {tag.lower() for tag in filters.get("tags", ())}
-    return tags <= set(server.get("tags") or ()) and filters.get("domain") in (None, server.get("domain"))
+def _connection_size(row: Json) -> int:
+    """Return the assumed size in bytes of a connection's row with its subscription list."""
+    return CONNECTION + SUBSCRIPTION * int(row.get("subscriptions", 0))
+
+
+def _lacks_subscriptions(row: Json) -> bool:
+    """Return whether a connection has subscriptions that its row does not list."""
+    listed = row.get("subscriptions_list") or row.get("subscriptions_list_detail")
+    return bool(row.get("subscriptions")) and not listed
 
 
 def _count_subscriptions(data: Any) -> int:

@@ -15,9 +15,10 @@ import nats.errors
 from nats.aio.msg import Msg
 
 from natslab.errors import ClientError, CommandError
-from natslab.sources.diagnosis.reports import PollResult, Sample, is_inbox
+from natslab.sources.diagnosis.reports import Entry, Json, PollResult, Sample, is_inbox
 from natslab.sources.survey import connections, interference
 from natslab.sources.survey.observer import Observer
+from natslab.sources.survey.paging import Pager
 from natslab.tape.subject import matches, overlaps
 
 DEFAULT_COUNT, DEFAULT_SECONDS = 600, 10.0
@@ -43,7 +44,7 @@ async def take_sample(
             f"A sample is limited to {MAX_COUNT:,} messages and {MAX_SECONDS:g} s.",
             "Use a positive count and duration within those limits.",
         )
-    interest = await _fetch_interest(account, system, poll)
+    interest, _ = await _fetch_interest(account, system, poll)
     interest |= {
         subject
         for key, stream in poll.streams.items()
@@ -57,7 +58,8 @@ async def take_sample(
             "Choose subjects that do not overlap with any push consumer's delivery subject.",
         )
     counts, requests = await _count_messages(account, chosen, count, seconds)
-    interest |= await _fetch_interest(account, system, poll)
+    later_interest, pager = await _fetch_interest(account, system, poll)
+    interest |= later_interest
     wild = [pattern for pattern in interest if "*" in pattern or ">" in pattern]
     unsubscribed = [
         subject
@@ -66,6 +68,8 @@ async def take_sample(
         and not is_inbox(subject)
         and not any(matches(pattern, subject) for pattern in wild)
     ]
+    if pager.omitted:
+        unsubscribed = [s for s in unsubscribed if not await _has_subscriber(account, system, pager, s)]
     lost = set(unsubscribed)
     failed = {inbox: subject for inbox, subject in sorted(requests) if subject in lost}
     return Sample(
@@ -118,31 +122,38 @@ def _choose_prefixes(account: Observer, interest: set[str], poll: PollResult) ->
     return _validate_patterns(account, sorted(allowed[:MAX_PREFIXES]) or prefixes)
 
 
-async def _fetch_interest(account: Observer, system: Observer | None, poll: PollResult) -> set[str]:
-    """Request and return the subjects that the account's clients and leafnodes subscribe to.
+async def _fetch_interest(
+    account: Observer, system: Observer | None, poll: PollResult
+) -> tuple[set[str], Pager]:
+    """Return the subjects that the account's connections subscribe to, and the pager that requested them.
 
-    Raises ClientError unless the list is complete.
+    The subjects are incomplete if the pager has omitted anything.
     """
+    pager = await (system or account).pager("CONNZ", poll.varz if system else None)
+    body = {"subscriptions_detail": True, "limit": MAX_COUNT}
+    entries = await _request_connections(account, system, pager, body)
+    return {sub["subject"] for entry in entries for sub in entry.subscriptions}, pager
+
+
+async def _has_subscriber(account: Observer, system: Observer | None, pager: Pager, subject: str) -> bool:
+    """Return whether any server has a connection that subscribes to `subject`, without listing subjects."""
+    return bool(await _request_connections(account, system, pager, {"filter_subject": subject, "limit": 1}))
+
+
+async def _request_connections(
+    account: Observer, system: Observer | None, pager: Pager, body: Json
+) -> list[Entry]:
+    """Return the account's connections that CONNZ lists. Raises ClientError unless every server replies."""
     observer = system or account
-    body = {"acc": account.account, "subscriptions_detail": True, "limit": MAX_COUNT}
-    pager = await observer.pager("CONNZ", poll.varz if system else None)
-    replies = await connections.request_connz(observer, pager, PollResult(), body)
-    if pager.omitted:
-        raise ClientError(
-            "Sampling was not started, because it could wrongly report that some subjects have no "
-            f"subscribers. {pager.omitted[0]}"
-        )
-    if len(replies) < (1 if system else connections.min_server_count(account)):
+    replies = await connections.request_connz(observer, pager, PollResult(), {"acc": account.account, **body})
+    if len(replies) < max(len(pager.servers), 1 if system else connections.min_server_count(account)):
         raise ClientError(
             "This user cannot see the subscriptions on every server, so sampling could wrongly report "
             "that some subjects have no subscribers.",
-            "Attach again, and add --system CONTEXT to provide system account credentials.",
+            " ".join(pager.omitted)
+            or "Attach again, and add --system CONTEXT to provide system account credentials.",
         )
-    return {
-        sub["subject"]
-        for entry in connections.iter_connections(observer, replies)
-        for sub in entry.subscriptions
-    }
+    return list(connections.iter_connections(observer, replies))
 
 
 async def _count_messages(
