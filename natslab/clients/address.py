@@ -6,6 +6,7 @@ import re
 from dataclasses import dataclass, field
 from urllib.parse import unquote
 
+from natslab.clients.file_arguments import reject_file
 from natslab.errors import ClientError
 
 _DEFAULT_PORTS = {"nats": 4222, "tls": 4222, "ws": 80, "wss": 443}
@@ -49,8 +50,10 @@ def parse_addresses(urls: str) -> list[Address]:
     """Parse a comma-separated list of server URLs. Raises ClientError, which quotes no credentials.
 
     If one URL requires TLS, all returned addresses do, so that failover never reaches a plain connection.
+    The name of a file is refused.
     """
     parts = [url.strip() for url in urls.split(",") if url.strip()]
+    reject_file(urls)
     matches = [match for url in parts if (match := _URL.fullmatch(url)) and _is_complete(match)]
     if not parts or len(matches) < len(parts):
         hint = "Use the form nats://HOST:PORT, or nats://[::1]:4222 for IPv6."
@@ -58,6 +61,9 @@ def parse_addresses(urls: str) -> list[Address]:
             hint += " In a password, encode / ? # , as %2F %3F %23 %2C."
         raise ClientError(f"{without_credentials(urls)[:200]!r} is not a valid server address.", hint)
     schemes = [(match["scheme"] or "").lower() for match in matches]
+    for match in matches:
+        if not (schemes[0] in ("ws", "wss") and match["path"]):
+            reject_file(match[0])
     if unknown := [scheme for scheme in schemes if scheme not in ("", "tcp", *_DEFAULT_PORTS)]:
         raise ClientError(
             f"{unknown[0][:20]}:// is not a valid scheme for a NATS server URL.",

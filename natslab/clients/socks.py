@@ -7,6 +7,7 @@ import contextlib
 from urllib.parse import unquote, urlsplit
 
 from natslab.clients.address import without_credentials
+from natslab.clients.file_arguments import reject_file
 from natslab.errors import ClientError
 
 _REPLY_ERRORS = {
@@ -22,6 +23,7 @@ async def open_tunnel(proxy: str, host: str, port: int, timeout: float) -> int:
 
     `timeout` is in seconds, for each step. Raises ClientError.
     """
+    reject_file(proxy)
     hint = "Use the form --socks-proxy socks5://HOST:PORT"
     malformed = ClientError(f"{without_credentials(proxy)!r} is not a valid proxy address.", hint)
     try:

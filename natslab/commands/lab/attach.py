@@ -15,6 +15,7 @@ from natslab._util.text import available_hint, join_names
 from natslab.attached import Attached
 from natslab.auth.read_only import INBOX, READ_ONLY
 from natslab.clients.external import ExternalClient
+from natslab.clients.file_arguments import reject_file
 from natslab.commands.common import client_errors, stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import (
@@ -202,6 +203,12 @@ def _target_flag(target: str | None) -> dict[str, Any]:
     if not target:
         return {}
     is_context = target in stored_context.list_names() or (target.endswith(".json") and "://" not in target)
+    if stored_context.is_file(target) and target not in stored_context.list_names():
+        # Any other JSON file would be an empty context, which stands for a server on this machine.
+        fields = stored_context.load(target, or_file=True)
+        is_context = not fields or bool(fields.keys() & {"nsc", *stored_context.FIELDS.values()})
+    if not is_context:
+        reject_file(target)
     is_address = not is_context and (target == "localhost" or any(c in target for c in ":.@,"))
     return {"server_url" if is_address else "context": target}
 
