@@ -10,6 +10,7 @@ import anywidget
 import traitlets
 
 from natslab.drawing.svg import STATIC
+from natslab.playback.presence import PRESENCE
 
 
 @cache
@@ -46,6 +47,7 @@ class CardWidget(anywidget.AnyWidget):
 
         Other messages are ignored.
         """
+        PRESENCE.confirm()
         for key, handler in self._handlers.items():
             if isinstance(content.get(key), str):
                 self.html = handler(content[key])

@@ -15,6 +15,7 @@ from natslab.drawing.svg import STATIC
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.card import stylesheets
+from natslab.playback.presence import PRESENCE
 
 _RELAY_PAUSE = 0.02  # seconds between relayed frames: Jupyter drops a kernel's messages above 1000 a second
 
@@ -50,6 +51,7 @@ class ChatWidget(anywidget.AnyWidget):
 
     def _on_message(self, widget: object, content: dict[str, Any], buffers: object) -> None:
         """Schedule the handling of a message from the browser on natslab's loop."""
+        PRESENCE.confirm()
         loop().submit(self._handle(*(str(content.get(name, "")) for name in ("id", "op", "text"))))
 
     async def _handle(self, id: str, op: str, text: str) -> None:
@@ -80,6 +82,7 @@ class ChatWidget(anywidget.AnyWidget):
         """
         socket = self._relayed[id] = await self._dial(origin)
         while isinstance(frame := await socket.read_message(), bytes):
+            await PRESENCE.wait(self.send)
             self._reply(id, "data", "", frame)
             await asyncio.sleep(_RELAY_PAUSE)
         del self._relayed[id]

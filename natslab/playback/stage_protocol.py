@@ -2,7 +2,8 @@
 
 At most ten frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
 KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames. Events that leave a
-view's state unchanged cause no frame. While a cell computes, live views are drawn less often.
+view's state unchanged cause no frame. While a cell computes, live views are drawn less often. Nothing is
+sent while no browser is present.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from natslab.drawing.scene import NARROW, WIDTH, Action, Burst, walk
 from natslab.errors import NatslabError
 from natslab.loop import loop
 from natslab.playback.player import Player
+from natslab.playback.presence import PRESENCE
 from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
 from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
 from natslab.playback.scene_diff import SceneEncoder
@@ -111,6 +113,7 @@ class FrameSender:
 
     def receive(self, message: dict[str, Any]) -> None:
         """Queue a renderer's message for handling on natslab's loop; callable from any thread."""
+        PRESENCE.confirm()
         loop().post(self._handle, message)
 
     def reveal(self, n: int, key: str = "") -> None:
@@ -138,7 +141,7 @@ class FrameSender:
         """Carry out a renderer's message by its "op", and wake the task that sends frames.
 
         A message connects or removes a renderer, moves the cursor or sets its mode, speed or selection, opens
-        or closes the table, or runs an action. "behind" halves the frame rate; it and "painted" wake nothing.
+        or closes the table, or runs an action. "behind" halves the frame rate.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
@@ -171,8 +174,8 @@ class FrameSender:
             cursor.select(str(message.get("key", ""))[:300])
         elif op == "act":
             self._run_action(str(message.get("key", "")), int(message.get("i", 0)))
-        elif op == "painted":
-            return  # only benchmarks use it
+        elif op in ("alive", "painted"):
+            return  # only benchmarks use "painted"
         self._request_frame()
 
     def _request_frame(self) -> None:
@@ -291,6 +294,8 @@ class FrameSender:
                         await self._awake.wait()
                 except TimeoutError:
                     self._drawn_state = None
+            if not PRESENCE.may_send(self._send):
+                await self._wait_for_browser()
             self._awake.clear()
             self._requested = False
             started, needed = time.monotonic(), True
@@ -312,6 +317,12 @@ class FrameSender:
             period = self._period if self._cursor.mode == "live" or self._period > PERIOD else SCRUB_PERIOD
             await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
             await self._wait_while_busy(started + min(MAX_PERIOD, cost * _open_senders / BUSY_LOOP_SHARE))
+
+    async def _wait_for_browser(self) -> None:
+        """Wait until a browser is back, and prepare a full scene, since it may have missed frames."""
+        await PRESENCE.wait(self._send)
+        self._reset()
+        self._request_frame()
 
     async def _wait_while_busy(self, until: float) -> None:
         """Delay a live view's next frame while a cell computes, at most to the time.monotonic() `until`.

@@ -79,11 +79,13 @@ class Jupyter:
 
 
 @contextlib.contextmanager
-def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) -> Iterator[Jupyter]:
+def running(
+    root: Path, app: str = "jupyterlab", without: tuple[str, ...] = (), flags: tuple[str, ...] = ()
+) -> Iterator[Jupyter]:
     """Run JupyterLab (or Notebook 7, if `app` is "notebook") on a copy of the lessons, with all files in
     `root`.
 
-    `without` names the extensions to disable.
+    `without` names the extensions to disable, and `flags` are passed to the server.
     """
     docs = root / "docs"
     shutil.copytree(LESSONS, docs, ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
@@ -118,7 +120,7 @@ def running(root: Path, app: str = "jupyterlab", without: tuple[str, ...] = ()) 
         f"--ServerApp.port={port}", f"--IdentityProvider.token={token}",
         f"--ServerApp.root_dir={docs}", "--LabApp.expose_app_in_browser=True",
         "--JupyterNotebookApp.expose_app_in_browser=True",
-        "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
+        "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate", *flags,
     ]  # fmt: skip
     log = root / "jupyter.log"
     with log.open("w") as out:

@@ -1,5 +1,6 @@
 // A card as an anywidget module: it shows HTML from the kernel, and sends back button clicks and key presses.
 
+import { answerProbes, type ProbedModel } from '../stage/presence';
 import { followTheme } from '../stage/theme';
 
 /** The part of an anywidget model that a card uses. */
@@ -23,7 +24,7 @@ const nextCell = (card: Element): HTMLElement | null => {
 };
 
 /** Show the card inside `el`, forward its input to the kernel, and return a function that removes it. */
-function render({ model, el }: { model: CardModel; el: HTMLElement }): () => void {
+function render({ model, el }: { model: CardModel & ProbedModel; el: HTMLElement }): () => void {
   const lifetime = new AbortController();
   const card = document.createElement('div');
   card.className = 'natslab nl-card';
@@ -124,6 +125,8 @@ function render({ model, el }: { model: CardModel; el: HTMLElement }): () => voi
   };
   model.on('comm_live_update', disable);
   model.on('change:html', update);
+  answerProbes(model, lifetime.signal);
+  model.send({ op: 'alive' }); // the kernel may have held back updates while this page was closed
   update();
   const sizeObserver = new ResizeObserver(() => {
     sizeObserver.disconnect();

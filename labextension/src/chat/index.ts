@@ -1,6 +1,7 @@
 // A chat as an anywidget module, in which the browser itself is the NATS client.
 
 import { h } from '../stage/dom';
+import { answerProbes, type ProbedModel } from '../stage/presence';
 import { followTheme } from '../stage/theme';
 import { Connection, type KernelChannel } from './connection';
 import { formatPub } from './protocol';
@@ -16,7 +17,7 @@ const DIRECT_STATUS = 'Connected directly over WebSocket.';
 const RELAYED_STATUS = 'Connected through the kernel, because this browser cannot reach the server or does not trust its certificate.';
 
 /** Show the chat inside `el`, connect to the server, and return a function that disconnects and removes it. */
-function render({ model, el }: { model: ChatModel; el: HTMLElement }): () => void {
+function render({ model, el }: { model: ChatModel & ProbedModel; el: HTMLElement }): () => void {
   const lifetime = new AbortController();
   const [publishes, subscribes] = [model.get('publishes'), model.get('subscribes')];
   const status = h('p', { class: 'nl-soft', role: 'status' });
@@ -28,6 +29,7 @@ function render({ model, el }: { model: ChatModel; el: HTMLElement }): () => voi
   const card = h('div', { class: 'natslab nl-card nl-chat' }, title, status, log, form);
   el.append(card);
   followTheme(card, lifetime.signal);
+  answerProbes(model, lifetime.signal);
 
   /** Show a status text, and switch the form between publishing and connecting. */
   const setStatus = (text: string, connected: boolean): void => {

@@ -173,7 +173,7 @@ export class KernelLink {
         this.setPhase('absent');
       }
     };
-    await openComm(comm, kernel, { version: VERSION, client: this.pageId });
+    await openComm(comm, kernel, { version: VERSION, client: this.pageId, probes: true });
     // A kernel without natslab closes the comm; one with natslab answers with a snapshot.
     this.send({ op: 'watch', ...this.subscription, on: true });
     this.startReplyTimeout(comm);
@@ -223,7 +223,7 @@ export class KernelLink {
     }
   }
 
-  /** Handle a kernel message: store a newer snapshot, settle a request, or emit `acted` or `docked`. */
+  /** Handle a kernel message: store a newer snapshot, settle a request, answer a probe, or emit `acted` or `docked`. */
   private handleMessage(message: FromKernel): void {
     switch (message.op) {
       case 'state':
@@ -253,6 +253,9 @@ export class KernelLink {
       }
       case 'acted':
         this._acted.emit(message);
+        break;
+      case 'probe':
+        this.send({ op: 'alive' });
         break;
       case 'dock':
         this._docked.emit(message);

@@ -236,6 +236,7 @@ export interface ActionResult {
 }
 
 export type FromKernel =
+  | { op: 'probe' }
   | ({ op: 'state' } & Snapshot)
   | ({ op: 'answer'; id: number; error?: string; hint?: string } & Record<string, unknown>)
   | ({ op: 'acted' } & ActionResult)

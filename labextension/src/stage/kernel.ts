@@ -1,10 +1,12 @@
 // A stage's connection to its view in the kernel: sends requests, checks the order of frames, and detects a lost
 // kernel.
 
+import { answerProbes } from './presence';
 import type { Cursor, Delta, FromKernel, Model, SceneData, ToKernel } from './wire';
 
 const FIRST_SCENE_TIMEOUT_MS = 1500; // before a missing picture is explained
 const HELLO_TIMEOUT_MS = 1000; // before a hello counts as unanswered
+const SILENCE_MS = 15_000; // without a frame of a live view, after which the kernel may think that the page is gone
 const MAX_LAG = 0.25; // seconds that frames may queue in the browser before the kernel is notified
 const LAG_REPORT_INTERVAL = 0.5; // seconds between two such notifications
 
@@ -30,6 +32,7 @@ export class KernelConnection {
   private helloSentAt = -Infinity; // ms
   private minOffset = Infinity; // the smallest difference seen between the browser's clock and the tape's, in seconds
   private probeTimer = 0; // fires if the kernel does not answer after a connection change
+  private silenceTimer = 0;
   private lagReportedAt = -Infinity; // seconds
 
   constructor(
@@ -44,6 +47,7 @@ export class KernelConnection {
     const { model, signal } = this;
     const onMessage = (content: unknown): void => this.handleMessage(content as FromKernel);
     model.on('msg:custom', onMessage);
+    answerProbes(model, signal);
     const onConnectionChange = (): void => this.probe();
     model.on('comm_live_update', onConnectionChange);
     this.requestScene();
@@ -60,6 +64,7 @@ export class KernelConnection {
         model.off('msg:custom', onMessage);
         model.off('comm_live_update', onConnectionChange);
         clearTimeout(timer);
+        clearInterval(this.silenceTimer);
         clearTimeout(this.probeTimer);
       },
       { once: true }
@@ -104,12 +109,16 @@ export class KernelConnection {
 
   /** Have the listener show that the kernel is gone. */
   private reportGone(): void {
+    clearInterval(this.silenceTimer);
     this.listener.onUnavailable('The kernel of this view has stopped. Run the cell again to reconnect.');
   }
 
   /** Pass a kernel message to the listener. After a gap in the deltas, request a complete scene instead. */
   private handleMessage(message: FromKernel): void {
     clearTimeout(this.probeTimer);
+    if (message?.op === 'scene' || message?.op === 'delta') {
+      this.watchForSilence(message.cursor);
+    }
     if (message?.op === 'scene') {
       this.seq = message.seq;
       this.listener.onScene(message.scene, message.cursor);
@@ -125,6 +134,14 @@ export class KernelConnection {
     } else if (this.seq < 0 ? performance.now() - this.helloSentAt > HELLO_TIMEOUT_MS : message.seq > this.seq) {
       this.seq = -1;
       this.requestScene();
+    }
+  }
+
+  /** Send `alive` whenever a live view's frames stop, because a probe may have been lost while the page was offline. */
+  private watchForSilence(cursor: Cursor | undefined): void {
+    clearInterval(this.silenceTimer);
+    if (cursor?.mode === 'live' && !cursor.over) {
+      this.silenceTimer = window.setInterval(() => this.send({ op: 'alive' }), SILENCE_MS);
     }
   }
 

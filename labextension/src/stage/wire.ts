@@ -167,6 +167,7 @@ export type FromKernel =
   | ({ op: 'track' } & Track)
   | ({ op: 'table' } & TableData)
   | { op: 'said'; line: string; error: string; output?: string }
+  | { op: 'probe' }
   /** Scroll this view into sight: the user was referred to it from elsewhere on the page. */
   | { op: 'look' };
 
@@ -174,6 +175,7 @@ export type ToKernel =
   /** Requests a complete scene. `stage` tells the stages of one view apart; `narrow` asks for the narrow picture. */
   | { op: 'hello'; stage: string; narrow?: true }
   | { op: 'bye'; stage: string }
+  | { op: 'alive' }
   | { op: 'seek'; n: number }
   | { op: 'step'; by: 1 | -1; burst: boolean }
   | { op: 'mode'; mode: Mode }

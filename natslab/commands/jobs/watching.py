@@ -15,6 +15,7 @@ from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
 from natslab.frontend import is_interactive
 from natslab.loop import loop
+from natslab.playback.presence import PRESENCE
 
 _MAX_REPORTS = 100
 _CLEAR_SCREEN = b"\x1b[2J\x1b[H"
@@ -85,8 +86,8 @@ class Watching(Handle):
         self._display = display(self._repr_mimebundle_(), raw=True, display_id=True)  # type: ignore[no-untyped-call]
 
     def _update_display(self) -> None:
-        """Replace the notebook output with the newest report, if it is displayed interactively."""
-        if self._display is not None and is_interactive():
+        """Replace the notebook output with the newest report, if a user is there to see it."""
+        if self._display is not None and is_interactive() and PRESENCE.may_send(retry=self._update_display):
             self._display.update(self._repr_mimebundle_(), raw=True)
 
     def _on_end(self) -> None:

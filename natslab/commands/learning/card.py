@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab.commands.common.results import Result
 from natslab.errors import NatslabError
+from natslab.playback.presence import PRESENCE
 from natslab.session import current_session
 
 if TYPE_CHECKING:
@@ -46,9 +47,11 @@ class Card(Result):
         return self._widget
 
     def again(self) -> None:
-        """Redraw the card's widget, if it has been created."""
-        if self._widget is not None:
-            self._widget.html = self.html(True)
+        """Redraw the card's widget, if it has been created; without a browser, when one is back."""
+        if self._widget is None or (markup := self.html(True)) == self._widget.html:
+            return
+        if PRESENCE.may_send(self._widget.send, retry=self.again):
+            self._widget.html = markup
 
     def _on_choice(self, choice: str) -> str:
         """Pass the widget's choice to `say`, in the card's session, and return the new HTML."""

@@ -1,6 +1,6 @@
 """The comm between a kernel and its workbench panels: snapshots out, commands and queries in.
 
-The browser opens the target `natslab` with `{"version", "client"}`. The messages are:
+The browser opens the target `natslab` with `{"version", "client", "probes"}`. The messages are:
 
     panel -> kernel   watch {on, hz}            whether the panel is visible, and its update rate
                       undock {client, view, of} a docked view was closed
@@ -8,10 +8,12 @@ The browser opens the target `natslab` with `{"version", "client"}`. The message
                       inspect {id, kind, name, of}
                       still {id, model}         a live view's current image, to save in the notebook
                       complete | help {id, cell, line, column}, check {id, cell}     for the editor
+                      alive                     the reply to a probe
     kernel -> panel   state {seq, ...}          a whole snapshot, when something changed
                       acted {act, line, ...}    a click in a view ran this command
                       answer {id, ...}          the reply to each message that has an id
                       dock {view, of, side, attached}   a command asks to dock a view
+                      probe                     checks that the page is still there
 
 On `%load_ext natslab` the kernel sends a message on the unopened comm `natslab.hello`, so that waiting panels
 connect.
@@ -38,6 +40,7 @@ from natslab.magics.panel.attached import AttachedPanel
 from natslab.magics.panel.comms import comm_data, discard_comm, use_subshell
 from natslab.magics.panel.docked import DockedView
 from natslab.magics.panel.inspect import inspect_entity
+from natslab.playback.presence import PRESENCE
 from natslab.session import DEFAULT_SESSION
 
 VERSION = 1
@@ -97,6 +100,8 @@ class PanelSession:
         panel = Panel(comm, client, str(message.get("header", {}).get("session", "")))
         comm.on_msg(lambda m: loop().post(self._handle, panel, comm_data(m)))
         comm.on_close(lambda m: loop().post(self._remove_panel, panel))
+        if comm_data(message).get("probes"):  # the workbench of an older natslab does not answer them
+            PRESENCE.workbench = self._broadcast
         if not self._catalogue:
             self._catalogue = snapshot.catalogue()  # imports every view
         loop().post(self._add_panel, panel)
@@ -217,6 +222,7 @@ class PanelSession:
         for docked in list(self._docked.values()):
             docked.close()
         self._panels.clear()
+        PRESENCE.workbench = None
         self._docked.clear()
         if self._task is not None:
             self._task.cancel()
@@ -299,7 +305,7 @@ class PanelSession:
                 # A bug in natslab; the panel continues with the next snapshot.
                 state, encoded = {"version": VERSION, "lab": None, "fault": type(e).__name__}, b"fault"
             for panel in watching:
-                if panel.last_sent != encoded:
+                if panel.last_sent != encoded and PRESENCE.may_send(retry=self._dirty.set):
                     panel.last_sent = encoded
                     self._seq += 1
                     self._send(
@@ -317,6 +323,7 @@ class PanelSession:
 
         An unknown "op" is ignored.
         """
+        PRESENCE.confirm()
         op = data.get("op")
         if op == "watch":
             self._watch(panel, data)
