@@ -10,6 +10,8 @@ import ast
 from collections.abc import Callable
 from typing import Any, Literal
 
+from natslab._util.missing_packages import suggest_installation
+
 _MAX_LENGTH = 200  # characters of the expression, and of each value
 _PURE_BUILTINS = set("abs all any dict len list max min repr round set sorted str sum tuple type".split())
 
@@ -45,8 +47,10 @@ def message_call(node: ast.Assert, function: Literal["why", "found"]) -> ast.exp
 
 
 def why(test: str, *operands: tuple[str, Callable[[], Any]]) -> str:
-    """Return a failed assert's message from `found`, followed by advice to restart and run all cells."""
+    """Return a failed assert's message from `found`, followed by advice to install or to restart."""
     message = found(test, *operands)
+    if advice := suggest_installation(message):
+        return f"{message} {advice}"
     return f"{message} If an earlier cell was run twice or skipped, restart the kernel and run all cells."
 
 

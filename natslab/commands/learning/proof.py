@@ -9,6 +9,7 @@ from types import TracebackType
 
 import click
 
+from natslab._util.missing_packages import suggest_installation
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result
@@ -50,7 +51,10 @@ class Proof(Result):
             self.holds = True
             print(self)
         elif isinstance(error, Exception) and not isinstance(error, NatslabError):
-            cause = tasks.rerun_warning(current_session().cells(), current_author_edition())
+            cells = current_session().cells()
+            cause = suggest_installation(str(error), cells) or tasks.rerun_warning(
+                cells, current_author_edition()
+            )
             raise NotProved(_describe_failure(error, trace), cause or _RESTART_HINT) from error
 
 
