@@ -14,7 +14,7 @@ SERVER_TESTS := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=
 # Kernels start three times as fast from compiled files.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak bench docs site snapshots pictures build clean
+.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak binder bench docs site snapshots pictures build clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -82,7 +82,12 @@ format: $(STAMP)  ## format the code, and apply ruff's fixes
 soak: $(COLAB)/.installed  ## run the long versions of the tests
 	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6'
 	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
-	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) -m soak --timeout 900 tests
+	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) -m soak --timeout 900 tests --ignore=tests/notebooks/test_binder.py
+	$(MAKE) binder
+
+# In one process, so that the environment is built once and the workshop has its core to itself.
+binder: $(STAMP)  ## run every lesson in an environment made from binder/; T='-k 54-' selects lessons
+	$(PYTEST) -m soak tests/notebooks/test_binder.py $(T)
 
 bench: $(STAMP)  ## run the benchmarks, and compare them with their targets; see docs/benchmarks.md
 	$(BIN)/python -m tests.benchmarks

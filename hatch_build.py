@@ -10,6 +10,7 @@ import os
 import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -40,8 +41,29 @@ class CustomBuildHook(BuildHookInterface[Any]):
             sys.exit("natslab runs on Linux, macOS or WSL, and this is Windows itself: install it in WSL.")
         if not self._is_stale():
             return
+        modules = self._source_dir / "node_modules"
+        if not self._is_binder_image() or os.path.lexists(modules):
+            self._build(version, {})
+            return
+        # Removing npm's files in binder/postBuild would leave them in this step's layer of the image.
+        with tempfile.TemporaryDirectory() as cache:
+            self._build(version, {"npm_config_cache": cache})
+        shutil.rmtree(modules)
+
+    def _is_binder_image(self) -> bool:
+        """Return whether repo2docker is installing this checkout."""
+        return "NB_USER" in os.environ and os.path.realpath(
+            os.environ.get("REPO_DIR", "/")
+        ) == os.path.realpath(self.root)
+
+    def _build(self, version: str, variables: dict[str, str]) -> None:
+        """Install the npm packages if necessary and run the build, with these extra environment variables."""
         node, npm = _find_node()
-        env = {**os.environ, "PATH": str(Path(node).parent) + os.pathsep + os.environ.get("PATH", "")}
+        env = {
+            **os.environ,
+            **variables,
+            "PATH": str(Path(node).parent) + os.pathsep + os.environ.get("PATH", ""),
+        }
         # The build frontend reads our standard output, so subprocesses write to standard error.
         if not self._has_current_modules():
             subprocess.run(
