@@ -3,9 +3,10 @@
 import pytest
 
 from natslab import Lab
-from natslab.tape.event import Conn, Pub, Sub
+from natslab.tape.event import Conn, Pub, Recv, Store, Sub
 from natslab.views import queue, raft
-from natslab.views._accounts import reaches
+from natslab.views._accounts import find_interest, reaches
+from natslab.views._contract import load_view
 from natslab.views.routing.verdicts import build_verdicts
 from tests.kit.waiting import wait_until
 from tests.views.pictures import check
@@ -66,6 +67,17 @@ def test_only_the_busiest_of_many_groups_are_drawn():
     story.pub(subject="endpoint29")
     keys = {mark.key for mark in check(queue, story.state).marks}
     assert {"hull/q (endpoint29)", "more-groups"} <= keys and "hull/q (endpoint28)" not in keys
+
+
+def test_merged_group_keeps_a_message_in_flight_and_excludes_other_names():
+    story = Story()
+    for client, name in (("mail", "q"), ("bill", "q"), ("audit", "other")):
+        story.sub(client, name, client)
+    story.tell(Pub(id="1", client="web", subject="bill"))
+    story.sub("any", "q", "*")
+    story.tell(Recv(id="1", client="bill", sid=1, subject="bill", queue="q"))
+    assert story.state.shares == {"q": {"mail": 0, "bill": 1, "any": 0}, "other": {"audit": 0}}
+    assert (story.group("q").issued, story.state.twice) == (1, 0)
 
 
 def test_departed_wildcard_member_joins_nothing():
@@ -159,6 +171,14 @@ def test_import_renames_a_subject_and_leads_one_way():
     assert reaches(state, "app", "a.x.y.1.2", "SHOP", ["b.y.x.1.2"])
     assert not reaches(state, "app", "a.x.y.1", "SHOP", ["b.x.>", "a.>"])
     assert not reaches(state, "ann", "b.y.x.1", "A", [">"])
+    assert find_interest(state, "ann", ">") == [("SHOP", ">"), ("A", "a.*.*.>")]
+
+
+def test_message_stored_in_another_account_is_not_attributed_to_a_publish():
+    run = with_imports(load_view("routing"))
+    run.snap("jsz", {"streams": [{"name": "ORDERS@SHOP", "subjects": ["orders"]}]})
+    run.add(Pub(id="1", client="app", subject="orders"), Store(stream="ORDERS@SHOP", subject="orders", seq=1))
+    assert run.state.burst.count == 1 and not run.state.burst.streams
 
 
 def test_accounts_come_from_connz_and_a_leafnodes_alias_is_the_same_account():
