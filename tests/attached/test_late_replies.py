@@ -47,6 +47,8 @@ def test_an_account_user_closes_no_link_to_a_stopped_hub(deployment):
             assert mentions(report.notes, "leafnode")
         overview = deployment.attach("viewer", None, on="edge").look()
         assert overview.counts["connections"] == 60 and mentions(overview.gaps, "leafnode")
+        deployment.attach("app", "admin", on="edge")
+        go("account report connections")  # the system user's reports prove nothing about this one
     assert_no_link_closed(deployment)
 
 
