@@ -174,11 +174,19 @@ def test_schedule_with_any_subject_is_inert_text_that_reads_back():
         assert text.isprintable() and "{" not in text and parse_schedule(text) == schedule
 
 
-@pytest.mark.parametrize("words", ["--env =Marker1 -- true", "--env Marker1 -- true", "-- KEY=Marker1 true"])
+@pytest.mark.parametrize(
+    "words", ["--env =Marker1 -- true", "--env Marker1 -- true", "-- KEY=Marker1 true", "--env 'KEY=Marker1"]
+)
 def test_mistyped_variable_is_not_quoted(nats_lab, words):
     with pytest.raises(CommandError) as raised:
         nats_lab.run(f"natslab program add a {words}")
-    assert "Marker" not in str(raised.value)
+    assert "Marker" not in f"{raised.value} {nats_lab.tape.between(0, nats_lab.tape.head)}"
+
+
+def test_recorded_command_has_no_secret(nats_lab):
+    nats_lab.run("""natslab program add a --no-wait --env A="x lion" --env=B=lion -- true db://u:a/lion@h""")
+    events = str(nats_lab.tape.between(0, nats_lab.tape.head))
+    assert "A=****" in events and "lion" not in events
 
 
 def test_traceback_in_pytest_shows_no_variable(tmp_path):

@@ -17,6 +17,7 @@ from nats.aio.client import Client
 from natslab._util.listeners import Listeners
 from natslab._util.redaction import MASK, redact
 from natslab._util.text import join_names, redact_urls
+from natslab._util.user_secrets import SECRET_NAME, find_in_arguments
 from natslab.clients import external
 from natslab.clients.address import Address, parse_addresses, without_credentials
 from natslab.clients.connection import BaseClient
@@ -24,7 +25,7 @@ from natslab.clients.external import Credentials, ExternalClient
 from natslab.clients.jsapi import PREFIX, Api, JetStreamError
 from natslab.clients.tls import client_context
 from natslab.clients.tls_errors import SILENT_HINT
-from natslab.commands.common import client_errors, locations, login_files, stored_context
+from natslab.commands.common import client_errors, locations, login_files, shell_words, stored_context
 from natslab.commands.common.results import one_line
 from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
@@ -53,8 +54,8 @@ _CONNECTION_FLAGS = (
 #: Flags that the shared clients of a lab cannot honour.
 _DEDICATED_FLAGS = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
 _ELECTION_TIMEOUT = 12.0  # seconds; measured 3 to 11
-_VALUE = r"""('[^']*'|"[^"]*"|\S+)"""
-_SECRET_FLAG = re.compile(r"(--(?:system-)?(?:password|token|seed|jwt)(?:=|\s+))" + _VALUE)
+_VALUE = r"""((?:'[^']*'|"(?:\\.|[^"\\])*"|[“‘][^”’]*[”’]|\\.|\S)+)"""
+_SECRET_FLAG = re.compile(rf"((?:(?<!\S)-{SECRET_NAME}|--(?:system-)?(?:seed|jwt))(?:=|\s+))" + _VALUE)
 _LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
 _URL_FLAG = re.compile(
     r"((?<!\S)(?:-s|--server|--system|--socks-proxy|^%?natslab\s+(?:attach|doctor|metrics))(?:=|\s+))"
@@ -64,8 +65,27 @@ _URL_FLAG = re.compile(
 
 def mask_credentials(line: str) -> str:
     """Return a command line with passwords, tokens, seeds, JWTs and credentials in URLs masked."""
+    if re.search(r"\b(?:program\s+add|explore|challenge\s+check)\s", line):
+        line = _mask_program_secrets(line)
     line = _LOCATION_FLAG.sub(_mask_location, _URL_FLAG.sub(_mask_urls, line))
     return _SECRET_FLAG.sub(r"\1****", redact_urls(line))
+
+
+def _mask_program_secrets(line: str) -> str:
+    """Return a command that starts a program without the values of --env and the passwords in arguments."""
+    try:
+        words = shell_words.split(line)
+    except CommandError:
+        return line.partition(" --")[0]
+    masked = list(words)
+    for index, password in find_in_arguments(words):
+        masked[index] = masked[index].replace(password, MASK)
+    for index, word in enumerate(words):
+        flag = "--env=" if word.startswith("--env=") else ""
+        if flag or words[index - 1] == "--env":
+            name, equals, _ = word.removeprefix(flag).partition("=")
+            masked[index] = f"{flag}{name}={MASK}" if equals else flag + MASK
+    return line if masked == words else " ".join(map(shell_words.shell_quote, masked))
 
 
 def _mask_urls(match: re.Match[str]) -> str:

@@ -15,6 +15,7 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any
 
+from natslab._util.user_secrets import SECRET_NAME
 from natslab.errors import CommandError
 from natslab.session import current_session
 
@@ -110,7 +111,7 @@ def _tokenize(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
         elif c == "'":
             end = text.find("'", i)
             if end < 0:
-                raise _unclosed_quote_error("'", text[i:])
+                raise _unclosed_quote_error(text, i)
             word.append(text[i:end])
             lineno += text.count("\n", i, end)
             i = end + 1
@@ -139,7 +140,7 @@ def _tokenize(text: str, *, newline: bool) -> Iterator[tuple[int, list[str], str
                 word.append(text[i])
                 i += 1
             if i >= len(text):
-                raise _unclosed_quote_error('"', text[opened:])
+                raise _unclosed_quote_error(text, opened)
             i += 1
         else:
             word.append(c)
@@ -169,11 +170,13 @@ def strip_semicolon(line: str) -> tuple[str, bool]:
     return (stripped[:-1], True) if has_semicolon else (line, False)
 
 
-def _unclosed_quote_error(quote: str, rest: str) -> CommandError:
-    """Return the error for a quote that is opened before `rest` and never closed."""
+def _unclosed_quote_error(text: str, start: int) -> CommandError:
+    """Return the error for a quote that is opened just before `text[start]` and never closed."""
+    quote, secret = text[start - 1], re.search(rf"--env\b|-{SECRET_NAME}\b|://", text)
+    place = f"at character {start}" if secret else f"before {_excerpt(text[start:])}"
     name = "single" if quote == "'" else "double"
     return CommandError(
-        f"The {name} quote before {_excerpt(rest)} is never closed.",
+        f"The {name} quote {place} is never closed.",
         f"Add the closing quote ({quote}). If the text contains an apostrophe, wrap it in double quotes, "
         "or put it in the cell body of %%nats pub SUBJECT",
     )

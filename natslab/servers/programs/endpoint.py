@@ -14,7 +14,7 @@ from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.subjects import matches
 from natslab.servers.programs.conversation import Conversation
 from natslab.servers.programs.injector import Injector
-from natslab.servers.programs.messages import Identity, Notification, Status
+from natslab.servers.programs.messages import Fault, Identity, Notification, Status
 from natslab.servers.programs.relay import Relay
 
 _MAX_CACHED = 10_000  # subjects
@@ -76,6 +76,7 @@ class Endpoint:
         self.ports: dict[str, int] = {}  # by server
         self.pid = 0  # the copy's process group; 0 if it has none
         self.frozen = False
+        self.freeze: Fault | None = None  # the fault that froze it last
         self.status = Status(label)
         self._listeners: list[asyncio.Server] = []
 

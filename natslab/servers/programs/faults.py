@@ -85,8 +85,9 @@ def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, 
     pid = endpoint.pid
 
     def thaw() -> None:
-        endpoint.frozen = False
-        endpoint.signal(signal.SIGCONT)
+        if endpoint.freeze is fault:  # and not a later one
+            endpoint.frozen = False
+            endpoint.signal(signal.SIGCONT)
         _report_end(relay, fault, step)
 
     def deliver() -> None:
@@ -110,7 +111,7 @@ def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, 
             loop.call_soon(loop.call_soon, kill)  # after reading what the program has sent meanwhile
         return
     if fault.action == "freeze":
-        endpoint.frozen = True
+        endpoint.frozen, endpoint.freeze = True, fault
         endpoint.signal(signal.SIGSTOP)
         relay.send_to_program(frame, meaning)
         loop.call_later(pause, thaw)
