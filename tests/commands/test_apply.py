@@ -18,6 +18,7 @@ from natslab.lab import Lab
 from tests.kit.foreign import Foreign
 from tests.kit.nack import EVERY_FIELD, resource, resources
 from tests.kit.refusals import refused
+from tests.kit.standalone import Standalone
 from tests.kit.streams import Bench, refusal
 from tests.kit.streams import go as run
 from tests.kit.waiting import wait_until
@@ -194,19 +195,53 @@ def test_a_harmless_change_needs_no_force(go: Bench, existing: list[Any], change
     assert count_messages(go) == 3
 
 
-def test_edit_commands_refuse_the_same_losses(go: Bench) -> None:
+def test_edit_commands_refuse_certain_losses_and_warn_of_possible_ones(go: Bench) -> None:
     create_and_fill(go, [stream(allowMsgTtl=True), consumer(), COPY])
     wait_until(lambda: count_messages(go, "{S}X"))
-    refused(go.fill("stream edit {S}X --allow-msg-ttl"), CommandError, "Nats-TTL")
+    assert mentions(go("stream edit {S}X --allow-msg-ttl").notes[0], "Nats-TTL")
     go("stream rm {S}X -f")
     go("consumer next {S} work")
     refused(go.fill("stream edit {S} --retention interest"), CommandError, "interest")
+    assert go("stream edit {S} --retention interest --dry-run").notes
     go("stream edit {S} --retention interest -f")
     refused("js apply", CommandError, "interest", body=go.fill(resources(COPY)))
-    limits = "consumer_limits: {inactive_threshold: 1s}"
-    refused(go.fill("stream edit {S}"), CommandError, "work", "inactive_threshold", body=limits)
+    limits = "consumer_limits: {inactive_threshold: 2h}"
+    assert mentions(go("stream edit {S}", limits).notes[0], "work", "inactive_threshold")
+    assert mentions(go("consumer edit {S} work --inactive-threshold 1h").notes[0], "work", "1h")
+    assert mentions(go("consumer edit {S} work --filter {s}.b --dry-run").notes[-1], "work", "interest")
     refused(go.fill("consumer edit {S} work --filter {s}.b"), CommandError, "work", "-f")
     go("consumer edit {S} work --filter {s}.b -f")
+
+
+def test_edit_is_not_refused_if_another_consumer_may_keep_the_messages(go: Bench) -> None:
+    create_and_fill(go, [INTEREST, consumer()])
+    go("consumer add {S} late --deliver new")
+    go("pub {s}.b x -J")
+    go("consumer edit {S} work --filter {s}.a")
+    assert count_messages(go) == 4
+
+
+def test_interest_retention_only_warns_of_messages_that_no_filter_matches(go: Bench) -> None:
+    create_and_fill(go, [stream()])
+    refused(go.fill("stream edit {S} --retention interest"), CommandError, "interest")
+    go("consumer add {S} work --filter {s}.b")
+    assert mentions(go("stream edit {S} --retention interest").notes[0], "interest")
+
+
+def test_edit_needs_no_permission_to_predict_losses(go: Bench, tmp_path: Path) -> None:
+    conf = 'authorization {users: [{user: a, password: b, permissions: {publish: {deny: "*.*.*.LIST.>"}}}]}'
+    with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}"}}\n{conf}') as server:
+        login = f"-s {server.address} --user a --password b"
+        go(f"stream add A --subjects a --retention interest {login}")
+        go(f"consumer add A work {login}")
+        assert go(f"consumer edit A work --filter a --timeout 1.5s {login}").notes
+
+
+def test_force_for_sealing_accepts_no_loss(go: Bench) -> None:
+    create_and_fill(go, [stream(), stream("{S}X", subjects=["x{s}"])])
+    body = resources(stream(maxMsgs=1), stream("{S}X", subjects=["x{s}"], sealed=True))
+    refused("js apply --force", CommandError, "max_msgs", body=go.fill(body))
+    assert count_messages(go) == 3
 
 
 def test_first_sequence_is_never_raised(go: Bench) -> None:

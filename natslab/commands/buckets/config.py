@@ -25,7 +25,7 @@ from natslab.commands.common.protocol_lines import api_request_lines, format_arg
 from natslab.commands.common.replication import create_stream
 from natslab.commands.common.results import one_line
 from natslab.commands.stream.config_flags import apply_placement, parse_metadata, parse_sources
-from natslab.commands.stream.loss import describe_loss
+from natslab.commands.stream.loss import check_losses, predict_stream_losses
 from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -436,9 +436,5 @@ async def refuse_data_loss(
 
     May request its subject counts; does nothing with `force`. `label` names the bucket in the error.
     """
-    lost = "" if force else await describe_loss(api, before, wanted)
-    if lost:
-        raise CommandError(
-            f"This would permanently remove {lost} from {label}.",
-            "Nothing was changed. To proceed, repeat the command with -f.",
-        )
+    if not force:
+        check_losses(await predict_stream_losses(api, before, wanted), label)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import re
-from collections.abc import Coroutine
+from collections.abc import Coroutine, Iterator
+from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, cast
 
 import nats.errors
@@ -22,6 +23,19 @@ if TYPE_CHECKING:
 
 _VIOLATION = re.compile(r'violation for (publish|subscription) to ".*"', re.IGNORECASE)
 _SUBSCRIPTION_LIMIT = "maximum subscriptions exceeded"  # nats-py closes the connection on it
+#: Set while the running command makes requests that it can do without.
+_is_optional: ContextVar[asyncio.Event] = ContextVar("natslab.optional_requests")
+
+
+@contextlib.contextmanager
+def tolerate_violations() -> Iterator[None]:
+    """Let a denied request in this block merely time out, instead of failing the running command."""
+    is_optional = _is_optional.get(asyncio.Event())
+    is_optional.set()
+    try:
+        yield
+    finally:
+        is_optional.clear()
 
 
 async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, Any]) -> Any:
@@ -30,13 +44,14 @@ async def run_reporting_violations(context: Context, work: Coroutine[Any, Any, A
     Then `work` is cancelled, and a ClientError explains the permissions violation. Also raises a ClientError
     for an exceeded subscription limit, and extends a Timeout's message if the responder was denied its reply.
     """
+    _is_optional.set(is_optional := asyncio.Event())
     task = asyncio.ensure_future(work)
     refusals: list[tuple[BaseClient, str]] = []
     used: list[BaseClient] = []
 
     def on_refused(client: BaseClient, text: str) -> None:
         """Record the first refusal, and schedule the command's cancellation in 0.1 seconds."""
-        if not refusals:
+        if not refusals and not is_optional.is_set():
             refusals.append((client, text))
             # Cancel after a delay, so that a command that checks for errors itself can end cleanly.
             stack.callback(asyncio.get_running_loop().call_later(0.1, task.cancel).cancel)

@@ -44,7 +44,7 @@ from natslab.commands.consumer.config_flags import (
     with_server_defaults,
 )
 from natslab.commands.stream.config_flags import drop_replaced_metadata
-from natslab.commands.stream.loss import INTEREST_FIELDS, describe_consumer_loss
+from natslab.commands.stream.loss import check_losses, predict_consumer_edit_losses, warn_of_losses
 from natslab.errors import CommandError, NatslabError
 
 CONSUMER = NATS.group(
@@ -232,8 +232,8 @@ async def _update_consumer(
     if messages would be deleted and `force` is unset.
     """
     old, name = before["config"], before["name"]
-    if not force and any(old.get(field) != wanted.get(field) for field in INTEREST_FIELDS):
-        await _refuse_loss(api, stream, name, wanted)
+    if not force:
+        check_losses(await predict_consumer_edit_losses(api, before, wanted), f"stream {stream}")
     if "pause_until" not in wanted and old.get("pause_until"):
         wanted["pause_until"] = old["pause_until"]  # only `consumer resume` ends a pause
     reserved = {k: v for k, v in old.get("metadata", {}).items() if k.startswith("_nats.")}
@@ -254,18 +254,6 @@ async def _update_consumer(
     if result.diff.keys() & {"filter_subject", "filter_subjects"}:
         result.warn(*await _filter_warnings(api, stream, after["config"]))
     return result
-
-
-async def _refuse_loss(api: Api, stream: str, name: str, wanted: Mapping[str, Any]) -> None:
-    """Raise CommandError if updating the consumer to `wanted` would delete messages from its stream."""
-    retention = (await api.call(f"STREAM.INFO.{stream}"))["config"]["retention"]
-    if retention == "interest" and (
-        lost := await describe_consumer_loss(api, stream, [name], {name: wanted})
-    ):
-        raise CommandError(
-            f"This would permanently remove {lost} from stream {stream}.",
-            "Nothing was changed. To proceed, repeat the command with -f.",
-        )
 
 
 def _update_error(
@@ -377,6 +365,7 @@ async def edit(
             result = Change(f"Consumer {one_line(stream)} > {one_line(consumer)}", before, diff, FIELDS)
             result.known = CONSUMER_INFO
             result.notes.append("nothing was changed (dry run).")
+            warn_of_losses(await predict_consumer_edit_losses(api, before, wanted), f"stream {stream}")
             result.exits(int(bool(diff)))
             return result
         return await _update_consumer(api, stream, wanted, before, force)

@@ -56,8 +56,8 @@ async def apply(
     the resources. This command is natslab's own: neither the nats CLI nor the NACK controller is involved.
 
     All resources are checked first. Nothing is changed if one is invalid or would have to be removed and
-    created again. A change that deletes stored messages needs --force, and on an attached NATS it is always
-    refused. With --dry-run, the exit status is 1 if anything would change.
+    created again. A change that deletes stored messages needs --force, and is always refused on an attached
+    NATS or together with sealing a stream. With --dry-run, the exit status is 1 if anything would change.
     """
     if bool(files) == (context.body is not None):
         raise CommandError(
@@ -78,8 +78,9 @@ async def apply(
             for step in [step for step in steps if step.is_change]:
                 step.resource.warnings += predict_unsupported_fields(api.local_version, step.config)
         else:
-            # Every change to an attached NATS needs --force, so there it cannot also mean "lose messages".
-            can_force = not (context.attached or (context.is_external and context.session.attached))
+            # Where --force is needed for another reason, it cannot also mean "lose messages".
+            is_attached = context.attached or (context.is_external and context.session.attached)
+            can_force = not is_attached and not any(s.is_change and "sealed" in s.diff for s in steps)
             if not (force and can_force):
                 refuse_losses(steps, can_force)
             await _run_steps(context, api, steps)
@@ -193,7 +194,7 @@ def _report(steps: list[Step], ignored: list[tuple[str, str]], dry_run: bool) ->
         rows.append([kind, name, "skipped (preventUpdate)" if action == "skipped" else shown, first])
         rows += [["", "", "", change] for change in others]
         changes = {field: list(values) for field, values in step.diff.items()}
-        losses = {"losses": step.losses} if step.losses else {}
+        losses = {"losses": [loss.text for loss in step.losses]} if step.losses else {}
         records.append({"kind": kind, "name": name, "action": action, "changes": changes} | losses)
     for kind, name in ignored:
         rows.append([kind, name, "ignored", ""])
@@ -208,7 +209,9 @@ def _report(steps: list[Step], ignored: list[tuple[str, str]], dry_run: bool) ->
     resources = [step.resource for step in steps]
     result.warn(*(f"{resource.label}: {text}" for resource in resources for text in resource.warnings))
     verb = "would permanently remove" if dry_run else "permanently removes"
-    result.warn(*(f"{step.resource.label}: this {verb} {loss}." for step in steps for loss in step.losses))
+    for step in steps:
+        for text, is_certain in step.losses:
+            result.warn(f"{step.resource.label}: this {verb if is_certain else 'may remove'} {text}.")
     if names := [step.resource.name for step in steps if step.resource.omits_max_age and not step.current]:
         result.notes.append(
             f"maxAge is not set for {join_names(names)}, which means no limit here, but one year if NACK "

@@ -18,9 +18,10 @@ from natslab.commands.deploy.nack_resources import Problems, Resource
 from natslab.commands.stream.config_flags import limit_warnings
 from natslab.commands.stream.loss import (
     INTEREST_FIELDS,
-    describe_consumer_loss,
-    describe_loss,
-    describe_origin_loss,
+    Loss,
+    predict_consumer_losses,
+    predict_origin_losses,
+    predict_stream_losses,
 )
 from natslab.errors import CommandError
 
@@ -38,14 +39,14 @@ class Step:
     config: the configuration to send.
     current: the configuration on the server, or {} if the stream or consumer does not exist.
     diff: {field: (old, new)} for an existing one.
-    losses: phrases that name the stored messages which the change deletes.
+    losses: the stored messages that the change deletes, or may delete.
     """
 
     resource: Resource
     config: dict[str, Any]
     current: dict[str, Any]
     diff: Diff = field(default_factory=dict)
-    losses: list[str] = field(default_factory=list)
+    losses: list[Loss] = field(default_factory=list)
 
     @property
     def is_consumer(self) -> bool:
@@ -100,9 +101,10 @@ def refuse_losses(steps: Sequence[Step], can_force: bool) -> None:
         if step.losses:
             other = f"%js {_COMMAND_GROUPS[step.resource.kind]} {'edit' if step.current else 'add'} … -f"
             remedy = "repeat the command with --force." if can_force else f"make this change with: {other}"
+            verb = "would" if all(loss.is_certain for loss in step.losses) else "may"
             with problems.about(step.resource.label):
                 raise CommandError(
-                    f"This would permanently remove {' and '.join(step.losses)}.",
+                    f"This {verb} permanently remove {' and '.join(loss.text for loss in step.losses)}.",
                     f"Keep the current setting or, to accept the loss, {remedy}",
                 )
     problems.raise_if_any()
@@ -202,20 +204,16 @@ class _Planner:
                 "Remove a stream, or raise the account's limit.",
             )
 
-    async def _find_stream_losses(self, step: Step) -> list[str]:
+    async def _find_stream_losses(self, step: Step) -> list[Loss]:
         """Return the losses that creating or updating a stream causes, in it or in its origins.
 
         Raises CommandError if they are unknown, or would include future messages.
         """
-        losses = [
-            await describe_origin_loss(
-                self.api, origin, self.current[origin["name"]].get("retention", "limits")
-            )
-            for origin in rules.origins_of(step.config)
-            if "external" not in origin
-            and origin not in rules.origins_of(step.current)
-            and origin["name"] in self.current
-        ]
+        losses = []
+        for origin in rules.origins_of(step.config):
+            is_new = origin not in rules.origins_of(step.current)
+            if is_new and "external" not in origin and (config := self.current.get(origin["name"])):
+                losses += await predict_origin_losses(self.api, origin, config.get("retention", "limits"))
         if info := self.infos.get(step.resource.stream):
             if info["state"]["messages"] is None:
                 raise CommandError(
@@ -229,8 +227,8 @@ class _Planner:
                     "remove all its messages at the next restart.",
                     "Keep the current firstSequence, or use another name.",
                 )
-            losses.append(await describe_loss(self.api, info, step.config, _EXPIRY_HORIZON))
-        return [loss for loss in losses if loss]
+            losses += await predict_stream_losses(self.api, info, step.config, _EXPIRY_HORIZON)
+        return losses
 
     async def find_consumer_losses(self, steps: list[Step]) -> None:
         """Record the losses of the consumers' updates, given the final order of all steps."""
@@ -243,8 +241,7 @@ class _Planner:
             elif step.diff.keys() & INTEREST_FIELDS:
                 planned[stream][name] = step.config
                 if "interest" in (streams[stream].get("retention"), self.streams[stream].get("retention")):
-                    loss = await describe_consumer_loss(self.api, stream, [name], planned[stream])
-                    step.losses = [loss] if loss else []
+                    step.losses = await predict_consumer_losses(self.api, stream, [name], planned[stream])
 
     async def _fetch_consumers(self, stream: str) -> dict[str, dict[str, Any]]:
         """Return the configurations of an existing stream's consumers, by name."""

@@ -15,19 +15,57 @@ Measured on nats-server 2.11 to 2.15:
 from __future__ import annotations
 
 import time
-from collections.abc import Collection, Mapping
-from typing import Any
+from collections.abc import Awaitable, Collection, Mapping
+from typing import Any, NamedTuple
 
+from natslab._util import notices
 from natslab._util.subjects import covers
 from natslab._util.text import format_ns, format_size
 from natslab._util.times import unix_time
-from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.jsapi import Api
 from natslab.clients.server_features import is_older
 from natslab.commands.common.results import one_line, pluralize
+from natslab.commands.common.violations import tolerate_violations
+from natslab.errors import ClientError, CommandError, Timeout
 
 Config = Mapping[str, Any]
 #: The fields of a consumer that decide which messages an interest stream keeps for it.
 INTEREST_FIELDS = ("filter_subject", "filter_subjects", "inactive_threshold")
+
+
+class Loss(NamedTuple):
+    """Stored messages that a change deletes or, unless `is_certain`, may delete.
+
+    `text` is a phrase such as "7 of 8 messages (max_msgs 1)".
+    """
+
+    text: str
+    is_certain: bool = True
+
+
+def check_losses(losses: list[Loss], label: str) -> None:
+    """Raise CommandError for a certain loss from the stream or bucket `label`; warn of a possible one."""
+    if certain := [loss.text for loss in losses if loss.is_certain]:
+        raise CommandError(
+            f"This would permanently remove {' and '.join(certain)} from {label}.",
+            "Nothing was changed. To proceed, repeat the command with -f.",
+        )
+    warn_of_losses(losses, label)
+
+
+def warn_of_losses(losses: list[Loss], label: str) -> None:
+    """Add a warning to the running command for each loss from the stream or bucket `label`."""
+    for loss in losses:
+        notices.warn(f"{label} {'would' if loss.is_certain else 'may'} permanently lose {loss.text}.")
+
+
+async def _unless_unavailable(prediction: Awaitable[list[Loss]]) -> list[Loss]:
+    """Return a prediction, or a possible loss if the reports that it needs are denied or too large."""
+    try:
+        with tolerate_violations():
+            return await prediction
+    except (ClientError, Timeout):
+        return [Loss("messages (the reports that would rule this out could not be read)", False)]
 
 
 async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, int]:
@@ -43,16 +81,28 @@ async def fetch_subject_counts(api: Api, stream: str, filter: str) -> dict[str, 
             return counts
 
 
-async def describe_loss(api: Api, before: Config, wanted: Config, horizon: float = 0) -> str:
-    """Describe which messages would be deleted by updating a stream (info `before`) to `wanted`.
+async def predict_stream_losses(api: Api, before: Config, wanted: Config, horizon: float = 0) -> list[Loss]:
+    """Return the losses from updating a stream (info `before`) to the configuration `wanted`.
 
-    Returns a phrase such as "7 of 8 messages (max_msgs 1)", or "" if none would be. A message that would
-    expire within `horizon` seconds counts as deleted. May request subject counts, consumers and sources.
+    A message that would expire within `horizon` seconds counts as lost. May request subject counts, consumers
+    and sources.
     """
+    if not before["state"]["messages"]:
+        return []
+    config = before["config"]
+    losses = [Loss(text) for text in await _describe_exceeded_limits(api, before, wanted, horizon)]
+    allows_ttl = wanted.get("allow_msg_ttl") or wanted.get("subject_delete_marker_ttl")
+    if allows_ttl and not config.get("allow_msg_ttl") and await _may_have_copied_ttls(api, config):
+        losses.append(Loss("any copied message that has a Nats-TTL header (allow_msg_ttl)", False))
+    if wanted.get("retention") == "interest":
+        losses += await _unless_unavailable(_predict_interest_losses(api, config, wanted))
+    return losses
+
+
+async def _describe_exceeded_limits(api: Api, before: Config, wanted: Config, horizon: float) -> list[str]:
+    """Return a phrase for each limit in `wanted` that the stored messages exceed."""
     config, state = before["config"], before["state"]
     stored = int(state["messages"])
-    if not stored:
-        return ""
     losses = []
     if wanted.get("discard", "old") == "old":
         max_msgs, max_bytes = int(wanted.get("max_msgs") or -1), int(wanted.get("max_bytes") or -1)
@@ -70,78 +120,104 @@ async def describe_loss(api: Api, before: Config, wanted: Config, horizon: float
                 f"{excess:,} of {pluralize(stored, 'message')} (max_msgs_per_subject {per_subject})"
             )
     now = unix_time(before["ts"]) if before.get("ts") else time.time()  # the server's clock decides
-    if (
-        0
-        < (age := _lowered(config, wanted, "max_age"))
-        < (now + horizon - unix_time(state["first_ts"])) * 1e9
-    ):
+    age = _lowered(config, wanted, "max_age")
+    if 0 < age < (now + horizon - unix_time(state["first_ts"])) * 1e9:
         losses.append(f"every message older than {format_ns(age)} (max_age)")
     if (first := int(wanted.get("first_seq") or 0)) > state["first_seq"]:
         losses.append(f"every message when a server next restarts (first_seq {first})")
-    allows_ttl = wanted.get("allow_msg_ttl") or wanted.get("subject_delete_marker_ttl")
-    if allows_ttl and not config.get("allow_msg_ttl") and await _may_have_copied_ttls(api, config):
-        losses.append("any copied message that has a Nats-TTL header (allow_msg_ttl)")
-    if wanted.get("retention") == "interest":
-        losses += await _describe_interest_losses(api, config, wanted)
-    return " and ".join(losses)
+    return losses
 
 
-async def _describe_interest_losses(api: Api, config: Config, wanted: Config) -> list[str]:
-    """Return a phrase for each way in which the update leaves messages without an interested consumer."""
+async def _predict_interest_losses(api: Api, config: Config, wanted: Config) -> list[Loss]:
+    """Return a loss for each way in which the update leaves messages without an interested consumer."""
     losses, name = [], config["name"]
     if config.get("retention") == "limits":
         counts, consumers = await _fetch_interest(api, name)
         if counts.keys() - _retained_subjects(counts, consumers, {}):
-            losses.append("every message that no consumer is waiting for (retention interest)")
+            text = "every message that no consumer is waiting for (retention interest)"
+            # Messages that no filter matches can stay, as long as the stream has a consumer.
+            matched = {s: counts[s] for info in consumers for s in _filtered(counts, info["config"])}
+            losses.append(Loss(text, not consumers or _has_unwanted_messages(matched, consumers)))
     old, new = (c.get("consumer_limits") or {} for c in (config, wanted))
     if threshold := _lowered(old, new, "inactive_threshold"):
         planned = {
             info["name"]: {"inactive_threshold": threshold, **info["config"]}
             for info in await api.list_all(f"CONSUMER.LIST.{name}", "consumers")
         }
-        if loss := await describe_consumer_loss(api, name, planned, planned):
-            losses.append(loss)
+        losses += await predict_consumer_losses(api, name, planned, planned)
     return losses
 
 
-async def describe_consumer_loss(
+async def predict_consumer_edit_losses(api: Api, before: Config, wanted: Config) -> list[Loss]:
+    """Return the losses from updating one consumer (info `before`) to the configuration `wanted`."""
+    stream, name = before["stream_name"], before["name"]
+    if all(before["config"].get(field) == wanted.get(field) for field in INTEREST_FIELDS):
+        return []
+
+    async def predict() -> list[Loss]:
+        if (await api.call(f"STREAM.INFO.{stream}"))["config"]["retention"] != "interest":
+            return []
+        return await predict_consumer_losses(api, stream, [name], {name: wanted})
+
+    return await _unless_unavailable(predict())
+
+
+async def predict_consumer_losses(
     api: Api, stream: str, names: Collection[str], planned: Mapping[str, Config]
-) -> str:
-    """Describe what an interest stream would delete if the consumers `names` were updated; "" if nothing.
+) -> list[Loss]:
+    """Return the losses of an interest stream from updating its consumers `names`.
 
     `planned` has their new configurations by name, and those of any consumers that change along with them.
     """
     counts, consumers = await _fetch_interest(api, stream)
     at_risk = counts.keys() - _retained_subjects(counts, consumers, planned)
+    losses = []
     for info in consumers:
         # A consumer without a leader has None for its counters.
         is_done = info["num_pending"] == info["num_ack_pending"] == info["num_redelivered"] == 0
         if info["name"] not in names or is_done:
             continue
         old, new = info["config"], planned[info["name"]]
-        if _filtered(at_risk, old) - _still_wanted(at_risk, old, new):
-            expiry = _lowered(old, new, "inactive_threshold")
-            cause = f"inactive_threshold {format_ns(expiry)}" if expiry else "a narrower filter"
-            return f"messages that only {one_line(info['name'])} is waiting for (retention interest, {cause})"
-    return ""
+        text = f"messages that only {one_line(info['name'])} is waiting for"
+        if dropped := _filtered(at_risk, old) - _filtered(at_risk, new):
+            others = [other for other in consumers if other is not info]
+            is_certain = _has_unwanted_messages({subject: counts[subject] for subject in dropped}, others)
+            losses.append(Loss(f"{text} (retention interest, a narrower filter)", is_certain))
+        elif _filtered(at_risk, old) and (expiry := _lowered(old, new, "inactive_threshold")):
+            losses.append(Loss(f"{text} (retention interest, inactive_threshold {format_ns(expiry)})", False))
+    return losses
 
 
-async def describe_origin_loss(api: Api, origin: Config, retention: str) -> str:
-    """Describe what a new mirror or source would delete from its origin, which has `retention`; or ""."""
+async def predict_origin_losses(api: Api, origin: Config, retention: str) -> list[Loss]:
+    """Return what a new mirror or source would delete from its origin, which has `retention`."""
     if retention == "limits" or (retention == "interest" and is_older(api.local_version, "2.14")):
-        return ""
+        return []
     when = ", at the next restart" if retention == "interest" else ""
     filters = [transform.get("src", "") for transform in origin.get("subject_transforms", ())]
     for subject in filters or [origin.get("filter_subject", "")]:
         if await fetch_subject_counts(api, origin["name"], subject):
-            return f"the copied messages from {one_line(origin['name'])} (retention {retention}{when})"
-    return ""
+            text = f"the copied messages from {one_line(origin['name'])} (retention {retention}{when})"
+            return [Loss(text, retention != "interest")]
+    return []
 
 
 async def _fetch_interest(api: Api, stream: str) -> tuple[dict[str, int], list[Config]]:
     """Return a stream's number of messages per subject, and the info of its consumers."""
     counts = await fetch_subject_counts(api, stream, ">")
     return counts, await api.list_all(f"CONSUMER.LIST.{stream}", "consumers")
+
+
+def _has_unwanted_messages(counts: Mapping[str, int], consumers: list[Config]) -> bool:
+    """Return whether the counters prove that none of the consumers waits for one of these messages."""
+    unwanted, max_wanted = set(counts), 0
+    for info in consumers:
+        if info["num_pending"] is None:  # it has no leader
+            return False
+        if waiting := info["num_pending"] + info["num_ack_pending"] + info["num_redelivered"]:
+            subjects = _filtered(counts, info["config"])
+            unwanted -= subjects
+            max_wanted += min(waiting, sum(counts[subject] for subject in subjects))
+    return bool(unwanted) or max_wanted < sum(counts.values())
 
 
 def _retained_subjects(
@@ -176,8 +252,9 @@ async def _may_have_copied_ttls(api: Api, config: Config) -> bool:
         if origin.get("external"):
             return True
         try:
-            other = (await api.call(f"STREAM.INFO.{origin['name']}"))["config"]
-        except JetStreamError:
+            with tolerate_violations():
+                other = (await api.call(f"STREAM.INFO.{origin['name']}"))["config"]
+        except (ClientError, Timeout):
             return True
         if any(map(other.get, ("allow_msg_ttl", "mirror", "sources"))):
             return True

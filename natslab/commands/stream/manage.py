@@ -48,7 +48,12 @@ from natslab.commands.stream.config_flags import (
     limit_warnings,
     read_given_config,
 )
-from natslab.commands.stream.loss import describe_loss, fetch_subject_counts
+from natslab.commands.stream.loss import (
+    check_losses,
+    fetch_subject_counts,
+    predict_stream_losses,
+    warn_of_losses,
+)
 from natslab.errors import CommandError, Timeout
 from natslab.servers.process.disk import write
 
@@ -227,11 +232,8 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
     requested = diff_configs(before["config"], _with_server_defaults(before["config"], wanted), FIELDS)
     if not requested:
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
-    if not force and (lost := await describe_loss(api, before, wanted)):
-        raise CommandError(
-            f"This would permanently remove {lost} from stream {name}.",
-            "Nothing was changed. To proceed, repeat the command with -f.",
-        )
+    if not force:
+        check_losses(await predict_stream_losses(api, before, wanted), f"stream {name}")
     try:
         after = await api.call(f"STREAM.UPDATE.{name}", wanted)
     except JetStreamError as e:
@@ -497,6 +499,7 @@ async def edit(
                 else "Nothing was done (dry run), and nothing would change",
                 changes={k: list(v) for k, v in diff.items()},
             )  # fmt: skip
+            warn_of_losses(await predict_stream_losses(api, before, wanted), f"stream {wanted['name']}")
             planned.exits(int(bool(diff)))
             return planned
         return await update_stream(api, before, wanted, force)
