@@ -277,7 +277,8 @@ class KeyValue:
         """Return the header for `ttl` seconds; {} for 0. Raises ClientError if the server would ignore it."""
         if not ttl:
             return {}
-        require_release(self.api.local_version, "2.11", "A per-key TTL")
+        if not self.config.get("allow_msg_ttl"):  # otherwise a newer server stores the bucket
+            require_release(self.api.local_version, "2.11", "A per-key TTL")
         return {"Nats-TTL": _format_ttl(ttl)}
 
     async def purge(self, key: str, ttl: float = 0.0) -> int:

@@ -13,7 +13,7 @@ from typing import Any
 from natslab._util.text import major_minor
 from natslab.errors import ClientError
 
-#: Field of a stream, source or consumer -> the first release that has it.
+#: Field of a stream, source, consumer or snapshot request -> the first release that has it.
 _FIELDS = {
     field: release
     for release, fields in {
@@ -22,6 +22,7 @@ _FIELDS = {
         "2.11": "allow_msg_ttl pause_until priority_groups priority_policy priority_timeout "
         "subject_delete_marker_ttl",
         "2.12": "allow_atomic allow_msg_counter allow_msg_schedules persist_mode",
+        "2.12.5": "window_size",
         "2.14": "allow_batched consumer",
     }.items()
     for field in fields.split()
@@ -31,8 +32,14 @@ _CONFIGURING = re.compile(r"STREAM\.(CREATE|UPDATE|RESTORE)\.|CONSUMER\.(DURABLE
 
 
 def is_older(version: str, release: str) -> bool:
-    """Return whether a server's `version` precedes the series `release`; False if it is unknown ("")."""
-    return () < major_minor(version) < major_minor(release)
+    """Return whether a server's `version` precedes `release`; False if the version is unknown ("")."""
+    numbers, first = (tuple(map(int, re.findall(r"\d+", text)[:3])) for text in (version, release))
+    return () < numbers < first
+
+
+def lacks_field(version: str, field: str) -> bool:
+    """Return whether a server of this version is too old for a field of a request."""
+    return is_older(version, _FIELDS[field])
 
 
 def require_release(version: str, release: str, feature: str) -> None:
@@ -64,7 +71,7 @@ def describe_dropped_fields(subject: str, request: Mapping[str, Any], reply: Map
     return [
         f"the server ignored {field} of {name}, which needs nats-server {_FIELDS[field]} or later."
         for field in sorted(_list_used_fields(request.get("config", request)) - _list_used_fields(stored))
-        if not version or is_older(version, _FIELDS[field])
+        if not version or lacks_field(version, field)
     ]
 
 
@@ -73,7 +80,7 @@ def predict_unsupported_fields(version: str, config: Mapping[str, Any]) -> list[
     return [
         f"{field} needs nats-server {_FIELDS[field]} or later, and this server is older."
         for field in sorted(_list_used_fields(config))
-        if is_older(version, _FIELDS[field])
+        if lacks_field(version, field)
     ]
 
 

@@ -13,7 +13,7 @@ COUNTER = resources(resource("Stream", name="APPLIED", allowMsgCounter=True))
 def test_dropped_fields_and_missing_requests_are_reported(tmp_path):
     with Lab.start(version="2.11") as lab:
         assert not lab.run("stream add A --subjects a --allow-msg-ttl --persist-mode default").notes
-        lab.run(f"stream backup A {tmp_path}/a")
+        assert mentions(lab.run(f"stream backup A {tmp_path}/a --window-size 1MB").notes[0], "--window-size")
         lab.run("stream rm A -f")
         (tmp_path / "c.yaml").write_text("allow_atomic: true")
         for line, body, field in [
@@ -29,11 +29,14 @@ def test_dropped_fields_and_missing_requests_are_reported(tmp_path):
             ("consumer reset A work -f --timeout 1h", "2.14"),  # a single server needs no waiting
             ("consumer add A other --prioritized-groups a", "2.12"),
             ("pub a x --atomic --count 2", "2.12"),
+            ("pub {{Count}} x --atomic --count 2", "2.12"),
             ("pub a x --schedule-after 1h --schedule-dest b", "2.12"),
         ]:
             with pytest.raises(ClientError, match=release):
                 lab.run(line)
         assert lab.run("stream info A").state.messages == 0
+        lab.run("pub a x --atomic")  # one message needs no batch
+        assert not lab.run("bench js pub sync c --create --msgs 1").notes
 
 
 def test_a_cluster_names_the_release_that_it_needs():

@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from natslab._util.text import command
+from natslab.clients.server_features import lacks_field
 from natslab.commands.bench.flags import BATCH, MESSAGE_FLAGS, NATS_PY, PACE_FLAGS, PURGE, STORAGE_FLAGS
 from natslab.commands.bench.groups import JS_PUB
 from natslab.commands.bench.results import Measured
@@ -115,9 +116,13 @@ async def _run_publish_bench(context: Context, run: str, flags: dict[str, Any]) 
     async with context.jetstream(named=False) as api:
         job.spec["api"] = api.prefix
         if flags["create"]:
-            await api.call(f"STREAM.CREATE.{stream}", _stream_config(context, flags))
+            config = _stream_config(context, flags)
+            for other, (field, _) in _REQUIRED_FEATURES.items():
+                if other != run and lacks_field(api.local_version, field):
+                    del config[field]
+            await api.call(f"STREAM.CREATE.{stream}", config)
         counter = StreamCounter(api, stream)
-        await counter.begin(purge=flags["purge"], hint="Add --create to create it.")
+        await counter.begin(hint="Add --create to create it.")
         if not context.common.get("js_api_prefix"):  # an import may give the stream's subjects other names
             counter.require_subject(flags["subject"] + (".0" if flags["multisubject"] else ""))
         if run in _REQUIRED_FEATURES and not counter.config.get(_REQUIRED_FEATURES[run][0]):
@@ -126,6 +131,8 @@ async def _run_publish_bench(context: Context, run: str, flags: dict[str, Any]) 
                 "To enable them, run: "
                 f"{command('%js stream edit', stream, flags=f'{_REQUIRED_FEATURES[run][1]} -f')}",
             )
+        if flags["purge"]:  # only now, so that a refused command deletes nothing
+            await counter.begin(purge=True)
         meters, server_count = await job.measure()
         await counter.end()
         comparison = await job.measure_nats_py()

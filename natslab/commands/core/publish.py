@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -21,7 +22,8 @@ from natslab.clients.js_publish import (
     store,
     store_batch,
 )
-from natslab.clients.server_features import require_release
+from natslab.clients.jsapi import Api
+from natslab.clients.server_features import lacks_field, require_release
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
@@ -188,9 +190,8 @@ async def publish(
             f"Send at most {_MAX_BATCH:,} messages, or omit --atomic.",
         )
     async with context.client() as client:
-        if (atomic or planned) and not dry_run:  # an older server would store ordinary messages
-            feature = "An atomic batch" if atomic else "A message schedule"
-            require_release(context.make_api(client).local_version, "2.12", feature)
+        if (planned or (atomic and total > 1)) and not dry_run:
+            await _require_support(context.make_api(client), subject, atomic)
         before = client.last_error
         if dry_run:
             target, payload, headers = next(outgoing.messages(1))
@@ -212,6 +213,18 @@ async def publish(
             result = Published(subject, total, sent)
     result.notes += outgoing.notes
     return result
+
+
+async def _require_support(api: Api, subject: str, atomic: bool) -> None:
+    """Raise ClientError if an older server would store a batch, or else a schedule, as ordinary messages."""
+    field = "allow_atomic" if atomic else "allow_msg_schedules"
+    if not lacks_field(api.local_version, field):
+        return
+    # During an upgrade, or beyond a leafnode connection, a newer server may store the stream.
+    pattern = re.sub(r"[^.]*({{.*?}}[^.{]*)+", "*", subject)  # a template may expand to any token
+    for info in await api.list_all("STREAM.LIST", "streams", {"subject": pattern}):
+        if not info["config"].get(field):
+            require_release(api.local_version, "2.12", "An atomic batch" if atomic else "A message schedule")
 
 
 async def _publish_core(

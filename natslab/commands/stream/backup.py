@@ -31,6 +31,7 @@ from natslab._util.text import format_size, quoted
 from natslab.clients.client import untraced
 from natslab.clients.jsapi import Api, JetStreamError, make_api_error, warn_of_dropped_fields
 from natslab.clients.jserrors import explain
+from natslab.clients.server_features import lacks_field
 from natslab.commands.common.config_schema import STREAM as FIELDS
 from natslab.commands.common.config_schema import read_config_file
 from natslab.commands.common.context import Context
@@ -116,7 +117,10 @@ async def backup(
         **({"window_size": window_size} if window_size else {}),
     }
     async with context.jetstream() as api:
-        return await backup_stream(api, stream, target, body)
+        result = await backup_stream(api, stream, target, body)
+        if window_size and lacks_field(api.local_version, "window_size"):
+            context.warnings.append("--window-size has no effect on a server older than 2.12.5.")
+        return result
 
 
 async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
