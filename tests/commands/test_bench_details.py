@@ -10,7 +10,7 @@ from natslab import frontend
 from natslab.bench import replies
 from natslab.bench.meter import WINDOW, Meter
 from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
-from natslab.commands.bench import csv_file, picture
+from natslab.commands.bench import consuming, csv_file, picture
 from natslab.drawing.scene import Text, walk
 from natslab.errors import ClientError
 from natslab.tape.event import Snap
@@ -51,11 +51,23 @@ def test_a_batch_read_ends_with_the_last_matching_message(go):
     assert go("bench js fetch --stream {S} --msgs 3 --filter {s}.b --acks none").count == 3
 
 
-def test_a_consumer_left_by_an_earlier_run_is_replaced(go):
+@pytest.mark.parametrize(("description", "kept"), [(consuming._DESCRIPTION, []), ("mine", ["nats-bench"])])
+def test_only_a_consumer_left_by_an_earlier_run_is_replaced(go, description, kept):
     fill(go, 3)
-    go("consumer add {S} nats-bench --pull --defaults")
+    go(f"consumer add {go.stream} nats-bench --description '{description}'")
     go("consumer next {S} nats-bench --count 3")
     assert go("bench js fetch --stream {S} --msgs 3").count == 3
+    assert go.api("CONSUMER.NAMES.{S}")["consumers"] == kept
+
+
+def test_a_refused_benchmark_purges_nothing(go):
+    fill(go, 3)
+    refused(go.fill("bench js pub sync typo --stream {S} --purge"), ClientError, "typo")
+    assert go("stream info {S}").state.messages == 3
+    go("kv add {S}")
+    go("kv put {S} tea 5")
+    refused(go.fill("bench kv put --bucket {S} --purge --replicas 3"), ClientError, "replicas")
+    assert go("kv get {S} tea").entry.value == b"5"
 
 
 def test_messages_without_an_ack_are_reported(go):
@@ -88,11 +100,16 @@ def test_deleting_the_consumer_fails_the_run(go):
         reading.result()
 
 
-def test_a_purge_replaces_the_bucket(go):
+def test_a_purge_keeps_the_buckets_other_settings(go):
     go("bench kv put --bucket {S} --purge --msgs 5")
+    go("kv edit {S} --ttl 1h")
     go("bench kv put --bucket {S} --purge --msgs 2 --history 3")
     info = go.api("STREAM.INFO.KV_{S}")
     assert (info["state"]["messages"], info["config"]["max_msgs_per_subject"]) == (2, 3)
+    assert not go("bench kv put --bucket {S} --purge --msgs 1").notes
+    assert go("bench kv put --bucket {S} --purge --msgs 1 --storage memory").notes
+    config = go.api("STREAM.INFO.KV_{S}")["config"]
+    assert (config["storage"], config["max_age"]) == ("memory", 3600e9)
 
 
 def test_service_sleeps_and_serves_info_and_stats(go):

@@ -13,7 +13,7 @@ import click
 
 from natslab._util.text import quoted
 from natslab.bench.meter import Meter
-from natslab.clients.jsapi import Api
+from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.server_features import require_release
 from natslab.commands.bench.flags import BATCH, NATS_PY, PURGE
 from natslab.commands.bench.groups import BENCH_JS, JS_GET
@@ -26,6 +26,7 @@ from natslab.commands.common.names import check_name
 from natslab.errors import ClientError, NatslabError
 
 _DEFAULT_CONSUMER = "nats-bench"  # a run creates and deletes this one itself
+_DESCRIPTION = "temporary consumer of natslab bench"  # identifies a leftover one
 _INACTIVE_THRESHOLD = 10 * 10**9  # ns after which the server removes a leftover consumer
 _ACK_WAIT = 30 * 10**9  # ns, the server's default
 _ACK_LAG = 1.0  # seconds to wait for the server to apply the acks that it has received
@@ -107,6 +108,9 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
     stream, consumer = check_name(flags["stream"], "stream"), check_name(flags["consumer"], "consumer")
     acks = flags["acks"]
     async with context.jetstream(named=False) as api:
+        is_temporary = consumer == _DEFAULT_CONSUMER
+        if is_temporary and await _is_users_consumer(api, stream, consumer):
+            consumer = flags["consumer"] = f"{consumer}-{secrets.token_hex(4)}"
         job = BenchJob(context, run, flags, ordered=False, api=api.prefix)
         counter = StreamCounter(api, stream)
         await counter.begin(purge=flags["purge"], hint=f"To create and fill it, run: {_PUBLISH_COMMAND}")
@@ -114,7 +118,7 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
 
         def consumer_scope() -> contextlib.AbstractAsyncContextManager[None]:
             """Return a context that creates and deletes the default consumer; a no-op for any other."""
-            if consumer != _DEFAULT_CONSUMER:
+            if not is_temporary:
                 return contextlib.nullcontext()
             return _temporary_consumer(api, stream, consumer, acks, pending, flags)
 
@@ -141,6 +145,15 @@ async def _run_consumer_bench(context: Context, run: str, flags: dict[str, Any])
     return _read_result(job, meters, run, stream, suffix, comparison)
 
 
+async def _is_users_consumer(api: Api, stream: str, name: str) -> bool:
+    """Return whether a consumer of this name exists that no benchmark created."""
+    try:
+        info = await api.call(f"CONSUMER.INFO.{stream}.{name}")
+    except JetStreamError as e:
+        return e.status != 404
+    return bool(info["config"].get("description") != _DESCRIPTION)
+
+
 @contextlib.asynccontextmanager
 async def _temporary_consumer(
     api: Api, stream: str, name: str, acks: str, pending: int, flags: dict[str, Any]
@@ -153,6 +166,7 @@ async def _temporary_consumer(
     pauses = int(flags["batch"] * flags["sleep"] * 1e9)  # ns that a client sleeps per batch
     config: dict[str, Any] = {
         "name": name,
+        "description": _DESCRIPTION,
         "deliver_policy": "all",
         "ack_policy": acks,
         "replay_policy": "instant",
