@@ -91,6 +91,8 @@ def run_words(words: list[str]) -> int:
     line = shlex.join(words if words[:1] == ["natslab"] else [*default_flags(words), *words])
     try:
         command: Any = parse(line, python=False)
+        if isinstance(command, Command) and command.is_offline:  # it would warn of the environment's flags
+            command = parse(line := shlex.join(words), python=False)
         if not _reads_stdin(command):
             return _run_and_print(command)
         status = 0

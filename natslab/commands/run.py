@@ -37,6 +37,8 @@ class Command:
     line: the command as typed in a terminal, with `{=expr}` filled in and credentials masked.
     verb: the command's full name without aliases, such as "publish" or "server list".
     values: the values of its arguments and its own flags by name, including defaults.
+    is_offline: whether it is a nats command that has no use for connection flags.
+    warnings: after `run`, the warnings about its input, such as flags without effect.
 
     Examples
     --------
@@ -51,6 +53,8 @@ class Command:
         self.line = _terminal_form(mask_credentials(parsed.expanded or shell_words.strip_semicolon(line)[0]))
         self.verb = parsed.path.partition(" ")[2]
         self.values = parsed.values
+        self.is_offline = parsed.is_offline
+        self.warnings: list[str] = []
         self._raw_text = line
         self._parsed = parsed
         self._body = body
@@ -131,13 +135,16 @@ class Command:
                     e, action=self.verb, server=context.target_name, timeout=context.timeout
                 ) from None
             raise
+        self.warnings = [*parsed.notes, *map(redact, context.warnings), *dict.fromkeys(context.problems)]
         if isinstance(result, Result):
-            result.warn(*parsed.notes, *map(redact, context.warnings), *dict.fromkeys(context.problems))
+            result.warn(*self.warnings)
             if context.problems and not result.exit_status:
                 result.exits(1)
             result.notes += context.notes
             result.wire = context.trace
             result.show(as_json=bool(parsed.common.get("json")), quiet=bool(parsed.common.get("quiet")))
+        elif isinstance(getattr(result, "notes", None), list):  # an Exploration or a Grade
+            result.notes += self.warnings
         return result
 
     def _record_on_tape(self, ok: bool) -> None:

@@ -1,8 +1,12 @@
-"""Showing results that are not the last expression of a cell."""
+"""Showing results that are not the last expression of a cell, and warnings that no result has shown."""
 
 from __future__ import annotations
 
+import sys
 from typing import Any
+
+_MAX_WARNINGS = 10  # below one cell; a loop can cause any number
+_unshown: dict[str, None] = {}  # the running cell's warnings, in order
 
 
 def show(result: Any) -> None:
@@ -12,3 +16,42 @@ def show(result: Any) -> None:
     from IPython.display import display
 
     display(result)  # type: ignore[no-untyped-call]
+    _mark_as_shown(result)
+
+
+def defer_warnings(warnings: list[str]) -> None:
+    """Keep a command's warnings for `print_warnings`, in case its result is not displayed with them."""
+    _unshown.update(dict.fromkeys(warnings))
+
+
+def print_warnings(execution: Any) -> None:
+    """Print the warnings that a cell has not shown to stderr. `execution` is IPython's ExecutionResult."""
+    if not _unshown:
+        return
+    from natslab._util.escaping import escape_line
+
+    _mark_as_shown(getattr(execution, "result", None))
+    warnings = list(_unshown)
+    _unshown.clear()
+    if len(warnings) > _MAX_WARNINGS:
+        warnings[_MAX_WARNINGS:] = [f"and {len(warnings) - _MAX_WARNINGS:,} more."]
+    for warning in warnings:
+        print(f"Note: {escape_line(warning)}", file=sys.stderr)
+
+
+def _mark_as_shown(result: Any) -> None:
+    """Forget the deferred warnings that are part of a displayed value."""
+    if not _unshown:
+        return
+    from natslab.challenges.grade import Grade
+    from natslab.commands.common.results import Result
+    from natslab.commands.lab.browser import Chat
+    from natslab.commands.learning.card import Card
+    from natslab.faults.result import Exploration
+
+    if isinstance(result, Exploration | Grade) or (
+        isinstance(result, Result)
+        and (result.quiet or not (result.shown_as_json or isinstance(result, Card | Chat)))
+    ):
+        for note in result.notes:
+            _unshown.pop(note, None)

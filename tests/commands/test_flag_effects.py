@@ -6,6 +6,7 @@ import textwrap
 
 import pytest
 
+from natslab.cli.nats_command import run_words
 from natslab.commands.common.flag_effects import RULES, display_name
 from natslab.commands.common.registry import NATS, NATSLAB, parse_command
 from natslab.errors import CommandError
@@ -28,6 +29,12 @@ def list_commands():
         ("sub a --timestamp", "--raw", ""),
         ("kv ls A --display-value", "", "--verbose"),
         ("server check jetstream --streams-warn=0", "", "--streams-critical 9"),
+        ("natslab explore a.py --depth=2", "--only x", ""),
+        ("natslab explore a.py --all", "--only x", ""),
+        ("natslab challenge check a --jobs=3", "--only x", ""),
+        ("natslab program add a --timeout=1s", "--no-wait", ""),
+        ("--user=ann", "errors ls", "stream ls"),
+        ("--server=a", "context ls", "context add b"),
         ("server ping --graph", "", "--no-graph"),
         ("natslab up --no-js", "", "--js"),
     ],
@@ -40,6 +47,15 @@ def test_last_flag_is_reported_only_where_it_has_no_effect(line, unused, used):
 
 def test_warning_is_shown_despite_quiet(go):
     assert "--display-value" in repr(go("kv ls --display-value -q"))
+
+
+def test_terminal_warns_on_stderr_and_only_of_typed_flags(monkeypatch, capsys):
+    monkeypatch.setenv("NATS_USER", "ann")
+    assert run_words(["errors", "lookup", "10059"]) == 0
+    plain = capsys.readouterr()
+    assert run_words(["errors", "lookup", "10059", "--timeout=1s"]) == 0
+    warned = capsys.readouterr()
+    assert not plain.err and warned.out == plain.out and "--timeout" in warned.err
 
 
 def test_rules_name_only_flags_that_exist():

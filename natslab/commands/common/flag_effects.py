@@ -6,7 +6,7 @@ command has one in `RULES`, unless the command refuses the combination itself.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Collection, Mapping
 from fnmatch import fnmatchcase
 from typing import Any, NamedTuple
 
@@ -148,6 +148,8 @@ RULES = (
         "--filter",
         _when("on an existing consumer", lambda v: v["--consumer"] != "nats-bench"),
     ),
+    Rule("explore, challenge check", "--depth --all --jobs", _beside("--only")),
+    Rule("program add", "--timeout", _when("together with --no-wait", lambda v: not v["--wait"])),
     Rule("up", "--ignore-external", _without("--from")),
     Rule("metrics", f"--dir --port --speed {_CONNECTION}", _beside("--rules", "--stop")),
     Rule("metrics", "--stop", _beside("--rules")),
@@ -170,12 +172,17 @@ def display_name(param: click.Parameter) -> str:
 
 
 def describe_unused_flags(
-    command: str, params: list[click.Parameter], given: Mapping[str, Any], typed: frozenset[str]
+    command: str,
+    params: list[click.Parameter],
+    given: Mapping[str, Any],
+    typed: frozenset[str],
+    offline_flags: Collection[str | None],
 ) -> list[str]:
     """Return warnings about the typed flags that have no effect.
 
     `command` is the full name without its root, such as "kv ls". `given` has all values and `typed` the
-    parameters that the user typed, both by click's names.
+    parameters that the user typed, both by click's names. `offline_flags` names the common flags if the
+    command never connects.
     """
     values = {display_name(param): given.get(param.name or "") for param in params}
     flags_by_reason: dict[str, list[str]] = {}
@@ -186,6 +193,8 @@ def describe_unused_flags(
         is_off = values[flag] is False
         if help.startswith("ignored: "):
             reasons = [f"({help.removeprefix('ignored: ')})"] if is_off == (flag in _ALWAYS_ON) else []
+        elif param.name in offline_flags and flag not in ("--force", "--explain", "--no-context"):
+            reasons = [] if is_off else ["on a command that does not connect"]
         else:
             reasons = [rule.explain(values) for rule in RULES if not is_off and rule.covers(command, flag)]
         if reason := next(filter(None, reasons), ""):

@@ -402,6 +402,13 @@ class Parsed:
         self.incomplete = False  # a group without a command; the help lists its commands
         self.expanded = ""  # the command with {=expr} filled in; "" if it has none
 
+    @property
+    def is_offline(self) -> bool:
+        """Whether it is a nats command that neither connects, which takes a coroutine, nor saves a login."""
+        if self.verb is None or self.root is NATSLAB or inspect.iscoroutinefunction(self.verb.run):
+            return False
+        return self.path not in ("nats context add", "nats context copy")
+
 
 _PROMPT = re.compile(r"^\s*(?:[$❯]\s+)?")  # a shell prompt that was pasted along
 
@@ -523,7 +530,10 @@ def _parse_args(root: Group, args: list[str]) -> Parsed:
     parsed = Parsed(root, ctx.command_path, command, values, shared)
     parsed.explicit = frozenset(n for level in contexts for n in level.params if _was_given(level, n))
     full_name = parsed.path.partition(" ")[2]
-    parsed.notes += describe_unused_flags(full_name, command.params, shared | values, parsed.explicit)
+    offline_flags = command.root_flags if parsed.is_offline else ()
+    parsed.notes += describe_unused_flags(
+        full_name, command.params, shared | values, parsed.explicit, offline_flags
+    )
     return parsed
 
 
