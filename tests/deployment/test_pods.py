@@ -125,3 +125,43 @@ def test_differences_from_kubernetes_are_reported(apply):
     nodes, secret, hostname = topology.warnings
     assert topology.names == ("nats-0",)
     assert "DaemonSet" in nodes and "logins" in secret and "HOSTNAME" in hostname
+
+
+def test_public_name_of_a_hub_is_not_taken_for_a_namespace(apply, write, read):
+    advertising = release("east", 'leafnodes { port: 7422, advertise: "nats.corp:7422" }')
+    assert apply(*advertising, *leaf("edge", "nats.corp")).hubs == {"leaf": ("nats-0",)}
+    hub = write("hub.yaml", yaml.safe_dump_all(release("east", "leafnodes { port: 7422 }")))
+    remote = 'leafnodes {{ remotes: [{{url: "nats://{}"}}] }}'
+    topology = read(hub, write("shop.conf", remote.format("nats.corp")))
+    assert topology.hubs == {"shop": ("nats-0",)} and "nats.corp" in str(topology.changes)
+    with pytest.raises(LabError, match="--ignore-external"):
+        read(hub, write("shop.conf", remote.format("nats.west.svc")))
+
+
+@pytest.mark.parametrize(("pod", "config"), [(None, "east"), ("east", None), (None, "default")])
+def test_assumed_namespace_is_reported(apply, pod, config):
+    warnings = apply(release(pod, "")[0], release(config, "")[2]).warnings
+    assert ["east" in warning for warning in warnings] == ([] if config == "default" else [True])
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        {"envFrom": [{"secretRef": {"name": "absent"}}]},
+        {"env": [{"name": "SHOP_TOKEN", "valueFrom": {"secretKeyRef": {"name": "absent", "key": "k"}}}]},
+    ],
+)
+def test_reference_to_a_missing_secret_is_reported(apply, monkeypatch, source):
+    workload, *_ = release("shop", "", args=["--auth", "$(SHOP_TOKEN)$(hunter2)"], **source)
+    (warning,) = apply(workload).warnings
+    assert "SHOP_TOKEN" in warning
+    monkeypatch.setenv("SHOP_TOKEN", "tea")
+    assert not apply(workload).warnings
+
+
+def test_reference_ends_at_the_first_closing_parenthesis(apply):
+    text = "$(A) $$(A) $$$(A) $(B) $(x$(A)) $(a$$b) $(A$$"
+    workload, *_ = release("shop", "", args=["--auth", text], env=[{"name": "A", "value": "1"}])
+    topology = apply(workload)
+    token = topology.definitions["nats-0"].block("authorization")["token"]
+    assert token == "1 $(A) $1 $(B) $(x$(A)) $(a$$b) $(A$" and not topology.warnings

@@ -13,6 +13,7 @@ from typing import Any
 
 from natslab._util.expansion import Budget
 from natslab.errors import LabError
+from natslab.servers.config.parser import VARIABLE_NAME
 from natslab.servers.deployment.container import Container, runs_nats
 from natslab.servers.deployment.definition import (
     ServerDefinition,
@@ -28,7 +29,7 @@ from natslab.servers.deployment.reading import about
 
 Resource = dict[str, Any]
 
-_REFERENCE = re.compile(r"(\$\$|\$\([^$)]*+\))")
+_REFERENCE = re.compile(r"(\$\$|\$\([^)]*+\))")
 _WORKLOADS = ("StatefulSet", "Deployment", "ReplicaSet", "DaemonSet", "Pod")
 
 
@@ -97,11 +98,10 @@ class _Pod:
     """One pod of a workload, which finds its ConfigMaps, Secrets and Services among `resources`."""
 
     def __init__(self, workload: Resource, ordinal: int, resources: list[Resource], budget: Budget) -> None:
-        self._budget, self._container, self._namespace = (
-            budget,
-            server_container(workload),
-            _namespace(workload),
-        )
+        self._budget, self._container = budget, server_container(workload)
+        self._namespace = _namespace(workload)
+        self._unknown_variables: set[str] = set()  # declared, but their values are not in the files
+        self._lacks_env_source = False  # whether a ConfigMap or Secret of `envFrom` is not in the files
         self._spec, self._metadata = (as_map(_template(workload).get(key)) for key in ("spec", "metadata"))
         self._warnings: list[str] = []
         kind, name = workload["kind"], str(_field(workload, "metadata", "name"))
@@ -130,7 +130,7 @@ class _Pod:
         mounts, missing = self._mounts(variables)
         container = Container(
             str(self._container.get("image")),
-            entrypoint,
+            entrypoint or None,
             command or None,
             {"HOSTNAME": self._hostname, "HOME": "/root"} | variables,
             mounts,
@@ -174,13 +174,18 @@ class _Pod:
             if (kind, str(name)) in self._resources:
                 self._warnings.append(f"The {kind} {name} is not used, because it is in another namespace.")
             return None
+        if (_namespace(resource) or "default") != (self._namespace or "default"):
+            self._warnings.append(
+                f"The pod and the {kind} {name} are assumed to share the namespace "
+                f"{(self._namespace or _namespace(resource))[:63]}, which only one of them declares."
+            )
         encoded, plain = ("data", "stringData") if kind == "Secret" else ("binaryData", "data")
         data = {}
         for section in (encoded, plain):
             entries = as_map(resource.get(section))
             for key in entries if only is None else entries.keys() & {only}:
                 text = as_text(entries[key])
-                self._budget.charge(len(text))
+                self._budget.charge(len(str(key)) + len(text))
                 data[str(key)] = _decode(text, f"{kind} {name}", plain) if section == encoded else text
         return data
 
@@ -213,19 +218,21 @@ class _Pod:
                 variables[name] = self._expand(entry.get("value"), variables)
             elif value is not None:
                 variables[name] = as_text(value)
+            else:
+                self._unknown_variables.add(name)
         return variables
 
     def _bulk_variables(self) -> dict[str, str]:
         """Return the variables from `envFrom`; if a source is missing, also those of this process."""
-        variables, is_complete = {}, True
+        variables = {}
         for source in maps_in(self._container.get("envFrom")):
             for kind, key in (("ConfigMap", "configMapRef"), ("Secret", "secretRef")):
                 if key in source:
                     data = self._data(kind, _field(source, key, "name"))
-                    is_complete &= data is not None
+                    self._lacks_env_source |= data is None
                     for name, text in (data or {}).items():
                         variables[self._budget.join([as_text(source.get("prefix")), name])] = text
-        inherited = () if is_complete else os.environ.keys() - {"HOSTNAME", "HOME"}
+        inherited = os.environ.keys() - {"HOSTNAME", "HOME"} if self._lacks_env_source else ()
         return {name: os.environ[name] for name in inherited} | variables
 
     def _mounts(self, variables: dict[str, str]) -> tuple[dict[str, str | None], dict[str, str]]:
@@ -237,10 +244,9 @@ class _Pod:
         for mount in sorted(
             maps_in(self._container.get("volumeMounts")), key=lambda m: str(m.get("mountPath"))
         ):
-            volume, target = (
-                volumes.get(str(mount.get("name")), {}),
-                posixpath.normpath(str(mount.get("mountPath"))),
-            )
+            volume = volumes.get(str(mount.get("name")), {})
+            self._budget.charge(len(str(volume)))  # each of its mounts reads it again
+            target = posixpath.normpath(str(mount.get("mountPath")))
             part = as_text(mount.get("subPath")) or self._expand(mount.get("subPathExpr"), variables)
             prefix = f"{posixpath.normpath(part)}/".removeprefix("./")
             mounts[target] = None
@@ -265,14 +271,22 @@ class _Pod:
 
     def _expand(self, value: object, variables: MutableMapping[str, str]) -> str:
         """Return a value with each `$(NAME)` replaced. As in Kubernetes, an undefined one stays as it is."""
-        pieces = _REFERENCE.split(as_text(value))
+        # After the last ), searching for the end of each $( would take quadratic time.
+        head, parenthesis, tail = as_text(value).rpartition(")")
+        pieces = _REFERENCE.split(head + parenthesis)
         if "$(HOSTNAME)" in pieces and "HOSTNAME" not in variables:
             self._warnings.append(
                 "Kubernetes itself does not replace $(HOSTNAME), unlike the lab. Declare it under env."
             )
             variables = ChainMap(variables, {"HOSTNAME": self._hostname})
+        for name in (piece[2:-1] for piece in pieces[1::2] if piece[2:-1] not in variables):
+            if name in self._unknown_variables or (self._lacks_env_source and VARIABLE_NAME.fullmatch(name)):
+                self._warnings.append(
+                    f"$({name[:60]}) is not replaced, because its value is not in the files. Set that "
+                    "variable in the environment, or add its Secret or ConfigMap with another --from."
+                )
         pieces[1::2] = ["$" if piece == "$$" else variables.get(piece[2:-1], piece) for piece in pieces[1::2]]
-        return self._budget.join(pieces)
+        return self._budget.join([*pieces, tail.replace("$$", "$")])
 
 
 def _decode(value: str, resource: str, plain_section: str) -> str:

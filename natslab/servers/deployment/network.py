@@ -138,8 +138,14 @@ class Network:
         named += [server for server in others if address.host in _host_names(server, address.block)]
         # `helm template` writes the namespace "default" unless it is given one.
         guessed = [server for server, actual, _ in pods if actual == "default" and "." in address.host]
+        label, _, domain = address.host.partition(".")
+        if domain and "." not in domain:  # in nats.corp, that may be a top-level domain, not a namespace
+            guessed = guessed or [
+                server
+                for server, _, _ in pods
+                if not source.pod or address.host in _host_names(server, address.block)
+            ]
         # Unless it listens there, a server called nats is not what nats.example.com means.
-        label = address.host.partition(".")[0]
         guessed += [server for server in others if label in server.hosts and _listens(server, address)]
         matches = named or guessed
         matches = [server for server in matches if server.file == source.file and server.image] or matches
@@ -213,6 +219,9 @@ class Network:
         members of the same cluster that are not `addressed` yet, if there are enough of them.
         """
         pairs = []
+        hosts: dict[str, set[str]] = {}
+        for server, address in unknown:
+            hosts.setdefault(_cluster_name(server), set()).add(str(address))
         for server, address in unknown:
             cluster = _cluster_name(server)
             members = [
@@ -221,7 +230,7 @@ class Network:
                 if other.port("cluster") and _cluster_name(other) == cluster
                 if not other.image and other.name not in addressed
             ]
-            needed = {str(other) for source, other in unknown if _cluster_name(source) == cluster}
+            needed = hosts[cluster]
             names = [other.name for other in members if other.port("cluster") == address.port]
             may_guess = not server.image and not self._is_named(address) and len(needed) <= len(members)
             if not may_guess or not set(names) - {server.name}:
