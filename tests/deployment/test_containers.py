@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from natslab._util.expansion import Budget
+from natslab.errors import LabError
 from natslab.servers.deployment.dockerfile import read_dockerfile
 from natslab.servers.deployment.shell import ShellWords, UnsupportedSyntax
 from tests.deployment.test_files import compose
@@ -22,6 +23,7 @@ ETC, ROOT = "/etc/nats/nats-server.conf", "/nats-server.conf"
         ("mirror.example:5000/library/nats:2.14.1-scratch", ROOT, {}, True),
         ("nats", ETC, {"working_dir": "/etc/nats"}, True),
         ("nats:2-alpine3.22", ETC, {"command": []}, True),
+        ("nats", ETC, {"entrypoint": [], "command": f"/nats-server -c {ETC}"}, True),
         ("nats:alpine", ROOT, {}, False),
         ("nats:alpine", ETC, {"command": "nats-server"}, False),
         ("nats:alpine", ETC, {"entrypoint": "nats-server"}, False),
@@ -42,6 +44,7 @@ def test_mounted_file_applies_only_if_the_image_reads_it(write, read, image, tar
         ({"image": "nats:alpine", "volumes": [f"./gone.conf:{ETC}"]}, ETC),
         ({"image": "nats:alpine", "volumes": ["generated:/etc/nats"]}, ETC),
         ({"image": "nats", "command": f"-c {ETC}"}, ROOT),
+        ({"image": "nats", "working_dir": "/data"}, "/data"),
         ({"image": "nats", "command": "nats-server -js"}, "alpine"),
         ({"image": "nats", "entrypoint": "sh -c nats-server"}, "alpine"),
         ({"image": "nats:alpine", "command": "sh -c nats-server -js"}, "sh -c"),
@@ -52,6 +55,12 @@ def test_container_that_may_differ_from_the_lab_is_reported(write, read, service
     write("a.conf", "max_payload: 2048")
     (warning,) = read(compose(write, a=service)).warnings
     assert named in warning
+
+
+def test_error_after_an_unset_variable_explains_how_to_set_it(write, read):
+    with pytest.raises(LabError, match="SHOP_NAME") as error:
+        read(compose(write, a={"image": "nats", "command": "--name $SHOP_NAME"}))
+    assert ".env" in error.value.hint
 
 
 def test_default_configuration_requires_its_route_login(write, read):

@@ -1,6 +1,7 @@
 """Every reader of a deployment stops at the same limits on expansion."""
 
 import json
+from pathlib import Path
 
 import pytest
 
@@ -67,5 +68,27 @@ def test_files_of_different_formats_share_the_total(write, read):
 def test_stages_cannot_multiply_variables(write, read):
     variables = lines(((f"V{n}", "") for n in range(1000)), "ENV ")
     write("Dockerfile", f"FROM nats AS a\n{variables}" + "FROM a\n" * 1000)
+    with pytest.raises(LabError, match=f"{MAX_TOTAL_VALUES:,}"):
+        read(write("f.yaml", service(build=".")))
+
+
+def test_text_that_expands_to_nothing_still_counts(write, read):
+    document = json.loads(service(configs=["c"] * 400))
+    document["configs"] = {"c": {"content": f"${{{'X' * 50_000}:-}}"}}
+    with pytest.raises(LabError, match=f"{MAX_TOTAL_SIZE:,}"):
+        read(write("f.yaml", json.dumps(document)))
+
+
+def test_each_mount_of_a_volume_counts(write, read):
+    container = {"image": "nats", "volumeMounts": [{"name": "v", "mountPath": "/a"}] * 400}
+    spec = {"containers": [container], "volumes": [{"name": "v", "secret": {"secretName": "x" * 50_000}}]}
+    with pytest.raises(LabError, match=f"{MAX_TOTAL_SIZE:,}"):
+        read(write("f.yaml", json.dumps({"kind": "Pod", "spec": spec})))
+
+
+def test_wildcards_cannot_multiply_through_links(write, read):
+    for name in "ab":
+        Path(name).symlink_to(".")
+    write("Dockerfile", f"FROM nats\nCOPY {'*/' * 15}none /")
     with pytest.raises(LabError, match=f"{MAX_TOTAL_VALUES:,}"):
         read(write("f.yaml", service(build=".")))

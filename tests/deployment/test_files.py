@@ -514,3 +514,18 @@ def test_overlong_configuration_path_is_refused(tmp_path):
     compose.write_text(yaml.safe_dump({"services": {"n1": service}}))
     with pytest.raises(LabError):
         Lab.start(files=[compose])
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "max_payload: 2048",
+        "services: {a: {image: nats, env_file: absent.env}}",
+        "apiVersion: v1\nkind: Pod\nspec: {containers: [{image: nats, envFrom: [{secretRef: {name: s}}]}]}",
+    ],
+)
+def test_unrelated_variable_neither_changes_a_topology_nor_appears_in_it(write, read, monkeypatch, text):
+    before = read(write("shop", text))
+    monkeypatch.setenv("UNRELATED", "hunter2")
+    after = read("shop")
+    assert before == after and "hunter2" not in repr((after, after.definitions))

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from natslab.servers.deployment.compose import Project
 
 _PORTS = re.compile(r"(?:.*:)?(\d{1,5}):(\d{1,5})(?:/tcp)?")
-_SET_HINT = "Set it in the environment, or in a file called .env beside the Compose file."
+_SET_HINT = "Set missing variables in the environment, or in a file called .env beside the Compose file."
 _MAX_WARNINGS = 20  # for one service
 
 
@@ -41,6 +41,7 @@ class Service:
         self._project, self._body, self.name = project, body, name
         self.origin = f"the service {name} in {project.path}"
         self._warnings: list[str] = []
+        self._uses_unset_variable = False
 
     def is_server(self) -> bool:
         """Return whether it runs nats-server."""
@@ -70,9 +71,9 @@ class Service:
         try:
             server = container.define(name, str(self._project.path), self.origin, self._host_names(number))
         except LabError as error:  # an empty variable or a missing file is often the cause
-            raise LabError(
-                " ".join([error.what, *self._all_warnings(container.warnings)[:3]]), error.hint
-            ) from None
+            problem = " ".join([error.what, *self._all_warnings(container.warnings)[:3]])
+            hint = f"{error.hint} {_SET_HINT}" if self._uses_unset_variable else error.hint
+            raise LabError(problem, hint) from None
         server.published = dict(self._published_ports())
         server.networks = set(self._networks())
         if skipped := sorted(self._image.skipped):
@@ -110,7 +111,8 @@ class Service:
     def container(self, name: str) -> Container:
         """Return its container. `name` stands in for the random host name that Docker would choose."""
         image, budget = self._image, self._project.budget
-        entrypoint, command = map(self._arguments, _command_parts(self._body, image))
+        parts = _command_parts(self._body, image)
+        entrypoint, command = map(self._arguments, parts)
         mounts = {posixpath.normpath(target): source for target, source in self._mounts()}
         budget.charge(values=len(mounts) * len(image.files))
         hidden = tuple(posixpath.join(target, "") for target, source in mounts.items() if source is not None)
@@ -118,7 +120,7 @@ class Service:
         hostname = self._expand(self._body.get("hostname")) or name
         return Container(
             image.base,
-            entrypoint,
+            None if parts[0] is None else entrypoint,
             command or (None if image.command is None else []),
             self._environment({"HOSTNAME": hostname, "HOME": "/root"} | image.variables),
             {**mounts, **files},  # a new named volume is filled with the image's files
@@ -233,8 +235,9 @@ class Service:
     def _interpolate(self, value: object) -> Interpolation:
         """Replace the variables in a scalar, and warn of whatever Compose would complain about."""
         result = Interpolation(as_text(value), self._project.variables, self._project.budget)
+        self._uses_unset_variable |= bool(result.unset or result.required)
         self._warnings += [
-            f"Compose leaves {variable} empty, because it is not set." for variable in result.unset
+            f"It uses {variable}, which is not set and so is empty." for variable in result.unset
         ]
         self._warnings += [
             f"Compose would refuse to start without {variable}." for variable in result.required
@@ -253,7 +256,8 @@ class Service:
         """Like `_expand`, but raise LabError for an unset variable that is required or is the whole value."""
         result = self._interpolate(value)
         if result.required or (result.unset and not result.text):
-            raise LabError(f"It uses {(result.required or result.unset)[0]}, which is not set.", _SET_HINT)
+            problem = f"It uses {(result.required or result.unset)[0]}, which is not set."
+            raise LabError(" ".join([problem, *self._project.warnings[:3]]), _SET_HINT)
         return result.text
 
 

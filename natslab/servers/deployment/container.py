@@ -48,7 +48,7 @@ class Container:
 
     Attributes
     ----------
-    entrypoint: the program and its first arguments; empty for that of the image.
+    entrypoint: the program and its first arguments; None for that of the image.
     command: the other arguments; None for those of the image, which an `entrypoint` discards.
     mounts: absolute path in the container -> a file or folder on this machine, a file's text, or None for a
         volume whose other files are not known.
@@ -57,7 +57,7 @@ class Container:
     """
 
     image: str
-    entrypoint: Sequence[str] = field(repr=False)
+    entrypoint: Sequence[str] | None = field(repr=False)
     command: Sequence[str] | None = field(repr=False)
     variables: Mapping[str, str] = field(repr=False)
     mounts: Mapping[str, Path | str | None] = field(repr=False)
@@ -142,10 +142,10 @@ class Container:
         """Return the arguments that nats-server gets. Raises LabError if a script would have to run first."""
         if not self.entrypoint and self.command is None:
             return ["--config", self._default_file()]
-        words = [*self.entrypoint, *(self.command or ())]
+        words = [*(self.entrypoint or ()), *(self.command or ())]
         program = posixpath.basename(words[0]) if words and not words[0].startswith("-") else ""
         if program and default_file(self.image) == SCRATCH_FILE:
-            if not self.entrypoint:
+            if self.entrypoint is None:
                 self.warnings.append(
                     f"{WOULD_NOT_START} only the alpine images accept a command that begins with a program."
                 )
@@ -171,8 +171,17 @@ class Container:
 
     def _default_file(self) -> str:
         """Return the configuration file in the image's own command, and warn if that is a guess."""
-        if path := default_file(self.image):
-            return path.lstrip("/") if path == SCRATCH_FILE else path  # relative to the working directory
+        if (path := default_file(self.image)) == SCRATCH_FILE:
+            wanted = self._absolute(SCRATCH_FILE.lstrip("/"))  # the image's command has a relative path
+            if wanted == SCRATCH_FILE or self._has_file(wanted):
+                return wanted
+            self._require_config_map(wanted)
+            self.warnings.append(
+                f"{WOULD_NOT_START} its image reads {wanted[:200]} in its working directory, which was not "
+                f"found. The lab uses {SCRATCH_FILE}."
+            )
+        if path:
+            return path
         if path := next(filter(self._has_file, DEFAULT_FILES), None):
             self.warnings.append(f"Its image is assumed to read {path}, since its name does not show that.")
         return path or DEFAULT_FILES[0]

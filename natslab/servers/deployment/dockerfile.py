@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-import glob
+import contextlib
+import fnmatch
 import json
 import os
 import posixpath
@@ -33,7 +34,7 @@ class Image:
     """
 
     base: str
-    entrypoint: list[str] = field(default_factory=list)
+    entrypoint: list[str] | None = None  # None for that of the base image
     command: list[str] | None = None  # None for that of the base image
     arguments: dict[str, str] = field(default_factory=dict, repr=False)  # from ARG
     variables: dict[str, str] = field(default_factory=dict, repr=False)
@@ -143,10 +144,7 @@ def _copy_files(image: Image, context: Path, patterns: list[str], destination: s
     is_folder = destination.endswith("/") or target in (image.folder, *_FOLDERS)
     for pattern in patterns:
         inside = posixpath.normpath(f"/{pattern}").lstrip("/")  # Docker never reads above the context
-        budget.charge(values=len(inside) ** 2 // 100)  # compiling a pattern takes quadratic time at worst
-        is_possible = "\0" not in f"{context}{inside}" and inside.count("/") < 100  # glob is recursive
-        matches = glob.glob(inside, root_dir=context) if is_possible else []
-        for source in (context / name for name in sorted(matches) or [inside]):
+        for source in _find_files(context, inside, budget) or [context / inside]:
             budget.charge(len(target), _FILE_COST)
             if not os.path.isdir(source):
                 image.files[posixpath.join(target, source.name) if is_folder else target] = source
@@ -161,3 +159,23 @@ def _copy_files(image: Image, context: Path, patterns: list[str], destination: s
                 image.files |= {posixpath.join(target, child.name): child for child in source.glob("*")}
             else:
                 image.files[target] = source
+
+
+def _find_files(context: Path, pattern: str, budget: Budget) -> list[Path]:
+    """Return the paths in `context` that match a pattern, charging each folder that is searched.
+
+    `glob` cannot be stopped while it finds nothing, which takes exponential time if links form a cycle.
+    """
+    if not re.search(r"[*?[]", pattern):
+        return [context / pattern]
+    budget.charge(values=len(pattern) ** 2 // 100)  # compiling a pattern takes quadratic time at worst
+    paths = [context]
+    for part in pattern.split("/"):
+        folders, paths = paths, []
+        for folder in folders:
+            names = []
+            with contextlib.suppress(OSError, ValueError):
+                names = os.listdir(folder)
+            budget.charge(values=_FILE_COST + len(names))
+            paths += (folder / name for name in sorted(fnmatch.filter(names, part)))
+    return paths

@@ -30,6 +30,7 @@ class Interpolation:
         self.unset: list[str] = []
         self.required: list[str] = []
         self.is_malformed = False
+        budget.charge(len(template), values=0)  # reading takes time even if the result is empty
         self.text = budget.join(self._expand(template, 0))
 
     def _expand(self, template: str, depth: int) -> Iterator[str]:

@@ -49,7 +49,7 @@ def describe_variable(name: str, text: str, start: int) -> str:
     starts_word = text[max(0, start - 1) : start] in " \t\n=:/\"'"
     if text.startswith("${", start) or (starts_word and VARIABLE_NAME.fullmatch(name)):
         return f"the variable {name[:60]}"
-    return "the variable that a $ in one of its values begins"
+    return "a variable after a $ in one of its values"
 
 
 def shorten_argument(value: str) -> str:
