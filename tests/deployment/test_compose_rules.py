@@ -9,6 +9,7 @@ import pytest
 
 from natslab._util.expansion import Budget
 from natslab._util.files import load_yaml
+from natslab.errors import LabError
 from natslab.servers.deployment.compose import Project
 from natslab.servers.deployment.yaml_scalars import Loader
 from tests.kit.wording import mentions
@@ -75,6 +76,9 @@ def random_env_file(rng, *, raw=False):
         value = random_template(rng, TEXTS + ESCAPES) + rng.choice(
             ["", "\nmore" if quote and not raw else ""]
         )
+        # A comment or a line break inside ${...} would make Compose refuse the whole project.
+        references, brace, rest = value.rpartition("}")
+        value = references.replace(r"\n" if quote else " #", "-") + brace + rest
         start = f"{name}=" if raw else rng.choice(["{}=", "{}=", "export {}=", " {} = ", "{}: "]).format(name)
         assignment = f"{start}{quote}{value}{quote}{rng.choice(['', ' ', ' # note'])}"
         lines.append(rng.choice([assignment] * 6 + [name, "", f"# {name}='"]))
@@ -107,22 +111,22 @@ def random_service(rng, name):
     [pytest.param(range(8), id="quick"), pytest.param(range(8, 400), id="long", marks=pytest.mark.soak)],
 )
 def test_containers_get_what_the_real_compose_gives_them(write, monkeypatch, seeds):
-    program, compared = require("docker-compose"), 0
+    program = require("docker-compose")
     for seed in seeds:
         rng = random.Random(seed)
-        profiles = rng.choice(["", "*", "one", "one, three"])
-        Path(".env").write_bytes(f"COMPOSE_PROFILES={profiles}\n{random_env_file(rng)}".encode())
-        text = rng.choice(["", "name: shop\n"]) + "services:\n  always: {image: nats}\n"
-        text += "".join(random_service(rng, f"s{n}") for n in range(15))
-        path = Path(write("compose.yaml", text))
-        with monkeypatch.context() as patch:
-            patch.setenv(rng.choice(NAMES), rng.choice(["", "from $the shell"]))
-            real = subprocess.run([program, "config", "--format", "json"], capture_output=True, text=True)
-            services = Project(path, load_yaml(text, Loader), Budget()).select_servers()
-        if real.returncode:
-            assert "invalid" in real.stderr.lower(), seed  # such as a ${ that a comment has cut off
-            continue
-        compared += 1
+        for _ in range(5):  # now and then, stray braces leave a ${ unclosed
+            profiles = rng.choice(["", "*", "one", "one, three"])
+            Path(".env").write_bytes(f"COMPOSE_PROFILES={profiles}\n{random_env_file(rng)}".encode())
+            text = rng.choice(["", "name: shop\n"]) + "services:\n  always: {image: nats}\n"
+            text += "".join(random_service(rng, f"s{n}") for n in range(15))
+            path = Path(write("compose.yaml", text))
+            with monkeypatch.context() as patch:
+                patch.setenv(rng.choice(NAMES), rng.choice(["", "from $the shell"]))
+                real = subprocess.run([program, "config", "--format", "json"], capture_output=True, text=True)
+                services = Project(path, load_yaml(text, Loader), Budget()).select_servers()
+            if "invalid" not in real.stderr.lower():
+                break
+        assert real.returncode == 0, (seed, real.stderr)
         expected = json.loads(real.stdout.replace("$$", "$"))["services"]
         assert {service.name for service in services} == expected.keys(), seed
         for service in services:
@@ -135,7 +139,6 @@ def test_containers_get_what_the_real_compose_gives_them(write, monkeypatch, see
                 service.name,
             )
             assert container.command == wanted.get("command"), (seed, service.name)
-    assert compared > len(seeds) / 2
 
 
 def test_env_file_problems_are_reported_by_line_without_their_text(write, read):
@@ -199,3 +202,25 @@ def test_raw_env_file_with_an_invalid_name_is_reported(write, read):
     text = "services: {a: {image: nats, env_file: [{path: raw.env, format: raw}]}}"
     (warning,) = read(write("c.yaml", text)).warnings
     assert mentions(warning, "2", "raw.env")
+
+
+@pytest.mark.parametrize(
+    ("encoding", "newline", "warnings"),
+    [("utf-8-sig", "\r\n", 0), ("utf-16", "\r\n", 0), ("utf-8", "\r", 1)],
+)
+def test_env_file_is_read_as_editors_save_it(write, read, encoding, newline, warnings):
+    Path(".env").write_text("WHO=ann\nWORD='thé'\n", encoding, newline=newline)
+    topology = read(write("c.yaml", "services: {a: {image: nats, command: '--user $WHO --pass $WORD'}}"))
+    assert topology.definitions["a"].block("authorization") == {"user": "ann", "password": "thé"}
+    assert len(topology.warnings) == warnings
+
+
+def test_env_file_in_an_unknown_encoding_is_reported(write, read):
+    file = write("c.yaml", "services: {a: {image: nats, command: [--auth, $WORD]}}")
+    Path(".env").write_text("# café\nWORD=thé\n", "cp1252")
+    (warning,) = read(file).warnings
+    assert mentions(warning, "2", "UTF-8") and "1" not in warning
+    Path(".env").write_text("WORD=tea", "utf-16-le")
+    with pytest.raises(LabError) as error:
+        read(file)
+    assert mentions(error.value.what, "WORD", ".env")

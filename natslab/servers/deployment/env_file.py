@@ -29,6 +29,7 @@ _ESCAPED = dict(zip('abfnrtv"\\', '\a\b\f\n\r\t\v"\\', strict=True)) | {"$": "$$
 _INVALID = (
     "Compose would refuse {}. Write NAME=VALUE, close quotation marks and braces, and set what :? needs."
 )
+_UNREADABLE = "Some characters in {} could not be read, and were replaced. Save the file as UTF-8."
 _UNSET = "A variable in {} is not set, so it is empty. For a literal $, put the value in single quotes."
 
 
@@ -46,11 +47,17 @@ class EnvFiles:
     def read(self, path: Path, *, raw: bool = False) -> None:
         """Add a file's variables; with `raw`, quotes and $ are plain text. Raises LabError."""
         text = read_text(path)
+        if "\n" not in text and "\r" in text.rstrip():
+            text = text.replace("\r", "\n")
+            self.warnings.append(f"Compose would read {path} as one line. End its lines with LF or CRLF.")
         lines: dict[str, list[int]] = {}
         with about(str(path)):
             self._budget.charge(len(text), text.count("\n") + 1)
             for problem, line in self._add_raw(text) if raw else self._add(text):
                 lines.setdefault(problem, []).append(line)
+        for line, content in enumerate(text.split("\n"), 1):
+            if "\N{REPLACEMENT CHARACTER}" in content and not content.lstrip().startswith("#"):
+                lines.setdefault(_UNREADABLE, []).append(line)
         self.warnings += [problem.format(f"{describe_lines(lines[problem])} of {path}") for problem in lines]
 
     def _add(self, text: str) -> Iterator[tuple[str, int]]:
