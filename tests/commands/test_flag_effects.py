@@ -58,6 +58,11 @@ def test_terminal_warns_on_stderr_and_only_of_typed_flags(monkeypatch, capsys):
     assert not plain.err and warned.out == plain.out and "--timeout" in warned.err
 
 
+def test_a_grade_shows_the_warning(go):
+    grade = go("natslab challenge check work-queue --stage 2 --only 'kill before ack 1' --jobs 3 -- true")
+    assert "--jobs" in grade.text()
+
+
 def test_rules_name_only_flags_that_exist():
     commands = {name: [display_name(param) for param in command.params] for name, command in list_commands()}
     for rule in RULES:
