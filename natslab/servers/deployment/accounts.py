@@ -30,7 +30,8 @@ class ServerAccounts:
 
     Afterwards every user is in `settings["accounts"]`, and no client can connect without logging in. The
     global account is renamed to `global_name`: beside natslab's own account it would lose JetStream, and it
-    cannot export anything to the views.
+    cannot export anything to the views. `reaches_jetstream` is whether any server of its cluster or
+    supercluster has JetStream, which nats-server then offers to the global account on all of them.
 
     Attributes
     ----------
@@ -40,9 +41,16 @@ class ServerAccounts:
     """
 
     def __init__(
-        self, server: ServerDefinition, settings: Settings, global_name: str, report: Report
+        self,
+        server: ServerDefinition,
+        settings: Settings,
+        global_name: str,
+        report: Report,
+        *,
+        reaches_jetstream: bool,
     ) -> None:
         self._name, self._settings, self._global, self._report = server.name, settings, global_name, report
+        self._reaches_jetstream = reaches_jetstream
         given = settings.get("accounts")
         self.accounts: dict[str, Settings] = (
             {str(account): {} for account in given}
@@ -142,7 +150,7 @@ class ServerAccounts:
     def _use_global(self) -> str:
         """Create the account that replaces the global one, unless it exists, and return its name."""
         if self._global not in self.accounts:
-            has_jetstream = "jetstream" in self._settings and not self._has_tenants
+            has_jetstream = self._reaches_jetstream and not self._has_tenants
             self.accounts[self._global] = {"jetstream": "enabled"} if has_jetstream else {}
             self._report.add(self._name, f"account {GLOBAL}", f"renamed to {self._global}")
         return self._global

@@ -81,7 +81,10 @@ class _Importer:
             if not settings.get("server_name"):
                 self._report.add(name, "server_name", "set to the name of its file, service or pod")
             Isolation(name, settings, self._report).apply()
-            self._accounts[name] = ServerAccounts(self._servers[name], settings, global_name, self._report)
+            jetstream = any(self._servers[member].jetstream for member in network.system_of(name))
+            self._accounts[name] = ServerAccounts(
+                self._servers[name], settings, global_name, self._report, reaches_jetstream=jetstream
+            )
         self._check_systems()
 
     def report_images(self, version: str | None) -> None:
