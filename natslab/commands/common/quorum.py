@@ -51,6 +51,18 @@ async def fetch_voters(fleet: Fleet, names: Sequence[str], origin: str) -> list[
     return list(names)
 
 
+def fetch_cluster_voters(fleet: Fleet, server: str) -> tuple[str, ...]:
+    """Return the meta group's peers in a server's cluster; () unless the server is one of several.
+
+    Blocks while it requests the peers from another server, if one is up.
+    """
+    hosts = fleet.topology.replica_hosts(server)
+    if origin := next((name for name in hosts if name != server and fleet.servers[name].state == "up"), ""):
+        voters = run(fetch_voters(fleet, fleet.topology.meta_group_of(server), origin))
+        hosts = tuple(name for name in hosts if name in voters)
+    return hosts if server in hosts and len(hosts) > 1 else ()
+
+
 def explain_no_leader(fleet: Fleet, error: NobodyLeads) -> NobodyLeads:
     """Return a new NobodyLeads that names the missing servers if quorum is lost; otherwise `error`.
 

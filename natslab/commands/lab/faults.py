@@ -9,6 +9,7 @@ import click
 
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
+from natslab.commands.common.quorum import fetch_cluster_voters
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import ServerRef, is_role, pick_server
@@ -149,7 +150,8 @@ def restart(context: Context, server: str | None) -> Text:
         return programs.report(program, programs.describe_ready(program, "is ready again."))
     target = pick_server(server, ("down",))
     target.server.restart()
-    catch_up = " It catches up with the others in up to 3 s." if _cluster_members(target) else ""
+    is_voter = bool(fetch_cluster_voters(context.lab.fleet, target.name))
+    catch_up = " It catches up with the others in up to 3 s." if is_voter else ""
     return _fault_result(target, f"is up again.{catch_up}", append_name=False)
 
 
@@ -186,13 +188,6 @@ def _fault_result(target: ServerRef, message: str, *, append_name: bool = True) 
     return Text(f"{target.phrase} {message}{name}", server=target.name, state=target.server.state)
 
 
-def _cluster_members(target: ServerRef) -> tuple[str, ...]:
-    """Return the names of all servers in the target's cluster; () if it has no peers."""
-    topology = current_lab().fleet.topology
-    members = topology.clusters.get(topology.cluster_of(target.name), ())
-    return members if len(members) > 1 else ()
-
-
 def _running(names: tuple[str, ...]) -> list[str]:
     """Return those of the named servers that are up or in lame duck mode."""
     servers = current_lab().fleet.servers
@@ -200,11 +195,11 @@ def _running(names: tuple[str, ...]) -> list[str]:
 
 
 def _describe_consequence(target: ServerRef, when: str) -> str:
-    """Return a sentence, with a leading space, on whether the cluster still has a quorum; "" if unclustered.
+    """Return a sentence, with a leading space, on whether the cluster still has a quorum; "" if unaffected.
 
     `when` says how soon new leaders are elected.
     """
-    members = _cluster_members(target)
+    members = fetch_cluster_voters(current_lab().fleet, target.name)
     if not members:
         return ""
     left = len(_running(members))

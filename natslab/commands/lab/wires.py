@@ -11,6 +11,7 @@ from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.flags import parse_seconds as duration
+from natslab.commands.common.quorum import fetch_cluster_voters
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import LinkEnd, resolve_link_end
@@ -146,11 +147,11 @@ class LinkChange:
     @property
     def consequence(self) -> str:
         """A sentence, with a leading space, on what the fault means for leaders and quorum; "" if nothing."""
-        topology = current_lab().fleet.topology
-        if any(end.name in topology.clusters for end in self.sides):
+        fleet = current_lab().fleet
+        if any(end.name in fleet.topology.clusters for end in self.sides):
             return self._meta_consequence
-        members = topology.clusters.get(topology.cluster_of(self.sides[0].name), ())
-        if len(self.sides) > 1 or len(members) < 2:
+        members = fetch_cluster_voters(fleet, self.sides[0].name) if len(self.sides) == 1 else ()
+        if not members:
             return ""
         if len(members) - 1 > len(members) // 2:
             return " If it was a leader, the other servers elect a new one in 3 to 11 s."

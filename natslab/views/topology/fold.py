@@ -82,7 +82,7 @@ def _handle_server(state: State, event: Server) -> None:
         node.jetstream = event.jetstream
     if not node.live and event.state != "frozen":
         # Its reports are out of date now.
-        node.says = ""
+        node.says, node.meta_peers = "", []
         state.reports.pop(event.name, None)
         for meta in state.meta.values():
             meta.said.pop(event.name, None)
@@ -207,6 +207,7 @@ def _handle_snapshot(state: State, event: Snap) -> None:
             if data.get("gone"):
                 meta.said.pop(event.place, None)
                 return
+            _apply_meta_peers(state, state.nodes[event.place], data)
             meta.said[event.place] = (_get_int(data, "term"), leader)
             meta.led = meta.led or bool(leader)
             if leader and leader == leader_of(state, state.nodes[event.place].domain):
@@ -227,6 +228,19 @@ def _handle_snapshot(state: State, event: Snap) -> None:
         state.broken_links = sorted({finding.server for finding in troubles if finding.rule in rules})
     elif event.what == "accountz":
         _apply_accountz(state, data)
+
+
+def _apply_meta_peers(state: State, reporter: Node, data: dict[str, Any]) -> None:
+    """Mark the servers that a meta group report has stopped listing, until a leader lists them again."""
+    peers = sorted({reporter.name, *(data.get("peers") or ())})
+    if len(peers) != data.get("size"):  # a server that has just started does not know all its peers
+        return
+    for node in state.nodes.values():
+        if node.name not in peers:
+            node.peer_removed |= node.name in reporter.meta_peers
+        elif data.get("state") == "LEADER":
+            node.peer_removed = False
+    reporter.meta_peers = peers
 
 
 def _get_int(data: dict[str, Any], name: str) -> int:

@@ -30,6 +30,8 @@ class Node(msgspec.Struct, omit_defaults=True):
     since: float = 0.0  # tape time of the last state change
     jetstream: bool = True
     supercluster: str = ""  # as in the Server event
+    meta_peers: list[str] = []  # the meta group's members, as this server last reported them
+    peer_removed: bool = False  # it was removed from the meta group
 
     @property
     def live(self) -> bool:

@@ -40,7 +40,7 @@ def find_voters(topo: Seen, group: Group) -> Voters:
         if node.cluster and node.state != "removed" and node.supercluster == first.supercluster
     ]
     # A server without JetStream has no domain, and uses that of the servers that it is connected to.
-    hosts = [node for node in system if node.jetstream]
+    hosts = [node for node in system if node.jetstream and not node.peer_removed]
     own = [node for node in hosts if node.cluster == first.cluster]
     domain = next((node.domain for node in own or hosts if node.domain), "")
     noun = "server" if len(hosts) == len(system) else "JetStream server"
