@@ -24,13 +24,19 @@ def stream_account(state: ViewState, label: str) -> str:
     return state.default_account
 
 
-def reaches(state: ViewState, publisher: str, subject: str, account: str, patterns: Iterable[str]) -> bool:
-    """Return whether a client's message matches one of `patterns` in `account`, directly or by imports."""
+def find_arrivals(state: ViewState, publisher: str, subject: str) -> list[tuple[str, str]]:
+    """Return each (account, subject) under which a client's message appears, directly or by imports."""
     arrivals = [(client_account(state, publisher), strip_domain(subject))]
     for origin, sent in arrivals:
         for source, target, destination in state.crossings.get(origin, ()):
             if len(arrivals) < _MAX_ARRIVALS and matches(template_pattern(source), sent):
-                arrivals.append((target, _translate(sent, source, destination)))
+                arrivals.append((target, strip_domain(_translate(sent, source, destination))))
+    return arrivals
+
+
+def reaches(state: ViewState, publisher: str, subject: str, account: str, patterns: Iterable[str]) -> bool:
+    """Return whether a client's message matches one of `patterns` in `account`, directly or by imports."""
+    arrivals = find_arrivals(state, publisher, subject)
     return any(matches(pattern, name) for pattern in patterns for owner, name in arrivals if owner == account)
 
 
@@ -52,7 +58,7 @@ def find_interest(state: ViewState, client: str, pattern: str) -> list[tuple[str
 def has_interest(state: ViewState, client: str, pattern: str, account: str, subject: str) -> bool:
     """Return whether a client's subscription to `pattern` is a candidate for a message in `account`."""
     if not state.stream_imports:  # as in most labs; this runs for every message and member
-        return account == client_account(state, client) and matches(pattern, subject)
+        return matches(pattern, subject) and account == client_account(state, client)
     return any(owner == account and matches(p, subject) for owner, p in find_interest(state, client, pattern))
 
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
+
 from natslab.tape.event import Conn, End, Event, Pub, Snap, Store
-from natslab.views._accounts import reaches, stream_account
+from natslab.tape.subject import matches
+from natslab.views._accounts import find_arrivals, stream_account
 from natslab.views.raft import story
 from natslab.views.raft.state import (
     MAX_ENTRIES,
@@ -60,9 +63,10 @@ def handle_publish(state: State, event: Pub) -> None:
 
 def find_stream_group(state: State, event: Pub) -> Group | None:
     """Return the group of the stream that acknowledges a publish; None if there is none or it is filtered."""
-    for stream in state.streams.values():
-        account = stream_account(state, stream.name)
-        if not stream.no_ack and reaches(state, event.client, event.subject, account, stream.subjects):
+    arrivals = find_arrivals(state, event.client, event.subject)
+    for stream, (account, subject) in itertools.product(state.streams.values(), arrivals):
+        is_stored = any(matches(pattern, subject) for pattern in stream.subjects)
+        if is_stored and not stream.no_ack and stream_account(state, stream.name) == account:
             groups = [g for g in state.groups.values() if g.stream == stream.name and g.type == "stream"]
             return next((g for g in groups if not state.of or matches_filter(state.of, g)), None)
     return None

@@ -8,7 +8,7 @@ import msgspec
 
 from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Sub
 from natslab.tape.subject import matches
-from natslab.views._accounts import client_account, reaches
+from natslab.views._accounts import client_account, find_arrivals
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
 
@@ -207,8 +207,9 @@ def _on_pub(state: State, event: Pub) -> None:
         return
     among = {
         client: queue
+        for account, subject in find_arrivals(state, event.client, event.subject)
         for client, pattern, queue in state.subs.values()
-        if reaches(state, event.client, event.subject, client_account(state, client), [pattern])
+        if matches(pattern, subject) and client_account(state, client) == account
     }
     state.total += 1
     state.asked[event.id] = Request(
