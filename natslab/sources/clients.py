@@ -287,11 +287,13 @@ class ClientSource:
             case records.Note():
                 return _make_snap(common, report.kind, report.data)
             case records.Stored():
+                # Other streams store a subject such as audit.$KV.B.k as it is. A refusal may name no stream.
+                is_bucket = not report.stream or report.stream.startswith("KV_")
                 return event.Store(
                     **common,
                     stream=self._stream_label(report, report.stream),
                     id=report.id,
-                    subject=strip_api_prefix(report.subject),
+                    subject=strip_api_prefix(report.subject) if is_bucket else report.subject,
                     seq=report.seq,
                     count=report.count,
                     size=report.size,

@@ -47,6 +47,13 @@ def clean():
     return Run().store(1, b"tea").deliver(1).ack(1)
 
 
+def test_lost_key_value_write_keeps_its_operation():
+    run = Run()
+    for headers in ([], ["KV-Operation"], ["KV-Operation", "Nats-Rollup"]):
+        run.fault("drop", "publish", "$KV.B.k", request=False, headers=headers)
+    assert [step.label.split()[0] for step in run.state.steps if step.lost] == ["put", "delete", "purge"]
+
+
 def test_redelivery_after_a_kill_is_the_first_difference():
     run = Run().store(1, b"tea").deliver(1).fault("kill before", "ack").program("exited", code=-9)
     run.program("started").snap("wait skipped", {"client": "", "stream": "JOBS", "seq": 1}, after=2)

@@ -7,6 +7,7 @@ import pytest
 
 from natslab import Lab
 from natslab._util.jetstream_protocol import ack_verb, strip_api_prefix, strip_domain
+from natslab.sources.stored_subjects import StreamInput, find_stored_subjects
 from tests.kit.waiting import wait_until
 
 CONFIG = """
@@ -113,6 +114,38 @@ def test_responses_of_both_a_stream_and_a_service_are_drawn(lab):
         "for _ in range(2): await inbox.next_msg(30)",
     )  # fmt: skip
     assert sorted(labels) == ["PubAck BOTH #1", "publish both", "reply from both"]
+
+
+def test_key_value_label_follows_the_operation_and_needs_a_path_to_a_bucket(lab):
+    lab.run("kv add OPS")
+    lab.run("stream add COPY --subjects 'copy.>' --defaults")
+    labels = labels_of(
+        lab, "client", "operations",
+        "for op in ('PURGE', 'del'): await nc.jetstream().publish('$KV.OPS.k', headers={'KV-Operation': op})",
+        "await nc.jetstream().publish('copy.$KV.OPS.k')",
+    )  # fmt: skip
+    assert labels[::2] == ["purge OPS.k", "put OPS.k", "publish copy.$KV.OPS.k"]
+    assert len(lab.view("sequence", "$KV.OPS.>").state.messages) == 4
+
+
+def test_imports_and_mappings_lead_into_a_stream():
+    streams = [StreamInput("SHOP", "ORDERS", ["orders.*"], acks=True)]
+    sharing = {
+        "TILL": {"imports": [["service", "SHOP", "orders.*", "shop.$1"], ["service", "SHOP", "x", "y"]]}
+    }
+    stored = find_stored_subjects(streams, (), sharing, [("old.*", "orders.$1"), ("a", "b")])
+    assert stored == {"orders.*": ["SHOP"], "shop.*": ["TILL"], "old.*": ["SHOP"]}
+
+
+def test_programs_pub_ack_tells_namesakes_in_two_domains_apart(tmp_path):
+    for name, link in {"hub": "port: 7422", "edge": 'remotes: [{url: "nats://hub:7422"}]'}.items():
+        (tmp_path / f"{name}.conf").write_text(f"jetstream {{domain: {name}}}\nleafnodes {{{link}}}")
+    with Lab.start(files=sorted(tmp_path.glob("*.conf"))) as lab:
+        for name in ("hub", "edge"):
+            lab.run(f"stream add S --subjects {name} --defaults --on {name}")
+            lab.refresh()
+        labels = labels_of(lab, "program", "far", "await nc.jetstream().publish('edge')")
+        assert labels == ["publish edge", "PubAck S@edge #1"]
 
 
 def test_nak_and_progress_are_recognised():

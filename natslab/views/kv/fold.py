@@ -157,7 +157,7 @@ def _handle_store(state: State, bucket: Bucket, event: Store) -> None:
             entry.value, entry.size = preview_payload(event.payload, event.size), event.size
         return
     reason = headers.get("nats-marker-reason", "")
-    op = {"DEL": "del", "PURGE": "purge"}.get(headers.get("kv-operation", "").upper(), "put")
+    op = {"DEL": "del", "PURGE": "purge"}.get(headers.get("kv-operation", ""), "put")
     if reason:
         op = "purge" if reason == "Purge" else "marker"
     entry = Entry(

@@ -3,16 +3,16 @@
 from __future__ import annotations
 
 import bisect
-from collections.abc import Container
+from collections.abc import Mapping
 from typing import Any, Literal, TypeAlias
 
 import msgspec
 
-from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.text import format_int
 from natslab.drawing.text import preview_payload, short_name
 from natslab.tape import event as events
 from natslab.tape.subject import matches
+from natslab.views._accounts import find_arrivals
 from natslab.views._contract import ViewState, fold_common
 from natslab.views.sequence.faults import describe_fault, format_seconds
 
@@ -111,7 +111,9 @@ def fold(state: State, event: events.Event) -> None:
 def _is_wanted(state: State, step: Step) -> bool:
     """Return whether a step passes the filters. Notes on the server's lane always do."""
     names = (step.client, program_name(step.client))
-    subjects = (step.subject, strip_api_prefix(step.subject)) if state.of and step.subject else ()
+    subjects = [step.subject] if state.of and step.subject else []
+    if subjects and (key := _find_key_subject(state, step.client, step.subject)):
+        subjects.append(key)
     return not (state.of and step.client) or any(
         name in names or any(matches(name, subject) for subject in subjects) for name in state.of
     )
@@ -159,13 +161,21 @@ def _make_steps(state: State, event: events.Event) -> list[Step]:
     return []
 
 
-def _publish_label(state: State, subject: str, *, is_request: bool, headers: Container[str]) -> str:
+def _find_key_subject(state: State, client: str, subject: str) -> str:
+    """Return the `$KV.` subject that a client's publish reaches, also through a domain or import; else ""."""
+    return next((name for _, name in find_arrivals(state, client, subject) if name.startswith("$KV.")), "")
+
+
+def _publish_label(
+    state: State, client: str, subject: str, *, is_request: bool, headers: Mapping[str, str]
+) -> str:
     """Return the label of a publish: a reply, a key-value write, a request or a plain publish."""
-    if subject in state.requests or subject.startswith("_INBOX."):
+    if subject in state.requests or subject.startswith(("_INBOX.", "_R_.")):  # _R_: to another account
         return "reply"
-    if (key := strip_api_prefix(subject)).startswith("$KV."):
+    if key := _find_key_subject(state, client, subject):
         write = "update" if "Nats-Expected-Last-Subject-Sequence" in headers else "put"
-        return f"{'delete' if 'KV-Operation' in headers else write} {_name(key[4:])}"
+        operation = {"DEL": "delete", "PURGE": "purge"}.get(headers.get("KV-Operation", ""), write)
+        return f"{operation} {_name(key[4:])}"
     return f"{'request' if is_request else 'publish'} {_name(subject)}"
 
 
@@ -174,7 +184,9 @@ def _on_publish(state: State, event: events.Pub) -> Step:
     detail, headers = preview_payload(event.payload, event.size), dict(event.headers)
     if code := headers.get("Nats-Service-Error-Code"):  # ADR-32
         detail = f"error {code[:10]} {detail}".rstrip()
-    label = _publish_label(state, event.subject, is_request=bool(event.timeout), headers=headers)
+    label = _publish_label(
+        state, event.client, event.subject, is_request=bool(event.timeout), headers=headers
+    )
     for key in (event.id, f"reply {event.subject}" if label == "reply" else event.reply):
         _remember(state.payloads, key, detail)
     # A program's publish to a stream is a request too, to which a subscriber may reply.
@@ -331,7 +343,10 @@ def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
     if kind in _ACKS:
         return _ack_step(state, client, kind, state.deliveries.get(data["reply"], ""))
     if kind in ("publish", "reply"):
-        label = _publish_label(state, subject, is_request=bool(data["request"]), headers=data["headers"])
+        headers = dict.fromkeys(data["headers"], "")  # a fault's report has only their names
+        if "KV-Operation" in headers:
+            headers["KV-Operation"] = "PURGE" if "Nats-Rollup" in headers else "DEL"
+        label = _publish_label(state, client, subject, is_request=bool(data["request"]), headers=headers)
         return Step(client, "sent", "reply" if kind == "reply" else label, detail, subject=subject)
     if ack := data.get("ack"):
         label, tone = _pub_ack(ack["stream"], ack["seq"], duplicate=ack["duplicate"], error=ack["error"])
