@@ -63,6 +63,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     servers: dict[str, str] = {}  # name -> state
     default_account: str = "A"
     tenants: dict[str, str] = {}  # lab client -> its account, unless that is the default one
+    accountless: dict[str, bool] = {}  # clients that connected without knowing their account
     account_aliases: dict[str, str] = {}  # a leafnode's account -> its other name on the hub
     #: account -> (pattern, other account, its pattern there) for each import that takes messages out of it
     crossings: dict[str, list[tuple[str, str, str]]] = {}
@@ -100,14 +101,17 @@ def fold_common(state: ViewState, event: Event) -> None:
 
 
 def _set_account(state: ViewState, client: str, account: str) -> None:
-    """Record a client's account in `state.tenants`, forgetting the oldest client beyond _MAX_TENANTS."""
+    """Record a client's account, or that it is unknown (""). Forget the oldest client beyond _MAX_TENANTS."""
     account = state.account_aliases.get(account, account)
-    if account in ("", state.default_account):
-        state.tenants.pop(client, None)
-    else:
+    for clients in (state.tenants, state.accountless):
+        clients.pop(client, None)
+    if not account:
+        state.accountless[client] = True
+    elif account != state.default_account:
         state.tenants[client] = account
-        if len(state.tenants) > _MAX_TENANTS:
-            del state.tenants[next(iter(state.tenants))]
+    for clients in (state.tenants, state.accountless):
+        if len(clients) > _MAX_TENANTS:
+            del clients[next(iter(clients))]
 
 
 def _apply_account_report(state: ViewState, kind: str, data: dict[str, Any]) -> None:
@@ -115,10 +119,10 @@ def _apply_account_report(state: ViewState, kind: str, data: dict[str, Any]) -> 
     if kind == "accountz":
         state.default_account = str(data.get("account_name") or state.default_account)
         state.account_aliases = dict(data.get("aliases") or {})
-    elif kind == "connz":  # a client with credentials of its own may not know its account
+    elif kind == "connz":  # it lags, so it may describe an earlier client with the same label
         for connection in data.get("connections") or []:
-            if isinstance(connection, dict) and "account" in connection:
-                _set_account(state, str(connection.get("client", "")), str(connection["account"]))
+            if isinstance(connection, dict) and str(connection.get("client")) in state.accountless:
+                _set_account(state, str(connection["client"]), str(connection.get("account", "")))
     else:
         state.crossings, state.stream_imports = {name: [] for name in data}, {}
         for importer, account in data.items():
