@@ -22,7 +22,7 @@ GAP = 1.0  # seconds of silence that end a burst of counted messages
 #: The kinds of connection between two servers.
 LINKS = ("route", "gateway", "leafnode")
 #: Prefixes of internal subjects, shown only if the view's filters name them.
-INTERNAL_PREFIXES = ("_INBOX.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
+INTERNAL_PREFIXES = ("_INBOX.", "_R_.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
 
 #: Subject mappings: source -> its destinations, each with its weight in percent.
 Rules = dict[str, list[tuple[str, int]]]
