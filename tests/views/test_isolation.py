@@ -7,6 +7,7 @@ from natslab.tape.event import Conn, Pub, Recv, Store, Sub
 from natslab.views import queue, raft
 from natslab.views._accounts import find_interest, reaches
 from natslab.views._contract import load_view
+from natslab.views.queue.state import MAX_GROUPS
 from natslab.views.routing.verdicts import build_verdicts
 from tests.kit.waiting import wait_until
 from tests.views.pictures import check
@@ -80,6 +81,60 @@ def test_merged_group_keeps_a_message_in_flight_and_excludes_other_names():
     assert (story.group("q").issued, story.state.twice) == (1, 0)
 
 
+@pytest.mark.parametrize("disconnects", [True, False])
+def test_group_falls_apart_at_the_first_publish_without_its_wildcard_member(disconnects):
+    story = Story()
+    for client, subject in (("mail", "mail"), ("bill", "bill"), ("bill2", "bill"), ("any", "*")):
+        story.sub(client, "q", subject)
+    story.pub(2, subject="mail", to="any")
+    story.pub(3, subject="bill", to="bill")
+    story.tell(Pub(id="late", client="web", subject="bill"))
+    story.close("any") if disconnects else story.unsub("any", 1)
+    assert list(story.state.groups) == ["q"]
+    story.pub(subject="mail")
+    story.tell(Recv(id="late", client="bill2", sid=1, subject="bill", queue="q"))
+    story.pub(subject="bill", to="bill")
+    assert story.state.shares == {"q": {"mail": 1, "any": 2}, "q (bill)": {"bill": 4, "bill2": 1}}
+    assert [(g.issued, g.total, g.missed) for g in story.state.groups.values()] == [(3, 3, 0), (5, 5, 0)]
+    assert [brick.n for brick in story.group("q (bill)").lanes["bill2"].bricks] == [0]
+    assert not story.state.twice
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_every_message_is_counted_once_while_groups_merge_and_split(seed):
+    story = Story(seed)
+    for _ in range(40):
+        if story.subs and story.dice.random() < 0.45:
+            story.unsub(*story.dice.choice(story.subs)[:2])
+        else:
+            story.sub(story.dice.choice("vwxyz"), "q", story.dice.choice(["a.a", "a.b", "b.b", "a.*", "*.b"]))
+        story.pub(subject=story.dice.choice(["a.a", "a.b", "b.b"]))
+    groups = story.state.groups.values()
+    assert sum(g.total for g in groups) == sum(isinstance(event, Recv) for event in story.log)
+    assert all(g.issued == g.total == sum(g.members.values()) and not g.losses for g in groups)
+    assert not story.state.twice
+
+
+def test_mapped_message_counts_only_for_the_group_that_receives_it(lab):
+    lab.configure("accounts { A { mappings { old: new } } }")
+    jobs = [lab.run(f"sub {name} --queue q --as {name}") for name in ("new", "old")]
+    lab.run("pub old x --count 3")
+    wait_until(lambda: len(jobs[0].messages) == 3)
+    state = lab.view("queue").state
+    assert [group.issued for group in state.groups.values()] == [3, 0] and not state.twice
+
+
+def test_groups_without_members_do_not_accumulate():
+    story = Story()
+    story.sub("stays", "q", "jobs")
+    for n in range(MAX_GROUPS + 5):
+        sid = story.sub("worker", "q", f"session.{n}")
+        story.pub(subject=f"session.{n}")
+        story.unsub("worker", sid)
+    assert len(story.state.groups) == MAX_GROUPS and story.group("q").alive == ["stays"]
+    assert all(message.due.keys() <= story.state.groups.keys() for message in story.state.messages.values())
+
+
 def test_departed_wildcard_member_joins_nothing():
     story = Story()
     story.sub("any", "q", ">")
@@ -110,6 +165,16 @@ def test_subscribers_of_another_account_are_no_rivals(lab):
     lab.run("sub jobs --queue crew")
     lab.run("sub jobs --as audit --user ann")
     assert not lab.view("queue").state.plain
+
+
+def test_reply_to_another_account_is_no_dropped_message(lab):
+    lab.run("natslab account export A price --service")
+    lab.run("natslab account import SHOP price --from A")
+    lab.run("reply price 5 --as pricing")
+    lab.run("request price x --user ann")
+    assert lab.view("routing").state.last.receivers == ["pricing"]
+    assert lab.view("sequence", "pricing").state.messages[-1].label == "reply"
+    assert list(lab.view("requests").state.requests[0].among) == ["pricing"]
 
 
 def test_stream_of_another_account_does_not_capture_a_message(lab):
@@ -184,5 +249,5 @@ def test_message_stored_in_another_account_is_not_attributed_to_a_publish():
 def test_accounts_come_from_connz_and_a_leafnodes_alias_is_the_same_account():
     run = Replay(queue).snap("accountz", {"account_name": "HUB", "aliases": {"EDGE": "HUB"}})
     run.add(Conn(client="edge", account="EDGE"), Conn(client="own"))
-    run.snap("connz", {"connections": [{"client": "own", "account": "SHOP"}]})
+    run.snap("connz", {"connections": [{"client": name, "account": "SHOP"} for name in ("own", "edge")]})
     assert run.state.tenants == {"own": "SHOP"}

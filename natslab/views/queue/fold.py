@@ -10,7 +10,7 @@ from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, 
 from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._contract import fold_common
-from natslab.views.queue.groups import find_group, is_rival, join_group
+from natslab.views.queue.groups import cancel_namesake, find_group, is_rival, join_group, separate_groups
 from natslab.views.queue.state import (
     MAX_BRICKS,
     MAX_CLIENTS,
@@ -77,6 +77,8 @@ def _on_sub(state: State, event: Sub) -> None:
         for group, lane in iter_lanes(state):
             if lane.client == event.client and event.sid in lane.subs:
                 del lane.subs[event.sid]
+                if group is not None:
+                    group.shrunk = True
                 if not lane.subs and not lane.gone:
                     _mark_gone(state, group, lane, "left", event.t)
         return
@@ -179,6 +181,8 @@ def _on_conn(state: State, event: Conn) -> None:
             _mark_gone(state, group, lane, event.state, event.t)
         if event.state == "closed":
             lane.subs.clear()
+            if group is not None:
+                group.shrunk = True
 
 
 def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: float) -> None:
@@ -210,31 +214,29 @@ def _on_pub(state: State, event: Pub) -> None:
     """
     if _is_internal(event.subject):
         return
-    due = {}
-    for group in state.groups.values():
-        among = _candidates(state, group, event.client, event.subject)
-        if among:
-            group.issued += 1
-            due[group.name] = Due(n=group.issued, among=among)
-        elif _has_missed(state, group, event):
-            group.missed += 1
+    due = {group.name: Due(n=group.issued, among=among) for group, among in _issue(state, event, 1)}
     if due:
         _count_published(state, event.client, event.subject, 1)
         state.twice += len(due) > 1
         _remember(state, Message(event.id, event.client, event.subject, event.t, due))
 
 
-def _has_missed(state: State, group: Group, event: Pub | Many) -> bool:
-    """Return whether only departed members of a group match a publish, and none with its queue name does."""
-    is_local = group.account == state.tenants.get(event.client, "")
-    return (
-        is_local
-        and is_for_group(group, event.subject)
-        and not any(
-            other.queue == group.queue and _candidates(state, other, event.client, event.subject)
-            for other in state.groups.values()
-        )
-    )
+def _issue(state: State, event: Pub | Many, count: int) -> list[tuple[Group, list[str]]]:
+    """Count published messages for the groups that should get them, and return those with their candidates.
+
+    A group has missed them if only its departed members match, and no member with its queue name does.
+    """
+    separate_groups(state)
+    reached = []
+    for group in state.groups.values():
+        if among := _candidates(state, group, event.client, event.subject):
+            group.issued += count
+            reached.append((group, among))
+    served, account = {group.queue for group, _ in reached}, state.tenants.get(event.client, "")
+    for group in state.groups.values():
+        if group.queue not in served and group.account == account and is_for_group(group, event.subject):
+            group.missed += count
+    return reached
 
 
 def _candidates(state: State, group: Group, client: str, subject: str) -> list[str]:
@@ -369,6 +371,7 @@ def _record_delivery(
     if due is None:
         due = Due(n=0, among=_candidates(state, group, lane.client, subject))
         if message is not None:
+            cancel_namesake(state, message, group)
             group.issued += 1
             due.n = group.issued
             state.twice += len(message.due) == 1
@@ -400,7 +403,8 @@ def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
     while at and brick.n and lane.bricks[at - 1].n > brick.n:
         at -= 1
     lane.bricks.insert(at, brick)
-    limit = max(24, min(160, MAX_BRICKS // (1 + sum(1 for _ in iter_lanes(state)))))
+    lanes = len(state.copies) + sum(len(group.lanes) for group in state.groups.values())
+    limit = max(24, min(160, MAX_BRICKS // (1 + lanes)))
     if len(lane.bricks) > limit:
         del lane.bricks[: len(lane.bricks) - limit]
 
@@ -414,14 +418,7 @@ def _on_many(state: State, event: Many) -> None:
     if event.count <= 0 or _is_internal(event.subject):
         return
     if event.way == "pub":
-        groups = 0
-        for group in state.groups.values():
-            if _candidates(state, group, event.client, event.subject):
-                group.issued += event.count
-                groups += 1
-            elif _has_missed(state, group, event):
-                group.missed += event.count
-        if groups:
+        if groups := len(_issue(state, event, event.count)):
             _count_published(state, event.client, event.subject, event.count)
             state.twice += event.count if groups > 1 else 0
     elif event.queue:

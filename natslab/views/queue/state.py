@@ -14,6 +14,7 @@ from natslab.views._traffic.state import Traffic
 
 # Limits on what is stored individually; counts are unbounded.
 MAX_BRICKS, MAX_MESSAGES, MAX_LANES, MAX_CLIENTS, MAX_PLACES = 2_000, 1_000, 200, 50, 2_000
+MAX_GROUPS = 100  # above this, a new group replaces the oldest one without members
 MIN_EXPECTED = 5.0  # messages that a member must expect before fairness is tested
 P_UNFAIR = 0.001  # a p-value below this is called unfair
 P_UNEVEN = 0.05
@@ -85,6 +86,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     #: choice among the others is uneven (measured), so fairness is not tested.
     apart: bool = False
     queue: str = ""  # the name that its members subscribe with; `name` is unique in the view
+    shrunk: bool = False  # a subscription has ended since the last publish, so it may have fallen apart
 
     @property
     def members(self) -> dict[str, int]:

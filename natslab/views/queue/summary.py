@@ -9,7 +9,16 @@ from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
-from natslab.views.queue.state import MIN_EXPECTED, P_UNEVEN, Group, Lane, State, member_clusters, plain_lanes
+from natslab.views.queue.state import (
+    MIN_EXPECTED,
+    P_UNEVEN,
+    Group,
+    Lane,
+    State,
+    group_patterns,
+    member_clusters,
+    plain_lanes,
+)
 
 
 def departure_verb(lane: Lane) -> str:
@@ -128,10 +137,11 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
 
 def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
+    distinct = list({(g.queue, g.account): g for g in groups}.values())
     typos = [
         (a.name, b.name)
-        for i, a in enumerate(groups)
-        for b in groups[i + 1 :]
+        for i, a in enumerate(distinct)
+        for b in distinct[i + 1 :]
         if a.account == b.account and _is_typo(a.queue, b.queue)
     ]
     if typos:
@@ -139,7 +149,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         yield f"{a} and {b} have similar names, but they are separate queue groups."
     elif len(groups) > 1 and state.twice:
         yield "Each group receives every message once and delivers it to one of its members."
-    elif len({(g.queue, g.account) for g in groups}) < len(groups):
+    elif len(distinct) < len(groups):
         yield "Members with the same queue name share messages only if their subjects overlap."
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     lossy = [(g, lane) for g, lane in lanes if lane.lost]
@@ -168,7 +178,8 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
         if group.missed:
             it = "it" if group.missed == 1 else "them"
             came = f"{pluralize(group.missed, 'message')} arrived"
-            yield f"{came} while {short_name(group.name)} had no members, so the group missed {it}."
+            members = "matching members" if len(group_patterns(group)) > 1 else "members"
+            yield f"{came} while {short_name(group.name)} had no {members}, so the group missed {it}."
         missing = _count_missing(state, group)
         if missing:
             yield f"{format_int(missing)} of {pluralize(group.issued, 'message')} did not reach any member."
