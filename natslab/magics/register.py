@@ -367,9 +367,9 @@ def _print_redacted(text: str, printer: Any, cycle: bool) -> None:
 
     A notebook stores each cell's value, and `lab.url` or `lab.login` would put a password there.
     """
-    from natslab._util.redaction import redact_registered
+    from natslab._util.redaction import redact_value
 
-    printer.text(redact_registered(repr(text)))
+    printer.text(repr(redact_value(text)))
 
 
 _loaded: Loaded | None = None

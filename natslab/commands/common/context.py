@@ -82,7 +82,7 @@ def _mask_program_secrets(line: str) -> str:
         masked[index] = masked[index].replace(password, MASK)
     for index, word in enumerate(words):
         flag = "--env=" if word.startswith("--env=") else ""
-        if flag or words[index - 1] == "--env":
+        if flag or words[index - 1] == "--env" or re.match(r"[A-Z_]+=", word):
             name, equals, _ = word.removeprefix(flag).partition("=")
             masked[index] = f"{flag}{name}={MASK}" if equals else flag + MASK
     return line if masked == words else " ".join(map(shell_words.shell_quote, masked))
