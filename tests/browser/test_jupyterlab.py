@@ -268,3 +268,13 @@ def test_static_image_fits_a_narrow_notebook(notebook: Callable[..., Any]) -> No
     output = nb.page.locator(".jp-RenderedSVG")
     expect(output.locator("img")).to_be_visible()
     assert output.evaluate("it => it.scrollWidth <= it.clientWidth")
+
+
+def test_dollar_signs_in_a_table_are_not_typeset_as_math(notebook: Callable[..., Any]) -> None:
+    subjects = "$JS.API.>, $KV.orders.>"
+    table = f"from natslab.commands.common.results import Rows\nRows('', ['Allowed'], [[{subjects!r}]], {{}})"
+    nb = notebook("dollars.ipynb", [table, "%%html\n<p>$x$</p>"])
+    nb.run(0)
+    nb.run(1)
+    expect(nb.cell(1).locator("mjx-container")).to_be_visible(timeout=30_000)  # MathJax has run
+    expect(nb.cell(0).locator("td")).to_have_text(subjects)

@@ -80,6 +80,11 @@ def _escape_html(text: str) -> str:
     return html.escape(text)
 
 
+def wrap_html(content: str) -> str:
+    """Return a result's HTML in an element that keeps Jupyter from typesetting "$JS.>, $KV.>" as math."""
+    return f'<div class="natslab-result mathjax_ignore tex2jax_ignore">{content}</div>'
+
+
 def format_html_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
     """Return the headings and rows as an escaped HTML table.
 
@@ -226,7 +231,7 @@ class Result:
                 for caption, columns, rows in tables
             ]
             notes = "".join(f"<p>{_escape_html(_format_note(n))}</p>" for n in self.notes)
-            bundle["text/html"] = f'<div class="natslab-result">{"".join(parts)}{notes}</div>'
+            bundle["text/html"] = wrap_html("".join(parts) + notes)
         return bundle
 
     def _caption(self) -> str:

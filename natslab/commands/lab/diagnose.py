@@ -20,7 +20,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.report import Report, ReportTable
-from natslab.commands.common.results import Rows, one_line
+from natslab.commands.common.results import Rows, one_line, wrap_html
 from natslab.commands.lab.attach import READ_ONLY_HELP, TARGET_FLAGS, connect_external
 from natslab.errors import CommandError
 from natslab.loop import run
@@ -82,7 +82,7 @@ class Diagnosis(Report):
         bundle = super()._repr_mimebundle_(include, exclude)
         if "text/html" in bundle:
             footer = "".join(f"<p>{html.escape(line)}</p>" for line in self._footer())
-            bundle["text/html"] += f'<div class="natslab-result">{footer}</div>'
+            bundle["text/html"] += wrap_html(footer)
         return bundle
 
     def _footer(self) -> list[str]:
