@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 
 from IPython.core.magic import needs_local_scope, no_var_expand
 
-from natslab.magics import interrupts
+from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.proofs import PROOF_LINE, ProofTransformer
@@ -100,7 +100,10 @@ def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, An
             _loaded.connect()
             if local_ns is not None and local_ns is not _loaded.ip.user_ns:
                 names = ChainMap(dict(local_ns), _loaded.ip.user_ns)  # a function's locals come first
-        return parse(f"{name} {line}", _cell_body(cell), names=names).run()
+        command = parse(f"{name} {line}", _cell_body(cell), names=names)
+        result = command.run()
+        display.defer_warnings(getattr(command, "warnings", []))  # a script displays its own
+        return result
     except Cancelled:
         raise
     except KeyboardInterrupt:  # before or after the command itself
@@ -226,6 +229,7 @@ class Loaded:
         threading.Thread(target=self._warm_up, name="natslab warm", daemon=True).start()
         with contextlib.suppress(OSError, NatslabError):  # the first `up` reports the error
             supervisor()  # start it now, so that the first server need not wait for it
+        ip.events.register("post_run_cell", display.print_warnings)
         ip.events.register("pre_run_cell", self._wait_for_imports)
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
@@ -334,6 +338,7 @@ class Loaded:
         if self._tick is not None:
             self._tick.stop()
         with contextlib.suppress(ValueError):  # not registered
+            ip.events.unregister("post_run_cell", display.print_warnings)
             ip.events.unregister("pre_run_cell", self._wait_for_imports)
         from natslab import frontend
         from natslab.session import DEFAULT_SESSION

@@ -36,6 +36,7 @@ class Shell:
             done = self.ip.run_cell(cell, store_history=False)
         self.shown = [out.data["text/plain"] for out in said.outputs]
         self.said = said.stdout
+        self.stderr = said.stderr
         done.raise_error()
         return done.result
 
@@ -275,3 +276,18 @@ def test_displayed_values_redact_passwords(made: Shell) -> None:
     lab = natslab.Lab.up()
     shown = made.ip.display_formatter.format([lab.url, lab.login])[0]["text/plain"]
     assert "app:****@127.0.0.1" in shown and lab.login["password"] not in shown
+
+
+@pytest.mark.parametrize(
+    ("cell", "count"),
+    [
+        ("job = %nats sub a --colors red", 1),
+        ("for _ in range(3):\n    %nats pub a x --colors red", 1),
+        ("%js stream ls --json --colors red", 1),
+        ("%nats sub a --colors red", 0),
+        ("%nats pub a x --colors red -q\npass", 0),
+    ],
+)
+def test_a_warning_that_no_result_shows_is_printed_once(shell: Shell, cell: str, count: int) -> None:
+    shell.run(cell)
+    assert shell.stderr.count("--colors") == count
