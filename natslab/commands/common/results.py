@@ -71,6 +71,7 @@ def format_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
 
 
 _NUMERIC_CELL = re.compile(r"-?(\d\S*( \S{1,6})?)?")  # a number with an optional unit, or empty
+_MATH = re.compile(r"\$[^<$]*+\$|\\(?:[$(\[]|begin|ref|eqref)")  # what MathJax would change in HTML
 _ALIGN_LEFT = ' style="text-align:left"'
 
 
@@ -82,7 +83,9 @@ def _escape_html(text: str) -> str:
 
 def wrap_html(content: str) -> str:
     """Return a result's HTML in an element that keeps Jupyter from typesetting "$JS.>, $KV.>" as math."""
-    return f'<div class="natslab-result mathjax_ignore tex2jax_ignore">{content}</div>'
+    # Only where needed, because `natslab test` compares this HTML with what users' lessons have stored.
+    classes = " mathjax_ignore tex2jax_ignore" if _MATH.search(content) else ""
+    return f'<div class="natslab-result{classes}">{content}</div>'
 
 
 def format_html_table(columns: Sequence[str], rows: Sequence[Sequence[str]]) -> str:
