@@ -11,7 +11,9 @@ from pathlib import Path
 from typing import Literal
 
 from natslab._util.files import MB
+from natslab._util.text import join_names
 from natslab.errors import CommandError
+from natslab.faults.includes import find_includes
 from natslab.servers.process.temp_folders import MARKER
 from natslab.servers.programs.launch import Launch
 
@@ -49,11 +51,16 @@ class _Argument:
     option: str
     path: str
     use: _Use
+    includes: tuple[str, ...] = ()  # the files that it refers to, which are copied with it
 
 
 def describe_files(launch: Launch) -> list[str]:
     """Return a sentence on what `isolate` does with each argument that may name the user's data."""
-    notes = (_NOTES[arg.use].format(arg.path) for arg in _classify(launch) if arg.use in _NOTES)
+    notes = (
+        _NOTES[arg.use].format(f"{arg.path} (with {join_names(arg.includes)})" if arg.includes else arg.path)
+        for arg in _classify(launch)
+        if arg.use in _NOTES
+    )
     return list(dict.fromkeys(map(launch.secrets.mask_names, notes)))
 
 
@@ -76,11 +83,13 @@ def isolate(launch: Launch, folder: Path) -> Launch:
         if ".." in Path(arg.path).parts:
             argv[arg.index] = arg.option + place
         try:
-            for parent in reversed(Path(place).parents[:-1]):
-                (folder / parent).mkdir(exist_ok=True)
+            _make_parents(folder, place)
             if arg.use == "copied":
                 _copy(source, folder / place)
                 _link_packages(launch.cwd / _PACKAGES, folder.parent / _PACKAGES)
+            for path in arg.includes:
+                _make_parents(folder, _choose_place(path))
+                _copy(launch.cwd / path, folder / _choose_place(path))
         except OSError as e:
             raise CommandError(
                 f"{e.filename or arg.path} cannot be copied for each run: {e.strerror or e}.",
@@ -91,6 +100,12 @@ def isolate(launch: Launch, folder: Path) -> Launch:
     return dataclasses.replace(launch, argv=argv, cwd=folder, env=env)
 
 
+def _make_parents(folder: Path, place: str) -> None:
+    """Create the folders that lead to `place`, but never `folder` itself, which may have been removed."""
+    for parent in reversed(Path(place).parents[:-1]):
+        (folder / parent).mkdir(exist_ok=True)
+
+
 def _choose_place(path: str) -> str:
     """Return where in a run's folder the copy of a relative path belongs."""
     return str(Path(*("_parent" if part == ".." else part for part in Path(path).parts)))
@@ -98,13 +113,14 @@ def _choose_place(path: str) -> str:
 
 def _classify(launch: Launch) -> Iterator[_Argument]:
     """Yield the arguments that name existing files or folders, with their use."""
-    expects_script = has_script = False
+    expects_script = has_script = is_wrapped = False
     for index, word in enumerate(launch.argv):
         option = match[0] if (match := _OPTION.match(word)) else ""
         path, previous = word.removeprefix(option), option[:-1] or launch.argv[max(0, index - 1)]
         source = launch.cwd / path
         is_file, is_folder = os.path.isfile(source), bool(path) and os.path.isdir(source)
         is_interpreter = bool(_INTERPRETER.fullmatch(source.name)) and not (option or has_script)
+        is_wrapped |= is_interpreter and index > 0  # or it is a mere word, as in `shop node orders.dat`
         is_switch = expects_script and bool(_SWITCHES.fullmatch(word))
         is_switch |= expects_script and (word in _PRELOAD_FLAGS or previous in _PRELOAD_FLAGS)
         is_module = previous == "-m" and not has_script
@@ -113,7 +129,7 @@ def _classify(launch: Launch) -> Iterator[_Argument]:
             use: _Use
             if (is_interpreter and is_file) or (previous in _PRELOAD_FLAGS and _is_code(source)):
                 use = "code"
-            elif expects_script and not is_switch:
+            elif expects_script and not is_switch and (not is_wrapped or _is_code(source)):
                 use, has_script = "code", source.suffix not in (".sh", ".go")  # more code may follow these
             elif not has_script and _is_code(source):
                 use, has_script = "code" if previous == "run" else "likely code", source.suffix != ".go"
@@ -123,7 +139,8 @@ def _classify(launch: Launch) -> Iterator[_Argument]:
                 use = "omitted"
             else:
                 use = "copied"
-            yield _Argument(index, option, path, use)
+            includes = find_includes(launch.cwd, path) if use == "copied" else ()
+            yield _Argument(index, option, path, use, tuple(includes))
         expects_script = is_interpreter or is_switch
 
 

@@ -146,3 +146,30 @@ def test_judge_starts_the_program_on_a_copy(project, folder, nats_lab):
     attempt.start_program(nats_lab, "worker")
     assert [path.read_text() for path in (*folder.glob("*/ledger"), Path("ledger"))] == ["mine+", "mine"]
     assert "ledger" in attempt.notes[0]
+
+
+@pytest.mark.parametrize("command", ["/opt/shop node ledger", "python -m worker --lang python ledger"])
+def test_data_after_the_name_of_an_interpreter_is_copied(project, folder, command):
+    assert workspace.isolate(launch(command), folder).argv[-1] == "ledger"
+    assert (folder / "ledger").read_text() == "mine"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "others"),
+    [
+        ("app.yaml", "include: base.toml\ndb: orders.db3\nx: ../shared.json", "base.toml data/ca.pem"),
+        ("app.yaml", "state: data/seen.json", ""),
+        ("app.json", '{"extends": "./data/seen.json"}', "data/seen.json"),
+        ("data/app.ini", "a=seen.json\nb=../app.yaml", "data/seen.json app.yaml"),
+        ("app.conf", "include data/*.pem", "data/ca.pem"),
+        ("ledger", "base.toml", ""),
+    ],
+)
+def test_configuration_is_copied_with_what_it_includes(project, folder, name, text, others):
+    Path("base.toml").write_text("ca = 'data/ca.pem'  # see app.yaml")
+    Path("data/ca.pem").touch()
+    Path(name).write_text(text)
+    original, expected = launch(f"python worker.py {name}"), {name, *others.split()}
+    workspace.isolate(original, folder)
+    assert {str(path.relative_to(folder)) for path in folder.rglob("*") if path.is_file()} == expected
+    assert all(file in str(workspace.describe_files(original)) for file in expected)
