@@ -10,6 +10,7 @@ import fcntl
 import hashlib
 import json
 import os
+import re
 import tempfile
 from collections.abc import Iterator, Mapping
 from pathlib import Path
@@ -70,10 +71,11 @@ def find_result(folder: Path, stem: str) -> set[str]:
 
 
 def _find_undigested(names: set[str], stem: str, page: bytes) -> set[str]:
-    """Return `names` if they are exactly a result of natslab 0.2, whose page has no digests."""
-    logs = {n for n in names if n.endswith(".log") and n.startswith(("output.", "server-", "program-"))}
-    is_result = logs and names - logs == {f"{stem}.tape", f"{stem}.html"} and b"<title>NATS: " in page
-    return names if is_result else set()
+    """Return those of `names` that are a result of natslab 0.2, whose page has no digests."""
+    pattern = r"output\.log" if stem == "run" else r"(server|program)-[\w-]+\.log"
+    logs = {name for name in names if re.fullmatch(pattern, name)}
+    is_result = logs and f"{stem}.tape" in names and b"<title>NATS: " in page
+    return {f"{stem}.tape", f"{stem}.html", *logs} if is_result else set()
 
 
 def _digest(content: bytes) -> str:

@@ -60,7 +60,9 @@ def test_result_without_digests_is_replaced(tmp_path):
     recording.save(tmp_path / "run.tape")
     recording.export(tmp_path / "run.html", ["sequence"])
     (tmp_path / "output.log").write_text("first-run")
+    (tmp_path / "output.old.log").write_text("my notes on second-run")
     save(tmp_path, "second-run")
+    assert (tmp_path / "output.old.log").exists()
     assert all(b"second-run" in content for content in contents(tmp_path).values())
 
 
