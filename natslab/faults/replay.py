@@ -9,7 +9,7 @@ from collections.abc import Sequence
 
 from natslab._util.escaping import shell_word
 from natslab._util.text import join_names, quoted
-from natslab._util.user_secrets import PLACEHOLDER, Secrets, find_in_arguments, is_plain_setting
+from natslab._util.user_secrets import PLACEHOLDER, SECRET_NAME, Secrets, find_in_arguments, is_plain_setting
 from natslab.errors import CommandError
 
 _MIN_RECOGNISED = 8  # characters; a shorter value may equal an unrelated variable's by chance
@@ -37,7 +37,7 @@ class Replay:
         with_password = dict(find_in_arguments(argv))
         words += ["--"] + [
             f"<${self._find_variable(f'ARG{n}', word, f'argument {n} of the program')}>"
-            if n in with_password or self._secrets.mask_names(word) != word
+            if n in with_password or self._secrets.is_password(word) or self._secrets.mask_names(word) != word
             else word
             for n, word in enumerate(argv)
         ]
@@ -51,6 +51,8 @@ class Replay:
         name, _, value = assignment.partition("=")
         if is_plain_setting(name, value):
             return assignment
+        if re.fullmatch(SECRET_NAME, name):
+            self._secrets.add(value)
         self._secrets.add_variable(name, value)
         variable = self._find_variable(name, value, f"the value that you gave as {name}")
         return name if variable == name else f"{name}=<${variable}>"

@@ -194,3 +194,40 @@ def test_traceback_in_pytest_shows_no_variable(tmp_path):
     (tmp_path / "test_mine.py").write_text(test)
     output = run_pytest(tmp_path, "--tb=long", "--showlocals", "--junitxml=junit.xml")
     assert "1 failed" in output and "Marker7391" not in output + (tmp_path / "junit.xml").read_text()
+
+
+@pytest.mark.parametrize("secret", ["lion", 'lion"\\7', "lion" + "7x" * 300, "lion7" + "€" * 200])
+def test_message_that_a_report_quotes_is_masked(secret):
+    tape = Tape()
+    tape.secrets.add(secret)
+    for body in (secret.encode(), json.dumps(secret).encode()):
+        text = body[:256].decode(errors="replace")
+        tape.append(Snap(what="fault", data={"payload": text, "headers": ["Key"]}))
+        tape.append(Snap(what="reply ignored", data={"payload": text, "size": len(body)}))
+        tape.append(Snap(what="frame", data={"text": f"PUB a 1\r\n{text}", "size": len(body) + 11}))
+    tape.append(Snap(what="services", data={"instances": [{"endpoints": [{"last_error": secret}]}]}))
+    assert tape.head == 7 and "lion" not in str(tape.between(0, 7))
+
+
+def test_parts_of_a_variable_and_the_escapes_of_go_and_javascript_are_masked():
+    secrets = Secrets()
+    secrets.add_variable("A", '{"type": "account", "private_key": "li\\non"}')
+    secrets.add_variable("B", "a&b!")
+    secrets.add_variable("C", "db://ann:tiger@host/shop")
+    assert secrets.mask("account li\non a\\u0026b! a%26b!") == "account **** <$B> <$B>"
+    assert secrets.mask("at db://ann:tiger@ho", is_cut=True) == "at <$C>"
+
+
+def test_token_of_plain_words_is_masked_in_subjects_and_arguments():
+    secrets = Secrets()
+    secrets.add_variable("API_TOKEN", "correct-horse")
+    secrets.add_variable("SUBJECT", "orders.created")
+    assert secrets.mask_names("orders.created.correct-horse") == "orders.created.<$API_TOKEN>"
+    assert "lion" not in Replay("x", ["--env", "DB_PASSWORD=lion"], ["w", "-p", "lion"]).command
+
+
+def test_each_of_many_passwords_is_masked():
+    rng, secrets = random.Random(3), Secrets()
+    passwords = ["".join(rng.choices(string.ascii_letters, k=rng.randint(1, 12))) for _ in range(1000)]
+    secrets.add(*passwords)
+    assert {secrets.mask(f"1 {password}") for password in passwords} == {"1 ****"}

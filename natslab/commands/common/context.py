@@ -54,7 +54,7 @@ _CONNECTION_FLAGS = (
 #: Flags that the shared clients of a lab cannot honour.
 _DEDICATED_FLAGS = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
 _ELECTION_TIMEOUT = 12.0  # seconds; measured 3 to 11
-_VALUE = r"""((?:'[^']*'|"(?:\\.|[^"\\])*"|[“‘][^”’]*[”’]|\\.|\S)+)"""
+_VALUE = r"""((?:'[^']*'|"(?:\\.|[^"\\])*"|[“‘][^”’]{0,999}[”’]|\\.|\S)+)"""
 _SECRET_FLAG = re.compile(rf"((?:(?<!\S)-{SECRET_NAME}|--(?:system-)?(?:seed|jwt))(?:=|\s+))" + _VALUE)
 _LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
 _URL_FLAG = re.compile(
