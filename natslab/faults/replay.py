@@ -28,6 +28,7 @@ class Replay:
     def __init__(self, prefix: str, options: Sequence[str], argv: Sequence[str]) -> None:
         in_notebook = prefix.startswith("%")
         self._values = _kernel_values if in_notebook else {}
+        self._prefix = "REPLAY_" if in_notebook else ""  # a later %env must not change what is replayed
         self._unset: dict[str, str] = {}  # variable -> what it must hold
         self._secrets = Secrets()
         words = [
@@ -68,7 +69,7 @@ class Replay:
         holders = [name for name in holders if name.isidentifier() and name not in ("_", "PWD", "OLDPWD")]
         if holders and len(value) >= _MIN_RECOGNISED:
             return min(holders)
-        stem = re.sub(r"\W", "_", preferred)
+        stem = self._prefix + re.sub(r"\W", "_", preferred)
         names = itertools.chain([stem], (f"{stem}_{n}" for n in itertools.count(2)))
         name = next(n for n in names if n not in os.environ and self._values.setdefault(n, value) == value)
         self._unset[name] = meaning

@@ -184,7 +184,7 @@ class _Run:
                 for copy in self._copies:
                     await copy.wait_ready(plan.timeout)
             except LabError as e:
-                hints = [e.hint, "Note that it is started in an empty folder.", *describe_files(plan.launch)]
+                hints = [e.hint, "Note that it is started in a new folder.", *describe_files(plan.launch)]
                 raise LabError(e.what, " ".join(hints)) from None
         await self._wait(self._describe_unready)
         await proxy.sync(1.0)

@@ -159,6 +159,8 @@ def test_kernel_remembers_the_secrets_of_each_replay_and_evaluates_nothing(monke
     monkeypatch.setattr(replay, "_kernel_values", {})
     argv = ["{=1/0}", "it's", "--token", "hush"]
     commands = {v: Replay("%x", ["--env", f"SHOP_KEY={v}"], argv).command for v in ("first", "second")}
+    monkeypatch.setenv("SHOP_KEY", "later")
+    assert parse_variables(("SHOP_KEY",)) == {"SHOP_KEY": "later"}
     for value, text in commands.items():
         words = [shell_words.interpolate(word, {}) for word in shell_words.split(text)]
         assert value not in text and "hush" not in text
