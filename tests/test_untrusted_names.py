@@ -190,7 +190,7 @@ def test_a_name_cannot_add_performance_data_to_a_check(foreign):
     def check(output_format):
         words = ["server", "check", "stream", "--stream", TYPED, "--msgs-warn", "12345678"]
         line = shlex.join([*words, "--format", output_format, "--namespace", "1 a-b", "-s", foreign.url()])
-        return repr(parse(line, python=False).run())
+        return parse(line, python=False).run().text()
 
     status, performance = check("nagios").split("|")
     assert status.startswith("WARNING A$(x)")

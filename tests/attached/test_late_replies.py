@@ -1,6 +1,7 @@
 """A server that replies late makes a report incomplete, but makes no reply larger."""
 
 import contextlib
+import os
 import random
 import signal
 
@@ -27,6 +28,7 @@ JSZ = {"accounts": True, "streams": True, "consumer": True, "config": True}
 def stopped(deployment, name):
     """Pause a server, and afterwards wait until both servers have handled what was queued."""
     deployment.processes[name].send_signal(signal.SIGSTOP)
+    os.waitpid(deployment.processes[name].pid, os.WUNTRACED)  # its threads can still reply until then
     try:
         yield
     finally:

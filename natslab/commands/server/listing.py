@@ -154,7 +154,7 @@ def _sort_key(value: Any) -> tuple[int, float, str]:
     "ping", example="%nats server ping", records="", why=POLL_EXPLANATION, wire=lambda _: explain_poll("VARZ")
 )
 @click.argument("expect", type=NUMBER, required=False)
-@switch("--graph", help="ignored: no graph is drawn")
+@switch("--graph", help="ignored: no graph is drawn, but --json has the round-trip times")
 @switch("--id", help="show the server IDs")
 async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> Rows:
     """Ping all servers. The returned object contains the round-trip times."""
@@ -170,8 +170,6 @@ async def ping(context: Context, expect: int | None, graph: bool, id: bool) -> R
     result = Rows("", columns, rows, entries)
     timed = [[*row, _format_rtt(record)] for row, record in zip(rows, records, strict=True)]
     result.at_length = [*columns, "RTT"], timed
-    if graph:
-        result.notes.append("no graph is drawn here; the round-trip times are in the result's .json().")
     if expect and len(records) < expect:
         result.notes.append(f"{expect} servers were expected, {len(records)} answered.")
     return result
