@@ -49,7 +49,7 @@ def _find_file(item: pytest.Item, name: Any) -> Path:
 
 @dataclass(frozen=True)
 class Evidence:
-    """What is saved of a failed test's lab: its recording, the views of its page, and logs by file name."""
+    """A failed test's artifacts: the lab's recording, the views of its page, and logs by file name."""
 
     recording: Recording
     views: list[str | tuple[str, ...]]

@@ -1,4 +1,4 @@
-"""What a container runs: the image's defaults, Docker's variables, Dockerfiles and `sh -c`."""
+"""A container's command: the image's defaults, Docker's variables, Dockerfiles and `sh -c`."""
 
 import random
 import subprocess

@@ -1,4 +1,4 @@
-"""What the user passes to a program, or imports as a password, appears in nothing that natslab writes."""
+"""A program's variables and imported passwords are masked in logs, tapes, reports and replay commands."""
 
 import json
 import random

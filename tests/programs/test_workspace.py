@@ -18,7 +18,7 @@ from tests.programs.samples import source
 FILES = (
     "worker.py worker.js trace.js run.sh a.go b.go state.py orders.db3 ledger app.yaml orders.db "
     "data/seen.json "
-    "worker/__main__.py node_modules/nats/index.js .git/HEAD env/pyvenv.cfg env/bin/python ../shared.json"
+    "worker/__main__.py node_modules/nats/index.js .git/HEAD env/pyvenv.cfg env/bin/python ../outer.json"
 )
 
 
@@ -77,7 +77,7 @@ def test_only_code_stays_in_the_project(project, folder, command, code, noted):
 @pytest.mark.parametrize(
     ("argument", "inner"),
     [
-        *((name, "") for name in ("orders.db3", "link", "data/seen.json", "../shared.json", "--db=ledger")),
+        *((name, "") for name in ("orders.db3", "link", "data/seen.json", "../outer.json", "--db=ledger")),
         ("data/", "link"),
         ("./data", "seen.json"),
         (".", "ledger"),
@@ -157,7 +157,7 @@ def test_data_after_the_name_of_an_interpreter_is_copied(project, folder, comman
 @pytest.mark.parametrize(
     ("name", "text", "others"),
     [
-        ("app.yaml", "include: base.toml\ndb: orders.db3\nx: ../shared.json", "base.toml data/ca.pem"),
+        ("app.yaml", "include: base.toml\ndb: orders.db3\nx: ../outer.json", "base.toml data/ca.pem"),
         ("app.yaml", "state: data/seen.json", ""),
         ("app.json", '{"extends": "./data/seen.json"}', "data/seen.json"),
         ("data/app.ini", "a=seen.json\nb=../app.yaml", "data/seen.json app.yaml"),

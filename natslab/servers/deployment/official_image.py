@@ -1,4 +1,4 @@
-"""What the variants of the official `nats` image run if a container has no command of its own."""
+"""The default commands of the variants of the official `nats` image."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the replies received so far prove about each server: how to address it, and how much it may send.
+"""Each server's address and maximum reply size, derived from the replies received so far.
 
 A server that has not replied may still exist, so nothing here draws a conclusion from a missing reply.
 """
