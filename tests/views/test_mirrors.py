@@ -115,6 +115,22 @@ def test_lag_is_drawn_as_a_labelled_gap() -> None:
     assert "3800" in texts(scene)
 
 
+def test_gap_of_an_empty_mirror_begins_at_the_first_message_of_its_origin() -> None:
+    story = Story()
+    story.snap("ORDERS", first=4011, last=5000)
+    story.snap("COPY", first=0, messages=0, mirror={"name": "ORDERS"})
+    marks = {m.key: m for m in walk(check(mirrors, story.state).marks)}
+    assert marks["link/ORDERS>COPY/gap"].x == pytest.approx(marks["origin/ORDERS/bar"].x, abs=2)
+
+
+def test_late_report_of_an_empty_stream_keeps_its_first_messages() -> None:
+    story = mirrored(last=0, copied=0)
+    story.store("ORDERS", 4010, count=4010)
+    story.snap("ORDERS", first=0, messages=0)
+    story.store("ORDERS", 5000, count=990)
+    assert behind(story.state, story.link("COPY")) == 5000
+
+
 def test_deletes_and_purges_upstream_stay_in_the_copy() -> None:
     story = mirrored()
     story.tell(Drop(stream="ORDERS", seq=3, why="deleted"))

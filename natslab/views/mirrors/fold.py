@@ -188,6 +188,7 @@ def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: st
     newer = stream.last - int(stats.get("last_seq") or 0)
     if newer > 0:
         stream.messages += newer  # stored after the server made its report
+        stream.first = stream.first or stream.last - newer + 1
     else:
         stream.last -= newer
     _update_links(state, stream, config, data, t)

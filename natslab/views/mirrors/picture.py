@@ -441,7 +441,7 @@ class _Block:
             )
             self.pen.label(f"{key}/last", max(x1, dims.grid + 40), y + 23, format_int(end), "t11 num end")
         if lag and origin.last > end:
-            x0, x1 = block.x(end + 1) + 2, block.x(origin.last + 1)
+            x0, x1 = block.x(max(end + 1, block.low)) + 2, block.x(origin.last + 1)
             title, details = (
                 f"{short_name(link.copy, 40)} has not yet copied {pluralize(lag, 'message')}.",
                 {"what": "lag"},
