@@ -76,6 +76,7 @@ def test_managed_clients_are_never_reported_as_external() -> None:
                 await client.close()
             over.set()
             await polling
+            w.clients.flush()
             assert w.all(Conn, source="monitor") == w.all(Sub, source="monitor") == []
             assert len(w.all(Conn, source="clients", state="open")) == 60
 
