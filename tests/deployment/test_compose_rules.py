@@ -167,6 +167,14 @@ def test_what_compose_would_drop_or_refuse_is_reported(write, read, options, nam
     assert named in warning and "HUNTER2" not in warning
 
 
+@pytest.mark.parametrize("login", ["ann:4711&x", "4711;x", "ann:4711|x&y"])
+def test_url_that_compose_cuts_inside_its_password_is_not_quoted(write, read, login):
+    command = f"--cluster nats://:1 --routes nats://{login}@a:1"
+    with pytest.raises(LabError) as error:
+        read(write("c.yaml", f"services: {{a: {{image: nats, command: '{command}'}}}}"))
+    assert "&" in str(error.value) and "4711" not in str(error.value)
+
+
 def test_parts_that_are_not_merged_are_reported(write, read):
     write("compose.override.yml", "services: {}")
     text = "services: {a: {image: nats}, edge: {extends: {file: b.yaml, service: b}}}\n---\nservices: {}"
@@ -206,7 +214,7 @@ def test_raw_env_file_with_an_invalid_name_is_reported(write, read):
 
 @pytest.mark.parametrize(
     ("encoding", "newline", "warnings"),
-    [("utf-8-sig", "\r\n", 0), ("utf-16", "\r\n", 0), ("utf-8", "\r", 1)],
+    [("utf-8-sig", "\r\n", 0), ("utf-16", "\r\n", 1), ("utf-8", "\r", 1)],
 )
 def test_env_file_is_read_as_editors_save_it(write, read, encoding, newline, warnings):
     Path(".env").write_text("WHO=ann\nWORD='thé'\n", encoding, newline=newline)

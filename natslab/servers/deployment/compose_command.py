@@ -18,12 +18,18 @@ _ESCAPED = {"n": "\n", "t": "\t"}
 
 
 def split_command(command: str, budget: Budget, warnings: list[str]) -> list[str]:
-    """Return the arguments in `command`, and add to `warnings`. Raises LabError for an unclosed quote."""
+    """Return the arguments in `command`, and add to `warnings`. Raises LabError if it is malformed."""
     words: list[list[str]] = [[]]
     for token in _TOKEN.finditer(command):
         budget.charge()
         kind = str(token.lastgroup)
         if kind == "operator":
+            # Later messages would quote the rest of the login as a host and a port.
+            if "://" in "".join(words[-1]) and re.match(r"[^\s@]*+@", command[token.end() :]):
+                raise LabError(
+                    "Compose cuts its command inside the login of a URL, at an unquoted ; & | < or >.",
+                    "Put the URL in quotation marks, or write the command as a list.",
+                )
             warnings.append("Compose ignores its command from the first unquoted ; & | < or > on.")
             if token[0] == ">" and "".join(words[-1]).isdecimal():
                 words.pop()  # the number of a file descriptor

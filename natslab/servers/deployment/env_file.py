@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import codecs
 import re
 from collections import ChainMap
 from collections.abc import Iterator
 from pathlib import Path
 
 from natslab._util.expansion import Budget
-from natslab._util.files import describe_lines
+from natslab._util.files import decode_text, describe_lines
 from natslab.servers.deployment.interpolation import Interpolation
-from natslab.servers.deployment.reading import about, read_text
+from natslab.servers.deployment.reading import about, read_content
 
 _SPACES = r"[ \t\v\f\r\x85\xa0]*+"
 _STATEMENT = re.compile(
@@ -46,7 +47,10 @@ class EnvFiles:
 
     def read(self, path: Path, *, raw: bool = False) -> None:
         """Add a file's variables; with `raw`, quotes and $ are plain text. Raises LabError."""
-        text = read_text(path)
+        content = read_content(path)
+        text = decode_text(content, errors="replace")
+        if content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):
+            self.warnings.append(f"Compose would refuse {path}. Save the file as UTF-8.")
         if "\n" not in text and "\r" in text.rstrip():
             text = text.replace("\r", "\n")
             self.warnings.append(f"Compose would read {path} as one line. End its lines with LF or CRLF.")
@@ -55,8 +59,8 @@ class EnvFiles:
             self._budget.charge(len(text), text.count("\n") + 1)
             for problem, line in self._add_raw(text) if raw else self._add(text):
                 lines.setdefault(problem, []).append(line)
-        for line, content in enumerate(text.split("\n"), 1):
-            if "\N{REPLACEMENT CHARACTER}" in content and not content.lstrip().startswith("#"):
+        for line, statement in enumerate(text.split("\n"), 1):
+            if "\N{REPLACEMENT CHARACTER}" in statement and not statement.lstrip().startswith("#"):
                 lines.setdefault(_UNREADABLE, []).append(line)
         self.warnings += [problem.format(f"{describe_lines(lines[problem])} of {path}") for problem in lines]
 

@@ -16,8 +16,13 @@ WOULD_NOT_START = "Outside the lab, nats-server would not start:"
 
 def read_text(path: Path) -> str:
     """Return the text of a file in any Unicode encoding. Raises LabError if it cannot be read."""
+    return decode_text(read_content(path), errors="replace")
+
+
+def read_content(path: Path) -> bytes:
+    """Return the bytes of a file. Raises LabError if it cannot be read."""
     try:
-        return decode_text(read_bytes(path, MAX_TEXT), errors="replace")
+        return read_bytes(path, MAX_TEXT)
     except (OSError, ValueError) as e:
         reason = e.strerror if isinstance(e, OSError) else e
         raise LabError(
