@@ -35,6 +35,9 @@ def list_commands():
         ("natslab program add a --timeout=1s", "--no-wait", ""),
         ("--user=ann", "errors ls", "stream ls"),
         ("--server=a", "context ls", "context add b"),
+        ("stream add A --server=a", "--validate", ""),
+        ("consumer add A b --user=ann", "--validate", ""),
+        ("server report cpu --context=prod", "--archive a.zip", ""),
         ("server ping --graph", "", "--no-graph"),
         ("natslab up --no-js", "", "--js"),
     ],
@@ -56,6 +59,12 @@ def test_terminal_warns_on_stderr_and_only_of_typed_flags(monkeypatch, capsys):
     assert run_words(["errors", "lookup", "10059", "--timeout=1s"]) == 0
     warned = capsys.readouterr()
     assert not plain.err and warned.out == plain.out and "--timeout" in warned.err
+
+
+def test_terminal_does_not_warn_of_the_environment_when_it_only_validates(monkeypatch, capsys):
+    monkeypatch.setenv("NATS_USER", "ann")
+    assert run_words(["stream", "add", "A", "--subjects=a", "--validate"]) == 0
+    assert not capsys.readouterr().err
 
 
 def test_a_grade_shows_the_warning(go):

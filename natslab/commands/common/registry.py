@@ -404,9 +404,11 @@ class Parsed:
 
     @property
     def is_offline(self) -> bool:
-        """Whether it is a nats command that neither connects, which takes a coroutine, nor saves a login."""
-        if self.verb is None or self.root is NATSLAB or inspect.iscoroutinefunction(self.verb.run):
+        """Whether it is a nats command that, as typed, neither connects nor saves a login."""
+        if self.verb is None or self.root is NATSLAB:
             return False
+        if inspect.iscoroutinefunction(self.verb.run):  # only a coroutine can connect
+            return bool(self.values.get("archive") or self.values.get("validate"))
         return self.path not in ("nats context add", "nats context copy")
 
 
