@@ -213,6 +213,37 @@ def test_edit_commands_refuse_certain_losses_and_warn_of_possible_ones(go: Bench
     go("consumer edit {S} work --filter {s}.b -f")
 
 
+@pytest.mark.parametrize(
+    "command", ["add {S}Y --mirror {S}", "edit {S}X --source {S}", "copy {S}X {S}Y --subjects y --source {S}"]
+)
+def test_stream_commands_warn_that_a_copy_empties_a_work_queue(go: Bench, command: str) -> None:
+    create_and_fill(go, [stream(retention="workqueue"), stream("{S}X", subjects=["x{s}"])])
+    (note,) = go(f"stream {command}").notes
+    assert mentions(note, go.stream, "workqueue")
+    wait_until(lambda: count_messages(go) == 0)
+    assert not go("stream edit {S}X --description changed").notes
+
+
+def test_origin_in_another_domain_is_checked_for_losses(tmp_path: Path) -> None:
+    def copy_from(domain):
+        source = {"name": "JOBS", "externalApiPrefix": f"$JS.{domain}.API"}
+        return resources(resource("Stream", name=domain, storage="file", maxAge="0s", sources=[source]))
+
+    (tmp_path / "hub.conf").write_text("jetstream {domain: hub}, leafnodes {port: 7422}")
+    (tmp_path / "shop.conf").write_text(
+        'jetstream {domain: shop}, leafnodes {remotes: [{url: "nats://hub:7422"}]}'
+    )
+    with Lab.start(files=sorted(tmp_path.glob("*.conf"))) as lab:
+        lab.run("stream add JOBS --subjects jobs --retention work --js-domain shop")
+        lab.run("pub jobs x -J --on shop")
+        with pytest.raises(CommandError, match="JOBS"):
+            lab.run("js apply", copy_from("shop"))
+        (note,) = lab.run("js apply", copy_from("unreachable")).notes
+        assert mentions(note, "JOBS")
+        lab.run("js apply --force", copy_from("shop"))
+        wait_until(lambda: lab.run("stream info JOBS --js-domain shop").state.messages == 0)
+
+
 def test_edit_is_not_refused_if_another_consumer_may_keep_the_messages(go: Bench) -> None:
     create_and_fill(go, [INTEREST, consumer()])
     go("consumer add {S} late --deliver new")

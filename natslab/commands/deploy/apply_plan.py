@@ -15,10 +15,11 @@ from natslab.commands.common.results import one_line, pluralize
 from natslab.commands.consumer.config_flags import unmatched_filters
 from natslab.commands.deploy import server_rules as rules
 from natslab.commands.deploy.nack_resources import Problems, Resource
-from natslab.commands.stream.config_flags import limit_warnings
+from natslab.commands.stream.config_flags import limit_warnings, origins_of
 from natslab.commands.stream.loss import (
     INTEREST_FIELDS,
     Loss,
+    fetch_origin_losses,
     predict_consumer_losses,
     predict_origin_losses,
     predict_stream_losses,
@@ -149,7 +150,7 @@ class _Planner:
                 ]
                 step.resource.warnings += [
                     f"the stream {one_line(origin['name'])} does not exist, so nothing is copied from it yet."
-                    for origin in rules.origins_of(step.config)
+                    for origin in origins_of(step.config)
                     if "external" not in origin and origin["name"] not in self.streams
                 ]
         return self._order(steps)
@@ -210,9 +211,17 @@ class _Planner:
         Raises CommandError if they are unknown, or would include future messages.
         """
         losses = []
-        for origin in rules.origins_of(step.config):
-            is_new = origin not in rules.origins_of(step.current)
-            if is_new and "external" not in origin and (config := self.current.get(origin["name"])):
+        for origin in origins_of(step.config):
+            if origin in origins_of(step.current):
+                continue
+            if "external" in origin:
+                if (remote := await fetch_origin_losses(self.api, origin)) is None:
+                    step.resource.warnings.append(
+                        f"the external stream {one_line(origin['name'])} could not be checked. If it is a "
+                        "work queue, copying removes its messages."
+                    )
+                losses += remote or []
+            elif config := self.current.get(origin["name"]):
                 losses += await predict_origin_losses(self.api, origin, config.get("retention", "limits"))
         if info := self.infos.get(step.resource.stream):
             if info["state"]["messages"] is None:

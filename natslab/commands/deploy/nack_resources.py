@@ -17,7 +17,7 @@ from natslab.commands.common.config_schema import explaining_read_errors
 from natslab.commands.common.names import check_name
 from natslab.commands.common.results import one_line
 from natslab.commands.deploy.nack_fields import API_VERSION, CONNECTION, CONTROL, KINDS, read_spec
-from natslab.commands.deploy.server_rules import origins_of
+from natslab.commands.stream.config_flags import origins_of
 from natslab.errors import CommandError, NatslabError
 
 _GROUP = API_VERSION.partition("/")[0]

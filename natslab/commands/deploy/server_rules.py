@@ -16,6 +16,7 @@ from natslab.clients.subject import check_subject
 from natslab.commands.common.results import one_line
 from natslab.commands.consumer.config_flags import IMMUTABLE_FIELDS, filter_subjects, with_server_defaults
 from natslab.commands.deploy.nack_fields import utc_time
+from natslab.commands.stream.config_flags import origins_of
 from natslab.errors import CommandError, NatslabError
 
 Config = Mapping[str, Any]
@@ -111,11 +112,6 @@ def _is_bad_transform(transform: Config) -> bool:
     """Return whether a transform's destination has a `*`, or only one of its two subjects ends in `>`."""
     source, target = transform.get("src", ">").split("."), transform.get("dest", "").split(".")
     return "dest" in transform and ("*" in target or (source[-1] == ">") != (target[-1] == ">"))
-
-
-def origins_of(config: Config) -> list[Config]:
-    """Return the sources and the mirror of a stream configuration."""
-    return [*config.get("sources", ()), *([config["mirror"]] if "mirror" in config else [])]
 
 
 def _copies_itself(name: str, streams: Mapping[str, Config]) -> bool:

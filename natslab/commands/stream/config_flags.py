@@ -421,3 +421,8 @@ CONFIG_FILE = flag(
     type=FILE,
     help="read the configuration from this YAML or JSON file, such as the output of info --json",
 )
+
+
+def origins_of(config: Mapping[str, Any]) -> list[Mapping[str, Any]]:
+    """Return the sources and the mirror of a stream configuration."""
+    return list(filter(None, [*(config.get("sources") or ()), config.get("mirror")]))

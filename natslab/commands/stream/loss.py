@@ -26,6 +26,7 @@ from natslab.clients.jsapi import Api
 from natslab.clients.server_features import is_older
 from natslab.commands.common.results import one_line, pluralize
 from natslab.commands.common.violations import tolerate_violations
+from natslab.commands.stream.config_flags import origins_of
 from natslab.errors import ClientError, CommandError, Timeout
 
 Config = Mapping[str, Any]
@@ -201,6 +202,27 @@ async def predict_origin_losses(api: Api, origin: Config, retention: str) -> lis
     return []
 
 
+async def fetch_origin_losses(api: Api, origin: Config) -> list[Loss] | None:
+    """Look up an origin, also an external one, and return what copying it deletes; None if that fails."""
+    prefix = (origin.get("external") or {}).get("api") or api.prefix
+    remote = Api(api.client, prefix, api.timeout, api.on_exchange)
+    try:
+        with tolerate_violations():
+            info = await remote.call(f"STREAM.INFO.{origin['name']}")
+            return await predict_origin_losses(remote, origin, info["config"]["retention"])
+    except (ClientError, Timeout):
+        return None
+
+
+async def warn_of_origin_losses(api: Api, config: Config, wanted: Config) -> None:
+    """Warn of what the new mirror or sources in `wanted` delete from streams of this account and domain."""
+    known = {origin["name"] for origin in origins_of(config)}
+    for origin in origins_of(wanted):
+        if origin["name"] not in known and not origin.get("external"):
+            for loss in await fetch_origin_losses(api, origin) or ():
+                notices.warn(f"this {'removes' if loss.is_certain else 'may remove'} {loss.text}.")
+
+
 async def _fetch_interest(api: Api, stream: str) -> tuple[dict[str, int], list[Config]]:
     """Return a stream's number of messages per subject, and the info of its consumers."""
     counts = await fetch_subject_counts(api, stream, ">")
@@ -248,7 +270,7 @@ def _filtered(subjects: Collection[str], consumer: Config) -> set[str]:
 
 async def _may_have_copied_ttls(api: Api, config: Config) -> bool:
     """Return whether a stream copies from one that allows TTLs, or of which that cannot be ruled out."""
-    for origin in filter(None, [config.get("mirror"), *(config.get("sources") or ())]):
+    for origin in origins_of(config):
         if origin.get("external"):
             return True
         try:

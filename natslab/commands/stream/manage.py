@@ -53,6 +53,7 @@ from natslab.commands.stream.loss import (
     fetch_subject_counts,
     predict_stream_losses,
     warn_of_losses,
+    warn_of_origin_losses,
 )
 from natslab.errors import CommandError, Timeout
 from natslab.servers.process.disk import write
@@ -187,6 +188,8 @@ async def add(
         before = await find_stream(api, name)
         if before is not None and (force or context.body is not None):
             return await update_stream(api, before, config, force)
+        if before is None:
+            await warn_of_origin_losses(api, {}, config)
         result = StreamInfo(await create_stream(api, config))  # fails if it exists with another configuration
         if before is not None:
             return Change(f"Stream {name}", result.facts, {}, FIELDS, STREAM_INFO)
@@ -234,6 +237,7 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
     if not force:
         check_losses(await predict_stream_losses(api, before, wanted), f"stream {name}")
+    await warn_of_origin_losses(api, before["config"], wanted)
     try:
         after = await api.call(f"STREAM.UPDATE.{name}", wanted)
     except JetStreamError as e:
@@ -500,6 +504,7 @@ async def edit(
                 changes={k: list(v) for k, v in diff.items()},
             )  # fmt: skip
             warn_of_losses(await predict_stream_losses(api, before, wanted), f"stream {wanted['name']}")
+            await warn_of_origin_losses(api, before["config"], wanted)
             planned.exits(int(bool(diff)))
             return planned
         return await update_stream(api, before, wanted, force)
@@ -697,6 +702,7 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
                 "Choose a different name. To change the existing stream instead, run: %js stream edit "
                 f"{quoted(destination)}",
             )
+        await warn_of_origin_losses(api, {}, wanted)
         result = StreamInfo(await create_stream(api, wanted))
     result.heading = f"Stream {destination} was created"
     return result
