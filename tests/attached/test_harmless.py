@@ -232,6 +232,8 @@ def test_data_too_large_for_a_page_is_reported_as_a_gap(deployment):
     assert sorted(counts) == [0, 1, 3, 3, 3, 3]
     assert overview.counts["streams"] == 1 and not overview.complete
     assert len([gap for gap in overview.gaps if "edge" in gap]) == 2
+    report = repr(go("natslab doctor --wait 0s"))
+    assert all(gap in report for gap in overview.gaps)
     assert "edge" in " ".join(go("server request jetstream --all").notes)
     assert deployment.attach(on="edge").look().counts["consumers"] == 400
     assert_no_link_closed(deployment)

@@ -67,7 +67,7 @@ class Diagnosis(Report):
         if overview:
             self.notes += [
                 *([summary] if checks and not self.findings else []),
-                *map(one_line, overview.gaps),
+                *(one_line(gap, 1000) for gap in overview.gaps),
             ]
             self.exits(
                 EXIT_PROBLEM if overview.troubles else EXIT_HEALTHY if overview.complete else EXIT_UNKNOWN

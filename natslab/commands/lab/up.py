@@ -396,5 +396,5 @@ def _attached_status(attached: Attached, lab: Lab | None) -> Rows:
     servers = [msgspec.structs.asdict(node) for node in overview.servers]
     fields = {"name": attached.name, "servers": servers, "cost": msgspec.structs.asdict(cost)}
     result = Rows(title, ["Name", "State"], rows, fields)
-    result.notes += map(one_line, overview.gaps)
+    result.notes += (one_line(gap, 1000) for gap in overview.gaps)
     return result
