@@ -17,12 +17,13 @@ import time
 from collections.abc import Callable, Coroutine
 from typing import Any, TypeVar
 
+from natslab._util import notices
 from natslab.errors import Cancelled, LabError
 
 T = TypeVar("T")
 
 #: The only context variables that a submitted coroutine takes over from its caller.
-INHERITED_VARIABLES: list[contextvars.ContextVar[Any]] = []
+INHERITED_VARIABLES: list[contextvars.ContextVar[Any]] = [notices.COLLECTED]
 
 
 class Loop:

@@ -6,21 +6,21 @@ import contextlib
 from collections.abc import Iterator
 from contextvars import ContextVar
 
-_collected: ContextVar[list[str] | None] = ContextVar("natslab.notices", default=None)
+COLLECTED: ContextVar[list[str] | None] = ContextVar("natslab.notices", default=None)
 
 
 @contextlib.contextmanager
 def collect_warnings(warnings: list[str]) -> Iterator[None]:
     """Append the warnings of this block, and of the tasks that it creates, to `warnings`."""
-    token = _collected.set(warnings)
+    token = COLLECTED.set(warnings)
     try:
         yield
     finally:
-        _collected.reset(token)
+        COLLECTED.reset(token)
 
 
 def warn(warning: str) -> None:
     """Add a sentence to the running command's warnings, once. Outside a command this does nothing."""
-    warnings = _collected.get()
+    warnings = COLLECTED.get()
     if warnings is not None and warning not in warnings:
         warnings.append(warning)

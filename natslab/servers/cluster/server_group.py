@@ -14,6 +14,7 @@ from typing import Any
 
 from nats.aio.client import Client
 
+from natslab._util import notices
 from natslab._util.listeners import Listeners
 from natslab._util.text import major_minor
 from natslab._util.user_secrets import Secrets, find_in_settings
@@ -227,10 +228,17 @@ class ServerGroup(abc.ABC):
         there is no reply.
         """
         connection = await self._get_connection("sys", server)
-        async with (
-            self.connections.reloading(server) if subject.endswith(".RELOAD") else contextlib.nullcontext()
-        ):
+        if not subject.endswith(".RELOAD"):
             return await self.connections.request(connection, subject, body, server)
+        async with self.connections.reloading(server):
+            reply = await self.connections.request(connection, subject, body, server)
+        voters = self.topology.meta_group_of(server)
+        if voters and server not in voters and "error" not in reply:
+            notices.warn(
+                f"{server} has no JetStream of its own, so after a reload its clients cannot use any. "
+                f"To restore that, run: %natslab restart {server}"
+            )
+        return reply
 
     def _notify(self, change: StateChange) -> None:
         """Pass a server's state change to each listener; exceptions go to the loop's exception handler."""
