@@ -214,13 +214,15 @@ async def fetch_origin_losses(api: Api, origin: Config) -> list[Loss] | None:
         return None
 
 
-async def warn_of_origin_losses(api: Api, config: Config, wanted: Config) -> None:
-    """Warn of what the new mirror or sources in `wanted` delete from streams of this account and domain."""
+async def describe_origin_losses(api: Api, config: Config, wanted: Config) -> list[str]:
+    """Return notes on what the new mirror or sources in `wanted` delete in this account and domain."""
     known = {origin["name"] for origin in origins_of(config)}
-    for origin in origins_of(wanted):
-        if origin["name"] not in known and not origin.get("external"):
-            for loss in await fetch_origin_losses(api, origin) or ():
-                notices.warn(f"this {'removes' if loss.is_certain else 'may remove'} {loss.text}.")
+    return [
+        f"this {'removes' if loss.is_certain else 'may remove'} {loss.text}."
+        for origin in origins_of(wanted)
+        if origin["name"] not in known and not origin.get("external")
+        for loss in await fetch_origin_losses(api, origin) or ()
+    ]
 
 
 async def _fetch_interest(api: Api, stream: str) -> tuple[dict[str, int], list[Config]]:

@@ -50,10 +50,10 @@ from natslab.commands.stream.config_flags import (
 )
 from natslab.commands.stream.loss import (
     check_losses,
+    describe_origin_losses,
     fetch_subject_counts,
     predict_stream_losses,
     warn_of_losses,
-    warn_of_origin_losses,
 )
 from natslab.errors import CommandError, Timeout
 from natslab.servers.process.disk import write
@@ -188,12 +188,12 @@ async def add(
         before = await find_stream(api, name)
         if before is not None and (force or context.body is not None):
             return await update_stream(api, before, config, force)
-        if before is None:
-            await warn_of_origin_losses(api, {}, config)
+        notes = [] if before else await describe_origin_losses(api, {}, config)
         result = StreamInfo(await create_stream(api, config))  # fails if it exists with another configuration
         if before is not None:
             return Change(f"Stream {name}", result.facts, {}, FIELDS, STREAM_INFO)
         result.heading = f"Stream {name} was created"
+        result.notes += notes
         await _add_creation_notes(api, result, bool(config.get("subjects")))
         return result
 
@@ -237,7 +237,7 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
         return Change(f"Stream {name}", before, {}, FIELDS, STREAM_INFO)
     if not force:
         check_losses(await predict_stream_losses(api, before, wanted), f"stream {name}")
-    await warn_of_origin_losses(api, before["config"], wanted)
+    notes = await describe_origin_losses(api, before["config"], wanted)
     try:
         after = await api.call(f"STREAM.UPDATE.{name}", wanted)
     except JetStreamError as e:
@@ -260,6 +260,7 @@ async def update_stream(api: Api, before: dict[str, Any], wanted: dict[str, Any]
         replicas = int(after["config"].get("num_replicas") or 1)
         after = await wait_for_replicas(api, f"STREAM.INFO.{name}", after, CREATE_WAIT, replicas)
     result = Change(f"Stream {name}", after, diff, FIELDS, STREAM_INFO)
+    result.notes += notes
     if any(field.startswith("max_") for field in diff):
         result.warn(*limit_warnings(after["config"]))
     return result
@@ -504,7 +505,7 @@ async def edit(
                 changes={k: list(v) for k, v in diff.items()},
             )  # fmt: skip
             warn_of_losses(await predict_stream_losses(api, before, wanted), f"stream {wanted['name']}")
-            await warn_of_origin_losses(api, before["config"], wanted)
+            planned.notes += await describe_origin_losses(api, before["config"], wanted)
             planned.exits(int(bool(diff)))
             return planned
         return await update_stream(api, before, wanted, force)
@@ -702,9 +703,10 @@ async def copy(context: Context, source: str, destination: str, dry_run: bool, *
                 "Choose a different name. To change the existing stream instead, run: %js stream edit "
                 f"{quoted(destination)}",
             )
-        await warn_of_origin_losses(api, {}, wanted)
+        notes = await describe_origin_losses(api, {}, wanted)
         result = StreamInfo(await create_stream(api, wanted))
     result.heading = f"Stream {destination} was created"
+    result.notes += notes
     return result
 
 
