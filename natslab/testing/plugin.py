@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 from collections.abc import Generator, Iterator
 from typing import TYPE_CHECKING, Any
 
@@ -22,6 +23,11 @@ if TYPE_CHECKING:
 _RUNNING: pytest.StashKey[tuple[Lab, pytest.TempPathFactory]] = pytest.StashKey()
 _STOPPED: pytest.StashKey[tuple[Evidence, pytest.TempPathFactory]] = pytest.StashKey()
 _PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
+
+# pytest would rewrite the asserts of this whole package, because it has a plugin. That compiles each module
+# again, and on Python 3.11 it can raise SystemError while two threads import. There is no public switch.
+for _finder in sys.meta_path:
+    getattr(_finder, "_must_rewrite", set()).discard("natslab")
 
 
 def pytest_collectstart(collector: Any) -> None:
