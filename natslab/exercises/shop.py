@@ -19,6 +19,7 @@ from natslab.clients.workload import Workload, ignore
 from natslab.errors import CommandError, ServerError
 from natslab.loop import run
 from natslab.servers.config.quoting import quote
+from natslab.servers.process.ports import free_port
 from natslab.servers.process.standalone import StandaloneServer
 from natslab.session import current_session
 
@@ -121,7 +122,7 @@ class Shop:
         watcher, viewer = READ_ONLY.split("# in your account")
         return f"""
             server_name: shop-1
-            listen: "127.0.0.1:-1"
+            listen: "127.0.0.1:{free_port()}"
             jetstream {{store_dir: {quote(str(folder))}
               max_mem: 64MB, max_file: 256MB}}
             system_account: SYS

@@ -12,6 +12,7 @@ from urllib.parse import parse_qs
 
 from natslab._util import redaction
 from natslab.errors import CommandError
+from natslab.servers.process.ports import free_port
 
 # path -> (media type, function that returns the body)
 Pages = Mapping[str, tuple[str, Callable[[], str]]]
@@ -28,7 +29,7 @@ class Endpoint(ThreadingTCPServer):
     def __init__(self, port: int, pages: Pages) -> None:
         """Listen on 127.0.0.1, create `token`, register it for redaction, and serve in a thread."""
         try:
-            super().__init__(("127.0.0.1", port), _Handler)
+            super().__init__(("127.0.0.1", port or free_port()), _Handler)
         except (OSError, OverflowError):
             raise CommandError(
                 f"The metrics endpoint cannot listen on port {port}.", "Choose another port, or omit --port."

@@ -20,6 +20,9 @@ from natslab.servers.config.topology import cluster
 from natslab.servers.process.supervisor import supervisor
 from tests.kit.clusters import tcp_ports
 from tests.kit.interest import until_interest
+from tests.kit.waiting import TIMEOUT
+
+pytestmark = pytest.mark.live
 
 WaitFor = Callable[..., float]
 
@@ -37,9 +40,7 @@ def started() -> Iterator[Fleet]:
 @pytest.fixture
 def three(started: Fleet, wait_for: WaitFor) -> Fleet:
     """A three-server cluster with all routes connected."""
-    wait_for(
-        lambda: all(routes(started, name) == set(started.servers) - {name} for name in started.servers), 10
-    )
+    wait_for(lambda: all(routes(started, name) == set(started.servers) - {name} for name in started.servers))
     return started
 
 
@@ -118,7 +119,7 @@ def test_cut_drops_routes_and_heal_restores_them(three: Fleet, wait_for: WaitFor
         assert not routes(three, "n1")
     finally:
         run(three.wiring.heal())
-    wait_for(lambda: routes(three, "n1") == {"n2", "n3"}, 10)
+    wait_for(lambda: routes(three, "n1") == {"n2", "n3"})
     wait_for(lambda: all(link.connected for link in three.links.values()))
     wait_for(lambda: through_links(three))
 
@@ -140,7 +141,7 @@ def test_ready_does_not_wait_for_the_route_of_a_cut_link(three: Fleet, wait_for,
     try:
         run(three.link(a, b).cut())
         wait_for(lambda: b not in routes(three, a))
-        run(asyncio.wait_for(three.wait_ready(), 30))
+        run(asyncio.wait_for(three.wait_ready(), TIMEOUT))
         assert b not in routes(three, a)
     finally:
         run(three.wiring.heal())
@@ -201,7 +202,7 @@ def test_each_server_is_monitored_over_its_own_connection(three: Fleet, wait_for
     finally:
         run(three.servers["n3"].thaw())
         run(three.wiring.heal())
-    wait_for(lambda: routes(three, "n3") == {"n1", "n2"}, 10)
+    wait_for(lambda: routes(three, "n3") == {"n1", "n2"})
 
 
 def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: WaitFor) -> None:
@@ -219,8 +220,7 @@ def test_the_system_connection_stays_with_its_server(three: Fleet, wait_for: Wai
 
 
 def test_client_fails_over_to_a_discovered_server(three: Fleet, wait_for: WaitFor) -> None:
-    """The proxy also finds the restarted server on its new port."""
-    inner = three.servers["n1"].inner["route"]
+    """The proxy also finds the restarted server."""
 
     async def follow() -> tuple[str, str]:
         client = await nats.connect(
@@ -248,8 +248,7 @@ def test_client_fails_over_to_a_discovered_server(three: Fleet, wait_for: WaitFo
     assert first == "n1" and second in ("n2", "n3")
     wait_for(lambda: not three.link("n1", "n2").connected)  # the proxy process reports it
     run(three.servers["n1"].start())
-    wait_for(lambda: routes(three, "n1") == {"n2", "n3"}, 10)
-    assert three.servers["n1"].inner["route"] != inner
+    wait_for(lambda: routes(three, "n1") == {"n2", "n3"})
     wait_for(lambda: through_links(three))
 
 
@@ -295,7 +294,7 @@ def test_leader_lookup_ignores_an_isolated_old_leader(three: Fleet, wait_for: Wa
             except LabError:
                 return False
 
-        wait_for(another, 25)
+        wait_for(another)
         said = run(three.query(old, "raftz", account="A"))["A"]
         group = run(three.query(old, "jsz", accounts=True, streams=True, raft=True))["account_details"][0]
         ours = next(one for one in group["stream_detail"] if one["name"] == "LED")["stream_raft_group"]

@@ -285,7 +285,7 @@ class Topology:
     ) -> dict[str, Config]:
         """Return each server's Config by name, with its files in `folder`/NAME and store in `store`/NAME.
 
-        `dial(type, a, b)` returns the port at which `a` reaches `b`; without `wires`, `b`'s own listener.
+        `dial(type, a, b)` returns the port at which `a` reaches `b`, and `dial(type, b, b)` that of `b`.
         Without `store`, the store is `folder`/NAME/store. `accounts` defaults to the three built-in ones.
         """
         dial = dial or _no_dial_port
@@ -295,7 +295,7 @@ class Topology:
         configs = {}
         for name in self.names:
             types = self.listener_types(name)
-            ports = {type: RANDOM_PORT if self.wires else dial(type, name, name) for type in types}
+            ports = {type: dial(type, name, name) for type in types}
             hubs = tuple(dial("leafnode", name, hub) for hub in self.hubs.get(name, ()))
             configs[name] = Config(
                 name=name,

@@ -103,7 +103,7 @@ class Server:
         self.id = ""  # new at every start
         self.pid = 0  # 0 when there is no process
         self.http: int | None = None  # the monitoring port, if one is open
-        self.inner: dict[LinkType, int] = {}  # its ports for other servers; new at every start
+        self.inner: dict[LinkType, int] = {}  # its ports for other servers
         self.folder = config.log.parent
         self.program = binary
         self._supervisor = supervisor

@@ -12,6 +12,7 @@ from collections.abc import Callable, Iterable
 
 from natslab._util.jetstream_protocol import strip_api_prefix
 from natslab._util.subjects import matches
+from natslab.servers.process.ports import free_port
 from natslab.servers.programs.conversation import Conversation
 from natslab.servers.programs.injector import Injector
 from natslab.servers.programs.messages import Fault, Identity, Notification, Status
@@ -83,7 +84,7 @@ class Endpoint:
     async def listen(self, server: str, port: int = 0) -> int:
         """Open the address for `server` on 127.0.0.1, and return its port. Raises OSError."""
         loop = asyncio.get_running_loop()
-        listener = await loop.create_server(lambda: Relay(self, server), "127.0.0.1", port)
+        listener = await loop.create_server(lambda: Relay(self, server), "127.0.0.1", port or free_port())
         self._listeners.append(listener)
         self.ports[server] = listener.sockets[0].getsockname()[1]
         return self.ports[server]

@@ -9,6 +9,8 @@ import asyncio
 import socket
 from collections.abc import Callable
 
+from natslab.servers.process.ports import free_port
+
 LOCALHOST = "127.0.0.1"
 
 
@@ -16,7 +18,7 @@ class PortReservation:
     """Holds a port `number`, so that no other program gets it even while nothing listens on it."""
 
     def __init__(self) -> None:
-        self._socket = _bind_socket(0)  # never listens
+        self._socket = _bind_socket(free_port())  # never listens
         self.number: int = self._socket.getsockname()[1]
 
     def release(self) -> None:
@@ -46,7 +48,7 @@ class PortListener:
 
 
 def _bind_socket(port: int) -> socket.socket:
-    """Return a TCP socket bound to `port` (0: any) on 127.0.0.1, with SO_REUSEPORT."""
+    """Return a TCP socket bound to `port` on 127.0.0.1, with SO_REUSEPORT."""
     # Name the protocol, or asyncio does not set TCP_NODELAY and each reply is 40 ms late (measured).
     sock = socket.socket(socket.AF_INET, socket.SOCK_STREAM, socket.IPPROTO_TCP)
     sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 from collections.abc import Callable
 
+from natslab.servers.process.ports import free_port
 from natslab.servers.proxy.port import LOCALHOST
 
 Observer = Callable[[bytes], None]
@@ -24,7 +25,7 @@ class Tap:
 
     async def open(self) -> int:
         """Start listening on 127.0.0.1, and return the port."""
-        self._listener = await asyncio.start_server(self._relay, LOCALHOST, 0)
+        self._listener = await asyncio.start_server(self._relay, LOCALHOST, free_port())
         return int(self._listener.sockets[0].getsockname()[1])
 
     def close(self) -> None:
