@@ -28,6 +28,7 @@ print(len(names))
 """
 
 
+@pytest.mark.live
 def test_every_released_module_is_importable_and_loaded_once():
     names = MODULES.read_text()
     result = subprocess.run([sys.executable, "-c", CHECK], input=names, text=True, capture_output=True)
@@ -47,6 +48,7 @@ def test_a_module_that_never_existed_is_not_found():
         import natslab.servers.clients.never  # noqa: F401
 
 
+@pytest.mark.live
 def test_labs_follows_the_default_session():
     labs = natslab.labs
     assert (labs.lab, labs.attached, labs.opened, labs.remote(), labs.chosen()) == (None,) * 5

@@ -2,20 +2,20 @@
 
 import json
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 
-import msgspec
 import pytest
 
-import natslab
 from tests.kit.streams import go
 from tests.kit.wording import mentions
+from tests.released.checks import (
+    RELEASED,
+    read_json,
+    restricted_to,
+    terminal,
+)
 
-SAMPLES = Path(__file__).parents[1] / "data" / "released" / "5f1054a"
-#: For each tape, its number of events and whether each view's table has rows.
-TAPES = json.loads((SAMPLES / "facts.json").read_text(encoding="utf-8"))
+SAMPLES = RELEASED / "5f1054a"
 
 
 @pytest.fixture(autouse=True)
@@ -23,41 +23,7 @@ def samples(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(SAMPLES, tmp_path / "samples"))
 
 
-def read_json(path):
-    return json.loads(Path(path).read_text(encoding="utf-8"))
-
-
-def terminal(*arguments):
-    done = subprocess.run([sys.executable, "-m", "natslab", *arguments], capture_output=True, text=True)
-    assert done.returncode == 0, done.stderr
-    return done.stdout
-
-
-def restricted_to(current, stored):
-    """`current` without the keys that `stored` lacks, at every depth: later releases may add fields."""
-    if isinstance(current, dict) and isinstance(stored, dict):
-        return {key: restricted_to(value, stored[key]) for key, value in current.items() if key in stored}
-    return current
-
-
-@pytest.mark.parametrize("name", TAPES)
-def test_tape_keeps_every_event_and_field(name):
-    recording = natslab.open(name)
-    stored = [json.loads(line) for line in Path(name).read_bytes().splitlines()[1:-1]]
-    loaded = json.loads(msgspec.json.encode(recording.events))
-    assert len(stored) == TAPES[name]["events"]
-    assert [restricted_to(new, old) for new, old in zip(loaded, stored, strict=True)] == stored
-    assert natslab.open(recording.save("saved-again")).events == recording.events
-
-
-@pytest.mark.parametrize("name", TAPES)
-def test_every_view_draws_the_tape(name):
-    recording = natslab.open(name)
-    for view, has_rows in TAPES[name]["views"].items():
-        assert "<svg" in recording.view(view).svg()
-        assert recording.view(view).table().rows or not has_rows, view
-
-
+@pytest.mark.live
 def test_course_folder_keeps_its_selection_and_the_learners_work():
     edited, added = Path("course/01-publish-subscribe.ipynb"), Path("course/30-parking-garage.ipynb")
     work = edited.read_bytes()
@@ -67,6 +33,7 @@ def test_course_folder_keeps_its_selection_and_the_learners_work():
     assert edited.read_bytes() == work
 
 
+@pytest.mark.live
 def test_progress_file_is_reported():
     Path("ann").mkdir()
     shutil.copy("course/natslab-progress.jsonl", "ann")
@@ -74,6 +41,7 @@ def test_progress_file_is_reported():
     assert mentions(terminal("progress", "ann"), "copies", "radio", question)
 
 
+@pytest.mark.live
 def test_selected_context_has_all_its_fields(monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(Path("config").resolve()))
     stored = {key: value for key, value in read_json("config/nats/context/shop.json").items() if value}

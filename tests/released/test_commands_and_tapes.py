@@ -1,0 +1,82 @@
+"""The commands, flags, tapes and view states of commits 5f1054a and 40e101f keep working."""
+
+import json
+
+import msgspec
+import pytest
+
+import natslab
+from tests.released.checks import (
+    RELEASED,
+    accepts,
+    attribute_paths,
+    read_json,
+    restricted_to,
+)
+
+COMMITS = ("5f1054a", "40e101f")
+#: For each tape, its number of events and whether each view's table has rows.
+TAPES = {
+    **{f"5f1054a/{name}": facts for name, facts in read_json(RELEASED / "5f1054a/facts.json").items()},
+    **{
+        f"40e101f/{name}": facts
+        for name, facts in read_json(RELEASED / "40e101f/facts.json")["tapes"].items()
+    },
+}
+#: "TAPE VIEW" -> the fields of view.state.
+STATES = {
+    f"{commit}/{key}": fields.split()
+    for commit in COMMITS
+    for key, fields in read_json(RELEASED / commit / "surface-python.json")["states"].items()
+}
+
+
+@pytest.mark.live
+def test_unknown_commands_and_flags_are_noticed():
+    assert not accepts("%nats pub", "--never-was")
+    assert not accepts("natslab run", "--never-was")
+    assert not accepts("%nats stream never-was")
+
+
+@pytest.mark.live
+@pytest.mark.parametrize("commit", COMMITS)
+def test_released_commands_and_flags_are_accepted(commit):
+    """In the list, X stands for a value, and the global flags are under `%nats rtt`."""
+    refused = [
+        f"{command} {flag}"
+        for command, flags in read_json(RELEASED / commit / "surface-commands.json").items()
+        if not accepts(command, *flags)  # then each alone, because some flags exclude each other
+        for flag in ["", *flags]
+        if not accepts(command, flag)
+    ]
+    assert refused == []
+
+
+@pytest.mark.parametrize("name", TAPES)
+def test_tape_keeps_every_event_and_field(name, tmp_path):
+    recording = natslab.open(RELEASED / name)
+    stored = [json.loads(line) for line in (RELEASED / name).read_bytes().splitlines()[1:-1]]
+    # An event's own encoding has its kind, but omits the fields that have their default.
+    fields = [msgspec.to_builtins(event) | msgspec.structs.asdict(event) for event in recording.events]
+    loaded = json.loads(msgspec.json.encode(fields))
+    assert len(stored) == TAPES[name]["events"]
+    assert [restricted_to(new, old) for new, old in zip(loaded, stored, strict=True)] == stored
+    assert natslab.open(recording.save(tmp_path / "saved-again")).events == recording.events
+
+
+@pytest.mark.parametrize("name", TAPES)
+def test_every_view_draws_the_tape(name):
+    recording = natslab.open(RELEASED / name)
+    for view, has_rows in TAPES[name]["views"].items():
+        assert "<svg" in recording.view(view).svg()
+        assert recording.view(view).table().rows or not has_rows, view
+    if "sequence" in TAPES[name]:
+        state = recording.view("sequence").state
+        assert [state.programs, len(state.faults)] == TAPES[name]["sequence"]
+
+
+@pytest.mark.parametrize("tape_and_view", STATES)
+def test_view_state_keeps_its_fields(tape_and_view):
+    tape, view = tape_and_view.split()
+    state = natslab.open(RELEASED / tape).view(view).state
+    assert set(STATES[tape_and_view]) - set(attribute_paths(type(state))) == set()
