@@ -9,12 +9,13 @@ PYTEST := $(BIN)/python -m pytest -p no:nbval
 WORKERS ?= 4
 BROWSERS ?= 2
 BROWSER_PART := $(shell find labextension/src labextension/style labextension/schema -type f)
+TIERS := lint quick live notebooks browser alone
 SERVER_TESTS := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=tests/notebooks
 
 # Kernels start three times as fast from compiled files.
 unexport PYTHONDONTWRITEBYTECODE
 
-.PHONY: help lab test check lint format unit oldest notebooks browser coverage soak binder bench docs site snapshots pictures build clean
+.PHONY: help lab test check lint format quick live alone unit oldest notebooks browser coverage soak binder bench docs site snapshots pictures build clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z]+:.*## / {printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -22,11 +23,12 @@ help:  ## list the targets
 lab: $(STAMP)  ## open the course in JupyterLab; PORT=8899 sets the port
 	$(BIN)/natslab lab $(if $(PORT),--port $(PORT))
 
-test: lint unit notebooks browser  ## run all checks: lint, unit, notebooks and browser
-	@$(BIN)/python -m tests.plugins.missing_programs
+test: $(STAMP)  ## run lint and each tier of tests, even if an earlier one fails
+	@failed=; for tier in $(TIERS); do $(MAKE) --no-print-directory $$tier || failed="$$failed $$tier"; done; \
+	$(BIN)/python -m tests.plugins.missing_programs; \
+	test -z "$$failed" || { echo "These targets failed:$$failed"; exit 1; }
 
-check: lint  ## run lint and a few tests of every layer, in under three minutes
-	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' @tests/check.txt
+check: lint quick  ## run lint and the tests that start no process
 
 $(STAMP): pyproject.toml hatch_build.py labextension/package-lock.json $(BROWSER_PART)
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
@@ -49,7 +51,16 @@ lint: $(STAMP)  ## run ruff and mypy
 	$(BIN)/ruff format --check .
 	$(BIN)/mypy
 
-unit: $(STAMP)  ## run the tests that use real servers; T=tests/test_docs.py selects a file
+quick: $(STAMP)  ## run the tests that start no process
+	$(PYTEST) -q -n logical --maxprocesses $(WORKERS) --dist loadfile -m 'not live' $(SERVER_TESTS)
+
+live: $(STAMP)  ## run the tests that use real servers or other processes
+	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'live and not alone and not soak' $(SERVER_TESTS)
+
+alone: $(STAMP)  ## run the tests of scale and pacing, one at a time
+	$(PYTEST) -q -m 'alone and not soak' $$(grep -rl --include='test_*.py' 'mark\.alone' tests)
+
+unit: $(STAMP)  ## run quick, live and alone together; T=tests/test_docs.py selects a file
 	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
 # JupyterLab needs newer versions of some packages than natslab does; $(COLAB) has the old ones.

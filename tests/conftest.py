@@ -26,10 +26,12 @@ lazy_imports.skip_iri_validation()  # before any test imports nbformat
 
 pytest_plugins = [
     "tests.plugins.coverage_contexts",
+    "tests.plugins.failed_labs",
     "tests.plugins.leaks",
     "tests.plugins.missing_programs",
     "tests.plugins.picture_snapshots",
     "tests.plugins.short_gc_pauses",
+    "tests.plugins.tiers",
 ]
 
 # By default Hypothesis fails a test when one example takes 200 ms, as any may on a busy machine.

@@ -129,6 +129,7 @@ def test_list_of_lessons_and_glossary_are_up_to_date() -> None:
         assert text_of(page) == text, "run `make docs`"
 
 
+@pytest.mark.live
 @pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])
 def test_python_examples_run(number: int, output: str, tmp_path: Path) -> None:
     script = tmp_path / "example.py"
@@ -142,6 +143,7 @@ def test_environment_variables_are_documented() -> None:
     assert [name for name in nats_command.ENVIRONMENT.values() if f"`{name}`" not in listed] == []
 
 
+@pytest.mark.live
 def test_contributing_example_adds_a_command() -> None:
     (verb,) = blocks(ROOT / "CONTRIBUTING.md", "python")
     asked = "from natslab.commands import parse; print(parse('natslab hello --help').run())"
@@ -151,6 +153,7 @@ def test_contributing_example_adds_a_command() -> None:
     assert "%natslab hello n1" in done.stdout, done.stderr
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("page", ["README.md", "docs/notebook.md"])
 def test_documented_cells_run_in_order(page: str, tmp_path: Path) -> None:
     manual.run([text for text in blocks(ROOT / page) if "%" in text], tmp_path)
@@ -162,6 +165,7 @@ def test_every_view_has_a_documented_image() -> None:
     assert [path.name for path in drawn if not path.is_file()] == [], "`make pictures` draws them"
 
 
+@pytest.mark.live
 def test_documented_images_match_their_commands(tmp_path: Path) -> None:
     quick = [(path, cells) for path, cells in manual.pictures() if "sleep(14)" not in "".join(cells)]
     for path, svg in manual.stills(quick, tmp_path).items():

@@ -8,8 +8,6 @@ from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
-import pytest
-
 ROOT = Path(__file__).parents[1] / "natslab"
 ORDER = [
     "_util errors",
@@ -72,6 +70,8 @@ def _imports(node: ast.AST, types: bool) -> Iterator[str]:
             for alias in child.names:
                 whole = f"{child.module}.{alias.name}"
                 yield whole if whole in FILES else child.module or ""
+        elif isinstance(child, ast.expr):  # most nodes, and none contains a statement
+            continue
         elif types or not (isinstance(child, ast.If) and ast.unparse(child.test) == "TYPE_CHECKING"):
             yield from _imports(child, types)
 
@@ -85,8 +85,11 @@ def find_cycle(graph: Mapping[str, set[str]]) -> list[str]:
     return []
 
 
-@pytest.mark.parametrize("path", FILES.values(), ids=lambda p: str(p.relative_to(ROOT)))
-def test_module_imports_only_lower_layers(path: Path) -> None:
+def test_modules_import_only_lower_layers() -> None:
+    assert [problem for path in FILES.values() for problem in forbidden_imports(path)] == []
+
+
+def forbidden_imports(path: Path) -> Iterator[str]:
     relative = path.relative_to(ROOT).with_suffix("")
     own = relative.parts[0]
     if own in TOP:
@@ -96,8 +99,8 @@ def test_module_imports_only_lower_layers(path: Path) -> None:
         other = module.split(".")[1] if "." in module else "__init__"
         if other == "__init__" or LAYER.get(other) == LAYER[own]:
             continue
-        assert other not in TOP and LAYER[other] < LAYER[own], f"{relative} imports {module}"
-        assert other not in FORBIDDEN.get(own, set()), f"{relative} imports {module}"
+        if other in TOP or LAYER[other] > LAYER[own] or other in FORBIDDEN.get(own, set()):
+            yield f"{relative} imports {module}"
 
 
 def test_no_import_cycle_between_modules() -> None:

@@ -9,15 +9,17 @@ from xml.etree import ElementTree
 
 import pytest
 
+from natslab import lab
+
 ROOT = Path(__file__).parents[1]
 IMPORTS = "import os, signal, subprocess, sys, threading, time, pytest, natslab\n"
 SLEEPER = "subprocess.Popen([sys.executable, '-c', 'import time; time.sleep(60)'])"
 
 
-def run_pytest(folder, files, **environment):
+def run_pytest(folder, files, plugins=("leaks", "missing_programs"), **environment):
     """Run files given as {name: source}; return each file's problems, "" if it passed, or "skipped"."""
     (folder / "conftest.py").write_text(
-        "pytest_plugins = ['tests.plugins.leaks', 'tests.plugins.missing_programs']\n"
+        f"pytest_plugins = {['tests.plugins.' + name for name in plugins]}\n"
         "def pytest_sessionstart():\n    import tests.plugins.leaks as leaks\n    leaks.GRACE = 0.3\n"
     )
     for name, source in files.items():
@@ -33,6 +35,7 @@ def run_pytest(folder, files, **environment):
     return problems
 
 
+@pytest.mark.live
 def test_leaks_fail_only_the_file_that_caused_them(tmp_path, alive):
     problems = run_pytest(
         tmp_path,
@@ -60,6 +63,34 @@ def test_leaks_fail_only_the_file_that_caused_them(tmp_path, alive):
     assert not alive(int((tmp_path / "pid").read_text()))
 
 
+LAB_FIXTURE = "@pytest.fixture\ndef lab():\n    with natslab.Lab.start() as lab: yield lab\n"
+
+
+@pytest.mark.live
+def test_only_live_tests_may_start_a_process(tmp_path):
+    files = {
+        "a_fixture": f"{LAB_FIXTURE}def test(lab): pass",
+        "b_marked": "@pytest.mark.live\ndef test(): subprocess.run(['true'])",
+        "c_server": "def test(): natslab.Lab.start().down()",
+        "d_caught": "def test():\n    try: os.system('touch ran')\n    except Exception: pass",
+        "e_setup": "@pytest.fixture\ndef child(): subprocess.run(['true'])\ndef test(child): pass",
+        "f_plain": "def test(): pass",
+    }
+    problems = run_pytest(tmp_path, files, ["tiers"])
+    assert {name for name, problem in problems.items() if problem} == {"c_server", "d_caught", "e_setup"}
+    assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.live
+def test_failed_test_keeps_the_tape_and_logs_of_its_lab(tmp_path):
+    source = f"{LAB_FIXTURE}def test_bad(lab): lab.run('pub clue x'); 1 / 0\ndef test_good(lab): pass"
+    problems = run_pytest(tmp_path, {"a": source}, ["failed_labs"], PYTEST_ADDOPTS="--natslab-artifacts kept")
+    (folder,) = (tmp_path / "kept").iterdir()
+    assert str(folder) in problems["a"] and (folder / "server-n1.log").read_text()
+    assert "clue" in (folder / "lab.tape").read_text()
+
+
+@pytest.mark.live
 @pytest.mark.parametrize("ci", ["", "true"])
 def test_missing_program_skips_locally_and_fails_in_ci(ci, tmp_path):
     files = {
@@ -73,6 +104,7 @@ def test_missing_program_skips_locally_and_fails_in_ci(ci, tmp_path):
         assert fact in problems[name] if ci else problems[name] == "skipped"
 
 
+@pytest.mark.live
 def test_missing_programs_are_listed_with_their_installation(tmp_path):
     (tmp_path / "zsh").touch(0o755)
     environment = {**os.environ, "PATH": str(tmp_path), "NATSLAB_CHROMIUM": ""}
@@ -85,7 +117,8 @@ def test_missing_programs_are_listed_with_their_installation(tmp_path):
 
 
 def test_at_most_ten_tests_are_retried_and_each_has_a_reason():
-    trees = (ast.parse(path.read_bytes()) for path in (ROOT / "tests").rglob("*.py"))
+    sources = (path.read_bytes() for path in (ROOT / "tests").rglob("*.py"))
+    trees = (ast.parse(source) for source in sources if b"flaky" in source)
     nodes = [node for tree in trees for node in ast.walk(tree)]
     marks = {node for node in nodes if isinstance(node, ast.Attribute) and node.attr == "flaky"}
     # On a class or in `pytestmark`, one mark would retry many tests.
@@ -98,6 +131,10 @@ def test_at_most_ten_tests_are_retried_and_each_has_a_reason():
     }
     assert len(marks) <= 10
     assert marks <= explained
+
+
+def test_pytest_does_not_rewrite_natslabs_modules():
+    assert "@pytest_ar" in globals() and "@pytest_ar" not in vars(lab)
 
 
 def test_no_test_file_reaches_800_lines():

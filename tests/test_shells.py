@@ -79,6 +79,7 @@ def test_old_bash_script_gets_no_names_that_need_quoting(environment):
     assert subprocess.check_output(["natslab"], env={**environment, **request}).strip() == b""
 
 
+@pytest.mark.live
 def test_a_quoted_word_means_the_same_in_every_shell(shell, tmp_path):
     chance = random.Random(7)
     words = ["=ls", "%self", "a\\'$(id)'", "\\", ""]

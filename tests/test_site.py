@@ -60,6 +60,7 @@ def root(built: Path, tmp_path: Path) -> Path:
     return shutil.copytree(built, tmp_path / "repository")
 
 
+@pytest.mark.live
 def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path) -> None:
     article = read_page(built, "notebooks/80-news.html").article
     script = (built / "build/site/notebooks" / article.script["src"]).read_text()
@@ -73,6 +74,7 @@ def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path)
     assert "sub news" in article.text
 
 
+@pytest.mark.live
 def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path) -> None:
     hrefs = {link["href"] for link in read_page(built, "docs/guide.html").select("article p a")}
     assert hrefs == {"../notebooks/80-news.html#your-turn-only-sport", "../index.html"}
@@ -81,6 +83,7 @@ def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path)
     assert [name for name in names if f'id="natslab.{name}"' not in reference] == []
 
 
+@pytest.mark.live
 @pytest.mark.parametrize(
     "link",
     [
@@ -117,12 +120,14 @@ def test_link_check(tmp_path: Path, markup: str, problems: int) -> None:
     assert len(list(links.find_problems(tmp_path))) == problems + 1
 
 
+@pytest.mark.live
 def test_page_missing_from_the_readme_is_refused(root: Path, tmp_path: Path) -> None:
     (root / "docs/unlisted.md").write_text("# Unlisted\n")
     with pytest.raises(CommandError, match=r"docs/unlisted\.md"):
         sources.write_project(root, tmp_path / "project", recordings.RecordingCache(tmp_path))
 
 
+@pytest.mark.live
 def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder, lesson = root / "build/site-cache", root / "notebooks/80-news.ipynb"
     strict, reusing = recordings.RecordingCache(folder), recordings.RecordingCache(folder, reuse=True)

@@ -19,6 +19,8 @@ import pytest
 from natslab.commands import parse
 from natslab.lab import Lab, current
 
+pytestmark = pytest.mark.live
+
 Nats = Callable[..., "subprocess.CompletedProcess[bytes]"]
 Live = Callable[..., "subprocess.Popen[bytes]"]
 

@@ -17,6 +17,8 @@ from natslab.errors import NatslabError
 from natslab.loop import run
 from tests.kit.foreign import Foreign, go
 
+pytestmark = pytest.mark.live
+
 CONTROLS = "\x1b]0;x\x07\x9b2J\u202e\x08"  # allowed even in subjects and stream names
 NAME = f"odd{CONTROLS}"
 TEXT = f"odd{CONTROLS}\rFORGED\nFORGED\u2028|'\"="

@@ -9,8 +9,6 @@ import functools
 import re
 from pathlib import Path
 
-import pytest
-
 from natslab.errors import CommandError
 from tests.kit.wording import mentions, stable
 
@@ -76,10 +74,13 @@ def repeated_prose(source):
     )
 
 
-@pytest.mark.parametrize("path", FILES, ids=lambda path: str(path.relative_to(TESTS)))
-def test_file_does_not_repeat_messages(path):
-    repeated = repeated_prose(path.read_text(encoding="utf-8"))
-    assert not repeated, "\n".join(f"{path}:{line}: {text[:100]!r}" for line, text in repeated)
+def test_no_file_repeats_messages():
+    repeated = [
+        f"{path}:{line}: {text[:100]!r}"
+        for path in FILES
+        for line, text in repeated_prose(path.read_text(encoding="utf-8"))
+    ]
+    assert not repeated, "\n".join(repeated)
 
 
 def test_copied_phrases_and_asserted_sentences_are_found():

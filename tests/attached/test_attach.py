@@ -16,6 +16,8 @@ from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 
 def test_attach_uses_only_the_expected_subjects(tmp_path):
     with Foreign(tmp_path, conf="trace: true\ntrace_verbose: true") as shop:
@@ -197,4 +199,4 @@ def test_second_poll_runs_early_and_automatically(shop, monkeypatch):
     monkeypatch.setattr("natslab.sources.survey.source.SECOND_POLL_DELAY", 0.2)
     run(troubles.no_limits(shop))
     there = shop.attach(every=3600)
-    until(lambda: any(entry.before for entry in there.survey.latest.streams.values()), 10)
+    until(lambda: any(entry.before for entry in there.survey.latest.streams.values()))

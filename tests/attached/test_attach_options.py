@@ -15,6 +15,8 @@ from tests.kit.ports import closed_port
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def own_contexts(tmp_path, monkeypatch):

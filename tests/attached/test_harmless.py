@@ -21,6 +21,8 @@ from natslab.views._contract import list_views as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import refused
 
+pytestmark = pytest.mark.live
+
 SMALL_PAYLOAD = "max_payload: 64KB\n"
 
 #: Each read-only command that queries a server, with arguments that maximise its reply.

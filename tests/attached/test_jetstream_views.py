@@ -16,6 +16,8 @@ from tests.kit.foreign import PASSWORD, Foreign, until
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
+pytestmark = pytest.mark.live
+
 
 def rows(there, name, *of):
     """Check the view against the rules for all views, and return its table rows by name."""

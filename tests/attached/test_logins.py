@@ -25,6 +25,8 @@ from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def own_folder(tmp_path, monkeypatch):

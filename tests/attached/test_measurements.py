@@ -1,8 +1,12 @@
 """The servers and latency views of an attached NATS."""
 
+import pytest
+
 from natslab.views import latency, servers
 from tests.kit.foreign import go
 from tests.views.pictures import check
+
+pytestmark = pytest.mark.live
 
 
 def test_benchmark_appears_in_the_latency_and_servers_views(shop):

@@ -10,6 +10,8 @@ from natslab.sources.diagnosis.reports import WINDOW, Entry
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def sooner(monkeypatch):

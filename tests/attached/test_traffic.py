@@ -18,6 +18,8 @@ from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
+pytestmark = pytest.mark.live
+
 VIEWS = ("topology", "events", "routing", "queue", "requests", "journey", "slow", "services")
 SAMPLED = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "Authorization": "Bearer hush"}
 

@@ -19,6 +19,8 @@ from tests.kit.foreign import PASSWORD, go, until
 from tests.kit.wording import mentions
 from tests.magics.panels import Comm, a_hub, opened
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture
 def hub():

@@ -10,6 +10,8 @@ import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 
+pytestmark = pytest.mark.live
+
 
 def run_with_transport_check(command, folder, temporary, transport):
     cell = (

@@ -5,9 +5,12 @@ from __future__ import annotations
 from pathlib import Path
 
 import nbformat
+import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 
 from tests.authoring.conftest import Typed
+
+pytestmark = pytest.mark.live
 
 
 def test_store_and_test_obey_the_same_markers(typed: Typed) -> None:

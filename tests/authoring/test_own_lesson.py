@@ -13,6 +13,8 @@ from tests.authoring.conftest import Typed
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
 
+pytestmark = pytest.mark.live
+
 PAGE = ROOT / "docs" / "your-own-lesson.md"
 
 

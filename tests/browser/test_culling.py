@@ -85,11 +85,11 @@ def test_updates_pause_for_a_sleeping_browser_and_end_with_a_killed_one(browser,
             expect_updates()
             processes = [main, *main.children(recursive=True)]
             apply(psutil.Process.suspend, processes)
-            until(lambda: seconds_idle(jupyter) > 3, 30)
+            until(lambda: seconds_idle(jupyter) > 3)
             apply(psutil.Process.resume, processes)
             resumed = datetime.now(UTC).timestamp()
             # Longer than one probe's timeout, so the page must be answering.
-            until(lambda: float(card.text_content()) > resumed + 5, 30)
+            until(lambda: float(card.text_content()) > resumed + 5)
             expect_updates()
             assert notebook.faults == []
         finally:

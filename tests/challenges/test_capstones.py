@@ -43,6 +43,7 @@ def test_three_wrong_solutions_break_guarantees_of_the_brief(challenge, tmp_path
         solution.write(tmp_path)  # its edits still apply
 
 
+@pytest.mark.live
 @each_challenge
 def test_starter_runs_and_fails_the_first_stage(challenge, tmp_path, monkeypatch):
     starter, _ = challenge.copy_starter(tmp_path)
@@ -51,6 +52,13 @@ def test_starter_runs_and_fails_the_first_stage(challenge, tmp_path, monkeypatch
     assert result.status == "failed", result.reason
     assert f"**{result.reason.partition(':')[0]}**" in (tmp_path / "README.md").read_text(encoding="utf-8")
     assert "Traceback" not in result.finding.output
+
+
+@pytest.mark.live
+def test_shop_takes_back_stock_and_money_when_the_reference_compensates(tmp_path):
+    (shop,) = (challenge for challenge in CHALLENGES if challenge.folder.name == "ecommerce")
+    (result,) = Solution(shop, "reference").grade(tmp_path, stage="compensation", seed=1).results
+    assert result.status == "passed", result.reason
 
 
 @pytest.mark.soak

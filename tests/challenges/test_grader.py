@@ -21,6 +21,8 @@ from natslab.faults.scenario import Scenario
 from natslab.learning import progress, roster
 from tests.kit.capstones import Solution
 
+pytestmark = pytest.mark.live
+
 WORKER = "python worker.py"
 
 

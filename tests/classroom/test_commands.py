@@ -25,6 +25,7 @@ def test_overlong_name_is_refused():
     assert mentions(error, MAX_NAME_LENGTH)
 
 
+@pytest.mark.live
 def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):
     port, code = teacher.ticket.port, teacher.ticket.code
     for command in (f"open --port {port + 1}", f"join 127.0.0.1:{port} {code} A", "leave"):
@@ -34,6 +35,7 @@ def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):
         assert attendance.current_member() is teacher and not teacher.over
 
 
+@pytest.mark.live
 def test_saved_votes_replace_a_file_only_with_force(teacher, join, vote, tmp_path):
     vote(join("Zoë"), "5")
     until(lambda: any(person.votes for person in teacher.roster.people().values()))

@@ -16,6 +16,8 @@ from natslab.tape.event import Mark
 from tests.clinic.reference import diagnose
 from tests.kit.foreign import go, until
 
+pytestmark = pytest.mark.live
+
 SEEDS = {disease_of(seed).__name__: seed for seed in range(1, len(DISEASES) + 1)}
 
 
@@ -48,7 +50,7 @@ def test_patient_can_be_diagnosed_and_cured(seed):
     ill = symptoms()
     assert ill
     try:
-        until(lambda: diagnose(lab) == {name}, 10)
+        until(lambda: diagnose(lab) == {name})
     except AssertionError:
         pytest.fail(f"{ill} is diagnosed as {diagnose(lab)}\n{go('natslab log')!r}")
 

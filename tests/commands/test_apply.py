@@ -24,6 +24,8 @@ from tests.kit.streams import go as run
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 
 def stream(name: str = "{S}", **spec: Any) -> dict[str, Any]:
     return resource("Stream", **{"name": name, "subjects": [name.lower() + ".>"], "storage": "file", **spec})
@@ -112,6 +114,8 @@ def test_prevent_update_keeps_the_existing_stream(go: Bench) -> None:
         (stream("OTHER", maxAge="7d"), ["maxAge", "168h"]),
         (stream("OTHER", num_replicas=1), ["replicas"]),
         (stream("OTHER", maxBytes="1Gi"), ["maxBytes"]),
+        (stream("OTHER", maxAge=30), ["maxAge", "30s"]),
+        (stream("OTHER", placement=7), ["placement", "tags"]),
         (stream("{S}X"), ["Stream"]),
         (resource("Streams", name="A"), ["Stream"]),
         (resource("KeyValue", history=2), ["bucket"]),
@@ -216,7 +220,7 @@ def test_edit_commands_refuse_certain_losses_and_warn_of_possible_ones(go: Bench
 @pytest.mark.parametrize(
     "command", ["add {S}Y --mirror {S}", "edit {S}X --source {S}", "copy {S}X {S}Y --subjects y --source {S}"]
 )
-def test_stream_commands_warn_that_a_copy_empties_a_work_queue(go: Bench, command: str) -> None:
+def test_stream_commands_note_that_a_copy_empties_a_work_queue(go: Bench, command: str) -> None:
     create_and_fill(go, [stream(retention="workqueue"), stream("{S}X", subjects=["x{s}"])])
     (note,) = go(f"stream {command}").notes
     assert mentions(note, go.stream, "workqueue")

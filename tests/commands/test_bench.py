@@ -152,6 +152,7 @@ def test_an_interrupt_ends_every_process(go: Bench, wait_for: Waiting, alive: Ca
     wait_for(lambda: not any(map(alive, seen)))
 
 
+@pytest.mark.live
 def test_workers_exit_when_the_kernel_is_killed(wait_for: Waiting, alive: Callable[[int], bool]) -> None:
     program = """
 import natslab
@@ -374,6 +375,7 @@ def test_bad_input_is_refused(lab: Lab, snapshot) -> None:
     refused(f"bench pub a --server http://{address}", ClientError, "http://")
 
 
+@pytest.mark.live
 def test_external_server_with_nkey_login(tmp_path: Path, wait_for: Waiting, snapshot) -> None:
     seed = bytes(nkeys.encode_seed(os.urandom(32), nkeys.PREFIX_BYTE_USER))
     (tmp_path / "user.nk").write_bytes(seed)

@@ -233,6 +233,7 @@ def test_a_client_without_messages_does_not_move_the_start_of_a_run():
     assert total.rate == 5
 
 
+@pytest.mark.live
 def test_raw_client_handles_ping_timeout_and_close(tmp_path):
     with Standalone(tmp_path, 'trace: true\nping_interval: "100ms"\nping_max: 100') as server:
         client = RawClient("127.0.0.1", server.port, {}, 20)

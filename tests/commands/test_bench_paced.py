@@ -14,6 +14,8 @@ from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.alone
+
 PUBLISHERS = ["sync", "async --batch 50", "atomic --batch 2", "fast --batch 10"]
 
 

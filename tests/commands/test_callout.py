@@ -15,6 +15,8 @@ from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def down() -> Iterator[None]:

@@ -465,7 +465,7 @@ class TestUnavailableServers:
             except NatslabError:  # the others elect a leader
                 return False
 
-        wait_for(sure, 20)
+        wait_for(sure)
 
     def test_error_names_the_clients_frozen_server(self, lab: Lab, go: Bench, snapshot) -> None:
         self.create_stream(go)
@@ -508,7 +508,7 @@ def test_lists_show_offline_counts_as_unknown(
             return bool(go(f"js stream ls --all --on {here}").notes)
         return False
 
-    wait_for(noticed, 20)
+    wait_for(noticed)
     listed = go(f"js stream ls --all --on {here}")
     assert mentions(listed.notes[0], "KV_CFG") and listed.notes == snapshot
     assert listed.rows == [["KV_CFG", "", "?", "?"]] and listed[0].state.messages is None

@@ -21,6 +21,8 @@ from tests.kit.foreign import until
 from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 
 def conf(body, words=""):
     return parse(f"natslab conf {words}", body=body).run()

@@ -197,6 +197,7 @@ def test_commands_fail_when_the_attached_system_is_gone(go, tmp_path, wait_for, 
         go("stream ls")
 
 
+@pytest.mark.live
 def test_closing_a_connection_that_was_reset_raises_nothing(tmp_path):
     async def close_after_reset(server):
         client = await external.connect(

@@ -121,7 +121,7 @@ class TestFetch:
     @pytest.mark.parametrize("count", [10_000, pytest.param(100_000, marks=pytest.mark.soak)])
     def test_large_fetch_outlasts_max_pull_expire(self, go: Bench, count: int, wait_for) -> None:
         go(f"pub {{s}}.a x --count {count}")
-        wait_for(lambda: go("stream state {S}").messages == count, 30)
+        wait_for(lambda: go("stream state {S}").messages == count)
         go("con add {S} c --ack none --max-pull-expire 10ms")
         assert len(go(f"con next {{S}} c --count {count}")) == count
 

@@ -118,6 +118,7 @@ def test_passwords_survive_encoding_and_never_show():
         assert "QQ" not in shown and "ZZ" not in shown, raw
 
 
+@pytest.mark.live
 @pytest.mark.parametrize(
     ("context", "variables", "flags", "user"),
     [
@@ -156,6 +157,7 @@ def test_precedence_and_locations(server, monkeypatch, capsys, context, variable
     assert json.loads(capsys.readouterr().out)["data"]["user"] == user
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("flags", ["--user ann --password env://SECRET", "--nkey user.nk"])
 @pytest.mark.parametrize("default", ["context", "NATS_URL", "NATS_USER"])
 def test_typed_credentials_replace_inherited_ones(server, monkeypatch, capsys, default, flags):
@@ -180,6 +182,7 @@ def test_a_user_replaces_the_one_in_the_url_of_the_lab(lab):
     assert user_seen(f"-s {lab.url} --user sys --password {login['password']}") == "sys"
 
 
+@pytest.mark.live
 def test_variables_apply_only_to_their_server_and_user(tmp_path, monkeypatch):
     with Standalone(tmp_path, 'trace: true\nauthorization {token: "t"}') as other:
         write_context("open", url=other.address)
@@ -197,6 +200,7 @@ def test_variables_apply_only_to_their_server_and_user(tmp_path, monkeypatch):
         assert '"pass"' in other.log
 
 
+@pytest.mark.live
 def test_attach_and_bench_read_the_same_credentials(server, refusing_address, monkeypatch):
     write_context(url=f"{refusing_address},{server.address}", user="ann")
     monkeypatch.setenv("NATS_PASSWORD", PASSWORD)
@@ -207,6 +211,7 @@ def test_attach_and_bench_read_the_same_credentials(server, refusing_address, mo
         assert attached.survey.observers[0].client.identity == {"user": "ann"}
 
 
+@pytest.mark.live
 def test_token_in_a_url(tmp_path):
     with Standalone(tmp_path, 'authorization {token: "a/b"}') as server:
         go(f"pub a b -s a%2Fb@{server.address}")
@@ -214,6 +219,7 @@ def test_token_in_a_url(tmp_path):
         assert "lab" not in refusal(f"pub a b -s other@{server.address}").hint
 
 
+@pytest.mark.live
 def test_an_overridden_flag_is_reported(server):
     assert "--nkey" in repr(go(f"pub a b -s bob:pw@{server.address} --nkey user.nk"))
     assert "--nkey" in repr(go(f"natslab attach bob:pw@{server.address} --nkey user.nk"))
@@ -242,12 +248,14 @@ def test_a_token_in_the_target_of_attach_is_not_recorded():
     assert parse("pub metrics ann@example.org").line.endswith("ann@example.org")
 
 
+@pytest.mark.live
 def test_misplaced_secrets_are_not_printed(server, snapshot):
     assert SEED not in repr(go(f"context add shop -s {server.address} --nkey {SEED}"))
     error = refusal(f"rtt -s {server.address} --socks-proxy socks5://127.0.0.1:{server.port}/s3cret@host")
     assert "s3cret" not in str(error) and stable(error) == snapshot
 
 
+@pytest.mark.live
 def test_a_saved_path_keeps_its_variable(server, monkeypatch):
     Path("$SYS.nk").write_text(SEED)
     go(f"context add variable -s {server.address} --nkey '$HOME/user.nk'")
@@ -256,6 +264,7 @@ def test_a_saved_path_keeps_its_variable(server, monkeypatch):
     assert user_seen("--context variable") == user_seen("--context literal") == keys.public_key(SEED)
 
 
+@pytest.mark.live
 @pytest.mark.parametrize(
     ("fields", "named"),
     [
@@ -280,6 +289,7 @@ def test_unusable_contexts_are_refused_by_name(server, fields, named):
     assert named in go("context validate shop").rows[0][1]
 
 
+@pytest.mark.live
 def test_damaged_context_does_not_affect_others(server):
     write_context(url=f"bob:pw@{server.address}")
     write_context("deep")
@@ -298,6 +308,7 @@ def test_damaged_context_does_not_affect_others(server):
     assert not Path("nats/context/deep.json").exists()
 
 
+@pytest.mark.live
 def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
     port = free_port()
     go(f"auth operator add ACME --service nats://127.0.0.1:{port}")
@@ -321,6 +332,7 @@ def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
         assert user_seen(f"-s {server.address} --creds nsc://ACME/TEAM/joe") == joe
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("command", ["pub a b -s", "bench pub a --msgs 5 -s", "natslab attach"])
 def test_requested_tls_never_falls_back_to_plain_text(tmp_path, tls, refusing_address, command):
     with Standalone(tmp_path, "trace: true") as plain:
@@ -334,6 +346,7 @@ def test_requested_tls_never_falls_back_to_plain_text(tmp_path, tls, refusing_ad
         assert "CONNECT" not in plain.log
 
 
+@pytest.mark.live
 def test_a_reconnect_does_not_drop_tls(tmp_path, tls, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     with Standalone(tmp_path, tls) as secure:
@@ -348,6 +361,7 @@ def test_a_reconnect_does_not_drop_tls(tmp_path, tls, monkeypatch):
         assert "CONNECT" not in plain.log
 
 
+@pytest.mark.live
 def test_a_reconnect_goes_through_the_proxy(tmp_path, proxy):  # noqa: F811
     socks, port = proxy
     with Standalone(tmp_path) as first:
@@ -361,6 +375,7 @@ def test_a_reconnect_goes_through_the_proxy(tmp_path, proxy):  # noqa: F811
     assert len(socks.asked) > 1 and set(socks.asked) == {("inside", first.port)}
 
 
+@pytest.mark.live
 def test_an_encrypted_key_is_named(server, tls):
     key = serialization.load_pem_private_key(Path("server.pem").read_bytes(), None)
     encryption = serialization.BestAvailableEncryption(b"sesame")
@@ -369,6 +384,7 @@ def test_an_encrypted_key_is_named(server, tls):
     assert "encrypted" in refusal(f"rtt -s {server.address} --tlscert server.pem --tlskey key.pem").what
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("limited", ["server", "server with TLS", "account"])
 def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
     config = {
@@ -392,6 +408,7 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
             assert ("account" in error.what) == (limited == "account")
 
 
+@pytest.mark.live
 def test_a_refusal_is_read_even_if_a_write_fails_first(tmp_path):
     async def attempt(address):
         client = BaseClient()

@@ -11,6 +11,8 @@ from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def down() -> Iterator[None]:

@@ -16,6 +16,8 @@ from natslab.servers.process import binary
 from natslab.tape.permissions import Permissions, Rules
 from tests.kit.foreign import until
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def empty_store(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -30,6 +30,8 @@ from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 
+pytestmark = pytest.mark.live
+
 CHART, CRDS = os.environ.get("NATSLAB_NATS_CHART"), os.environ.get("NATSLAB_NACK_CRDS")
 INTERNALS = (
     r"LAB|watcher|natslab-|advertise|pool_size|compression|lame_duck|\$JS\.(ACK|EVENT)|NRG|allow_trace"

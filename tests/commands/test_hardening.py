@@ -16,6 +16,8 @@ from tests.kit.foreign import until
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 
+pytestmark = pytest.mark.live
+
 HARD = """
 tls {cert_file: c, key_file: k}
 http: "127.0.0.1:8222"

@@ -17,11 +17,13 @@ from natslab.session import current_session
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Later, go
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(fresh=True)
 
 
+@pytest.mark.live
 def test_up_and_down(snapshot) -> None:
     try:
         texts = [repr(go("natslab up"))]
@@ -36,6 +38,7 @@ def test_up_and_down(snapshot) -> None:
     assert [*texts, stopped, repr(go("natslab down"))] == snapshot
 
 
+@pytest.mark.live
 def test_up_applies_name_store_and_max_payload(tmp_path: Path) -> None:
     try:
         result = go(f"natslab up demo --store {tmp_path / 'store'} --max-payload 64k --no-watch --js")
@@ -108,7 +111,7 @@ def test_freeze_for_thaws_automatically(lab: Lab, wait_for: Callable[..., float]
 
 def test_lame_duck_mode_stops_the_server(lab: Lab, wait_for: Callable[..., float]) -> None:
     go("natslab ldm n1")
-    wait_for(lambda: lab.server("n1").state == "down", 20)
+    wait_for(lambda: lab.server("n1").state == "down")
 
 
 def test_kill_a_client(lab: Lab) -> None:
@@ -130,7 +133,7 @@ def test_kill_closes_a_client_on_the_cells_own_loop(lab: Lab) -> None:
         assert "worker" not in lab.hub.clients
         there = lab.server("n1").report("connz")["connections"]
         assert cid not in {c["cid"] for c in there}
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(TIMEOUT):
             while not client.is_closed:
                 await asyncio.sleep(0.01)
 
@@ -224,6 +227,7 @@ def test_commands_are_recorded_on_the_tape(lab: Lab) -> None:
     assert not any("s3cret" in text for _, text, _ in marks)
 
 
+@pytest.mark.live
 def test_doctor_essential_checks_pass(snapshot) -> None:
     checks = [check for check in go("natslab doctor").json() if check["essential"]]
     assert all(check["ok"] for check in checks)
@@ -273,6 +277,7 @@ def test_sample_finds_subjects_without_subscribers(lab: Lab) -> None:
     assert sampling.result().facts == [{"subject": "orders.nwe", "messages": 2, "heard": False}]
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("flags", ["--auth jwt", "--auth callout", "--tls --servers 2"])
 def test_up_prints_notes_for_special_modes(flags: str, snapshot) -> None:
     try:
@@ -281,6 +286,7 @@ def test_up_prints_notes_for_special_modes(flags: str, snapshot) -> None:
         go("natslab down")
 
 
+@pytest.mark.live
 def test_the_doctor_without_a_lab_shows_only_the_machine() -> None:
     result = go("natslab doctor")
     assert result.overview is None and result.terminal() == repr(result)
@@ -295,6 +301,7 @@ def test_the_doctor_takes_a_sample_in_the_lab(lab: Lab, monkeypatch: pytest.Monk
     assert [finding.name for finding in doctor.result(30).findings] == ["orders.nwe"]
 
 
+@pytest.mark.live
 def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
     with Lab.up(websocket=True, watch=False) as lab:
         chat = go("natslab browser")

@@ -7,6 +7,8 @@ from natslab.errors import ClientError
 from tests.kit.nack import resource, resources
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 COUNTER = resources(resource("Stream", name="APPLIED", allowMsgCounter=True))
 
 

@@ -17,6 +17,8 @@ from natslab.tape.event import Raft
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:

@@ -27,6 +27,7 @@ time.sleep(60)
 """
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("how", ["the kernel is killed", "nobody wants it"])
 def test_run_leaves_no_process_or_folder(
     how: str, tmp_path: Path, wait_for: Callable[..., float], alive: Callable[[int], bool]
@@ -38,15 +39,16 @@ def test_run_leaves_no_process_or_folder(
     else:
         owner = subprocess.Popen([sys.executable, "-c", OWNER, cell])
         end = owner.kill
-    wait_for(lambda: told.exists() and told.read_text().endswith("end"), 20)
+    wait_for(lambda: told.exists() and told.read_text().endswith("end"))
     run, server, folder, _ = told.read_text().split()
     assert alive(int(run)) and alive(int(server))
     end()
-    wait_for(lambda: not alive(int(run)) and not alive(int(server)) and not Path(folder).exists(), 10)
+    wait_for(lambda: not alive(int(run)) and not alive(int(server)) and not Path(folder).exists())
     if how != "nobody wants it":
         owner.wait()
 
 
+@pytest.mark.live
 def test_a_cell_that_fails_gives_no_answer() -> None:
     with pytest.raises(OSError, match="seen"):
         own_run.start_run("1 / 0").result(30)

@@ -1,11 +1,14 @@
 """Which servers are counted when JetStream has no quorum."""
 
+import pytest
+
 from natslab import Lab
 from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 
 
+@pytest.mark.live
 def test_removed_peer_is_not_reported_as_missing():
     with Lab.up(3) as lab:
         leader, (removed, left) = lab.leader(), lab.followers()

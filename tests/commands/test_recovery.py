@@ -13,6 +13,8 @@ from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture
 def three() -> Iterator[Lab]:

@@ -14,7 +14,10 @@ from natslab import Lab
 from natslab.auth import claims, keys, store
 from natslab.auth.logins.refusal import LoginRefused
 from tests.kit.streams import go, refusal
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions, stable
+
+pytestmark = pytest.mark.live
 
 
 @pytest.fixture(autouse=True)
@@ -146,7 +149,7 @@ def test_revoked_client_reports_why_it_was_closed() -> None:
         client = await lab.connect("joe", user_credentials="joe.creds")
         go("auth user rm joe TEAM --revoke -f")
         go("auth account push TEAM")
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(TIMEOUT):
             while not client.is_closed:
                 await asyncio.sleep(0.01)
         return repr(client)

@@ -69,7 +69,7 @@ def led(request: pytest.FixtureRequest, wait_for: WaitFor) -> None:
         except NatslabError:
             return False
 
-    wait_for(leaders, 30)
+    wait_for(leaders)
 
 
 def test_repeated_up_keeps_the_running_lab(lab: Lab, snapshot) -> None:
@@ -151,7 +151,7 @@ def test_cut_hold_delay_and_heal_links(lab: Lab, wait_for: WaitFor, snapshot) ->
         assert {f"{link['a']} {link['b']}": link["state"] for link in result.facts["wires"]} == changed
         texts.append(repr(result))
     assert texts == snapshot
-    wait_for(lambda: all(link.connected for link in lab.fleet.links.values()), 10)
+    wait_for(lambda: all(link.connected for link in lab.fleet.links.values()))
     told = [
         (one.a, one.b, one.state, one.delay)
         for one in lab.tape.between(head, lab.tape.head)
@@ -249,6 +249,7 @@ def test_add_and_remove_a_server(lab: Lab, snapshot) -> None:
     assert {(one.a, one.b) for one in gone} == {("n1", "n4"), ("n2", "n4"), ("n3", "n4")}
 
 
+@pytest.mark.live
 def test_other_topologies_start(snapshot) -> None:
     """Runs after the tests that use the module's lab, because only one lab is up at a time."""
     if current_session().lab is not None:
@@ -293,6 +294,7 @@ def test_invalid_topologies_are_refused(snapshot) -> None:
     assert current_session().lab is None
 
 
+@pytest.mark.live
 def test_a_slow_start_reports_what_it_waits_for(monkeypatch: pytest.MonkeyPatch) -> None:
     """The report comes on the caller's thread and is cleared afterwards."""
     if current_session().lab is not None:

@@ -36,7 +36,7 @@ def test_find_by_server_includes_a_replica_that_is_behind(go, lab, wait_for):
     behind = next(name for name in lab.servers if name not in (leader, lab.leader()))
     lab.server(behind).freeze()
     go(f"pub s x -J --on {leader}")
-    wait_for(lambda: f"{behind}!" in go(f"stream report --on {leader} --timeout 15s").rows[0][-1], 30)
+    wait_for(lambda: f"{behind}!" in go(f"stream report --on {leader} --timeout 15s").rows[0][-1])
     assert go(f"stream find --server-name {behind} --on {leader} --timeout 15s").names == ["S"]
     assert go(f"stream find --server-name n9 --on {leader} --timeout 15s").names == []
 

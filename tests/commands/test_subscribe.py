@@ -53,7 +53,7 @@ class TestSubscribe:
             go("sub w --count 1 --wait 200ms")
         assert set(lab.jobs) == jobs
         waiting = go.later("sub w2 --count 1 --wait 10m")
-        wait_for(lambda: go("trace w2").egress, 30)
+        wait_for(lambda: go("trace w2").egress)
         go("pub w2 x")
         assert waiting.result(30).count == 1
         begun = time.monotonic()

@@ -98,7 +98,7 @@ def test_cut_and_heal_all_links_between_clusters(lab: Lab, wait_for: Callable[..
     assert refused("natslab cut WEST EAST", LabError, "%natslab heal WEST EAST") == snapshot
     assert repr(go("natslab heal WEST EAST")) == snapshot
     assert {link.state for link in lab.fleet.links.values()} == {"open"}
-    wait_for(lambda: "WEST" in run(lab.fleet.query("EAST-n1", "gatewayz"))["outbound_gateways"], 10)
+    wait_for(lambda: "WEST" in run(lab.fleet.query("EAST-n1", "gatewayz"))["outbound_gateways"])
 
 
 def test_link_faults_accept_cluster_and_server_names(lab: Lab, snapshot) -> None:
@@ -125,7 +125,7 @@ def test_gateway_actions_apply_to_all_its_links(lab: Lab, wait_for: Callable[...
         return [a.line for m in marks if m.key == "gw/EAST>WEST" for a in m.actions]
 
     want = ["natslab cut EAST WEST", "natslab hold EAST WEST", "natslab delay EAST WEST 200ms"]
-    wait_for(lambda: lines() == want, 10)
+    wait_for(lambda: lines() == want)
     go(lines()[0])
     assert lines() == ["natslab heal EAST WEST"]
     go(lines()[0])

@@ -1,7 +1,11 @@
 """The timer of a fault ends only the fault that started it."""
 
+import pytest
+
 from natslab import Lab
 from tests.kit.waiting import wait_until
+
+pytestmark = pytest.mark.alone
 
 
 def test_timer_of_a_freeze_does_not_thaw_a_later_one():

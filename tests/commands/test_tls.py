@@ -20,6 +20,8 @@ from tests.kit.refusals import all_refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:

@@ -23,6 +23,8 @@ from tests.kit.foreign import go, until
 from tests.kit.refusals import refused
 from tests.kit.wording import stable
 
+pytestmark = pytest.mark.live
+
 
 def test_downgrade_reports_lost_and_unsupported_streams(snapshot):
     with Lab.up() as lab:
@@ -112,7 +114,7 @@ def test_a_kernel_that_dies_during_the_download_leaves_nothing(tmp_path):
         with subprocess.Popen([sys.executable, "-c", code], env=env) as kernel, index.accept()[0]:
             assert list(tmp_path.glob("natslab/.install-*"))
             kernel.kill()
-            until(lambda: [one.name for one in tmp_path.rglob("*")] == ["natslab"], 10)
+            until(lambda: [one.name for one in tmp_path.rglob("*")] == ["natslab"])
 
 
 def test_a_warning_does_not_stop_an_upgrade():

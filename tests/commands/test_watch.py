@@ -108,7 +108,7 @@ def test_requests_are_filtered_by_account_and_ordered(go: Bench, wait_for: Waiti
     watching = go("server watch api requests --account '^A$' --reverse")
     for subject in ("STREAM.INFO.{S}", "STREAM.INFO.{S}", "STREAM.PURGE.{S}"):
         go.api(subject)
-    wait_for(lambda: [row[0] for row in watching.latest.rows] == ["STREAM.PURGE", "STREAM.INFO"], 20)
+    wait_for(lambda: [row[0] for row in watching.latest.rows] == ["STREAM.PURGE", "STREAM.INFO"])
     assert not others.counts
 
 

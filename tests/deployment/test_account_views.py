@@ -6,6 +6,8 @@ from natslab import Lab
 from natslab.errors import CommandError
 from natslab.tape.event import Ack, Drop, Store
 
+pytestmark = pytest.mark.live
+
 
 def events(lab, kind):
     lab.refresh()

@@ -15,6 +15,8 @@ from natslab.servers.deployment.yaml_scalars import Loader
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 
+pytestmark = pytest.mark.live
+
 NAMES = ["VA", "VB", "VC", "vd", "V_5"]
 TEXTS = [
     "tea",

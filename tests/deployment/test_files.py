@@ -13,6 +13,8 @@ from natslab.servers.deployment.definition import NOT_IN_LAB
 from natslab.servers.deployment.flags import parse_flags
 from natslab.servers.process import binary
 
+pytestmark = pytest.mark.live
+
 SECRET = "hunter2"
 
 

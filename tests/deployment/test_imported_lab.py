@@ -17,6 +17,8 @@ from natslab.tape.event import Raft, Snap
 from tests.kit.nack import resource, resources
 from tests.kit.waiting import wait_until
 
+pytestmark = pytest.mark.live
+
 SECRET = "hunter2"
 ACCOUNTS = f"""
     accounts {{

@@ -7,6 +7,8 @@ import pytest
 from natslab.auth import claims, keys
 from natslab.errors import LabError, NatslabError
 
+pytestmark = pytest.mark.live
+
 SEEDS = {name: keys.generate_seed("account") for name in ("OPS", "SHOP", "BANK")}
 KEYS = {name: keys.public_key(seed) for name, seed in SEEDS.items()}
 OPERATOR = keys.generate_seed("operator")
@@ -78,6 +80,18 @@ def test_imports_keep_their_local_subjects_and_private_exports_stay_private(writ
     assert all(subject in effects(topology, "account BANK") for subject in refused)
     settings = topology.plans["a"].settings["accounts"]
     assert settings["BANK"]["imports"][2]["share"] and settings["SHOP"]["exports"][1]["response_threshold"]
+
+
+@pytest.mark.parametrize(("sampling", "expected"), [(25, 25), (0, "headers")])
+def test_latency_tracking_is_kept(write, read, sampling, expected):
+    export = {
+        "type": "service",
+        "subject": "price",
+        "service_latency": {"results": "took", "sampling": sampling},
+    }
+    topology = read(write("a.conf", configuration(account("SHOP", exports=[export]))))
+    (converted,) = topology.plans["a"].settings["accounts"]["SHOP"]["exports"]
+    assert converted["latency"] == {"subject": "took", "sampling": expected}
 
 
 def test_limits_are_kept_or_listed_as_changes(write, read):

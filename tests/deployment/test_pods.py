@@ -5,6 +5,8 @@ import yaml
 
 from natslab.errors import LabError
 
+pytestmark = pytest.mark.live
+
 
 def resource(kind, namespace, name="nats", **body):
     return {"kind": kind, "metadata": {"name": name, "namespace": namespace}, **body}

@@ -97,7 +97,7 @@ def test_repeated_cut_and_heal_leaks_nothing(lab: Lab, wait_for: WaitFor, rounds
             time.sleep(1)
             before, used = resource_counts(lab), memory(lab)
     time.sleep(1)
-    wait_for(lambda: all(n <= before[what] + 2 for what, n in resource_counts(lab).items()), 20)
+    wait_for(lambda: all(n <= before[what] + 2 for what, n in resource_counts(lab).items()))
     assert memory(lab) - used < rounds * MB + 20 * MB
     led(lab, go.stream, "c")
     go.fill_with(3)
@@ -105,6 +105,7 @@ def test_repeated_cut_and_heal_leaks_nothing(lab: Lab, wait_for: WaitFor, rounds
     agrees(lab, go.stream, "c")
 
 
+@pytest.mark.live
 def test_stopped_cluster_leaves_no_tasks_or_open_files() -> None:
     """Everything that a three-server lab opened is closed when it stops."""
 

@@ -17,7 +17,7 @@ from natslab.commands import parse
 from natslab.loop import run
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
-from tests.kit.waiting import wait_until
+from tests.kit.waiting import TIMEOUT, wait_until
 
 PASSWORD = "s3cr3t-pw"
 WATCHER, VIEWER = READ_ONLY.replace("CHANGE_ME", PASSWORD).split("# in your account")
@@ -31,7 +31,7 @@ async def quiet(_):
     pass
 
 
-def until(condition, timeout=30.0, pause=0.05):
+def until(condition, timeout=TIMEOUT, pause=0.05):
     return wait_until(condition, timeout, pause)
 
 

@@ -23,7 +23,7 @@ from natslab.tape.tape import Tape
 from natslab.views import raft
 from natslab.views.raft.analysis import follower_lags
 from natslab.views.raft.state import claimed_leaders, open_election, reachable_peers
-from tests.kit.waiting import wait_until
+from tests.kit.waiting import TIMEOUT, wait_until
 
 TAPE = Path(__file__).parents[1] / "data" / "raft.tape"
 
@@ -97,7 +97,7 @@ class Trio:
 
         return bool(run(publish()))
 
-    def until(self, true: Callable[[], object], seconds: float = 30.0) -> None:
+    def until(self, true: Callable[[], object], seconds: float = TIMEOUT) -> None:
         """Wait for the condition `true`. On timeout, fail with the view's summary and the group's history."""
         wait_until(true, seconds, 0.05, lambda: f"it stayed: {self.view.describe()}\n{self.told()}")
 

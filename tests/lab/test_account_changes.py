@@ -7,6 +7,8 @@ from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
+pytestmark = pytest.mark.live
+
 
 def imported_subjects(lab, account):
     detail = lab.server("n1").report("accountz", account=account)["account_detail"]

@@ -14,8 +14,10 @@ from natslab.loop import run
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, FrameSender
 from tests.kit.agreeing import agree, call
+from tests.kit.waiting import TIMEOUT
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize(
     ("messages", "consumers"),
     [(50_000, 40), pytest.param(1_000_000, 100, marks=[pytest.mark.soak, pytest.mark.timeout(600)])],
@@ -51,7 +53,7 @@ def test_large_stream_has_exact_totals_and_small_frames(
         for _ in range(0, messages, 5_000):
             # A stream drops core publishes that arrive too fast, so each batch ends by awaiting a PubAck.
             await client.publish_many(f"{name}.a", b"x" * 16, 4_999)
-            await js.publish(f"{name}.a", b"x" * 16, timeout=30)
+            await js.publish(f"{name}.a", b"x" * 16, timeout=TIMEOUT)
 
     run(fill())
 
@@ -60,7 +62,7 @@ def test_large_stream_has_exact_totals_and_small_frames(
         js = client.jetstream()
         for n in range(consumers):
             sub = await js.pull_subscribe_bind(f"c{n:03}", stream=name)
-            got = await sub.fetch(n + 1, timeout=5)
+            got = await sub.fetch(n + 1, timeout=TIMEOUT)
             for msg in got[: n // 2]:
                 await msg.ack()
             await sub.unsubscribe()
@@ -68,7 +70,7 @@ def test_large_stream_has_exact_totals_and_small_frames(
 
     wait_for(lambda: run(call(lab, f"STREAM.INFO.{name}"))["state"]["messages"] == messages, 120)
     run(work())
-    lab.settle(10)
+    lab.settle(TIMEOUT)
 
     state = lab.view("acks", name).state
     for n in range(consumers):

@@ -58,11 +58,11 @@ def test_acknowledged_messages_survive_sigkill(lab: Lab, wait_for: Callable[...,
     server = lab.server("n1")
     for _ in range(rounds):
         before = len(acknowledged), len(settled)
-        wait_for(lambda: len(acknowledged) > before[0] + 20 and len(settled) > before[1] + 20, 15)  # noqa: B023
+        wait_for(lambda: len(acknowledged) > before[0] + 20 and len(settled) > before[1] + 20)  # noqa: B023
         server.kill()
         server.start()
     before = len(acknowledged), len(settled)
-    wait_for(lambda: len(acknowledged) > before[0] + 20 and len(settled) > before[1], 15)
+    wait_for(lambda: len(acknowledged) > before[0] + 20 and len(settled) > before[1])
     going = False
     for task in tasks:
         task.result(10)

@@ -16,6 +16,8 @@ from natslab.servers.process.ports import free_port
 from natslab.session import DEFAULT_SESSION, current_session
 from tests.kit.streams import go
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture
 def labs():

@@ -4,10 +4,13 @@ from __future__ import annotations
 
 import threading
 
+import pytest
+
 import natslab
 from natslab.loop import loop
 
 
+@pytest.mark.live
 def test_down_does_not_hang_right_after_a_view_closes() -> None:
     def often() -> None:
         for _ in range(5):

@@ -1,5 +1,7 @@
 """The commands for bets, checks, hints and progress, as a lesson's cells run them."""
 
+import shutil
+
 import pytest
 
 from natslab.commands import parse
@@ -15,9 +17,16 @@ BET = "How many?\n- 1\n- 5"
 CHECK = "# hint: Count.\n# hint: Five.\nassert copies == 5, 'too few'"
 
 
+@pytest.fixture(scope="module")
+def handout(tmp_path_factory):
+    folder = tmp_path_factory.mktemp("handout")
+    lessons.lay_out(lessons.shipped(), folder)
+    return folder
+
+
 @pytest.fixture(autouse=True)
-def lesson_folder(tmp_path, monkeypatch):
-    lessons.lay_out(lessons.shipped(), tmp_path)
+def lesson_folder(handout, tmp_path, monkeypatch):
+    shutil.copytree(handout, tmp_path, dirs_exist_ok=True)
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("JPY_SESSION_NAME", str(tmp_path / LESSON))
     current_session().state(bet.BetCards).clear()

@@ -15,6 +15,8 @@ from natslab.magics.editor.complete import complete, split_last_word, split_magi
 from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(scope="module")
 def busy(shared: Lab) -> None:

@@ -7,6 +7,8 @@ import sys
 
 import pytest
 
+pytestmark = pytest.mark.live
+
 AT_ONCE = """
 import sys, threading, time
 from unittest.mock import MagicMock

@@ -11,7 +11,10 @@ from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.magics import interrupts
 from tests.kit.shell import ipython
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
+
+pytestmark = pytest.mark.live
 
 
 class Interrupted:
@@ -45,7 +48,7 @@ def test_interrupted_await_names_the_statement(ip: Any, capsys: pytest.CaptureFi
         begun = asyncio.Event()
         ip.push({"asyncio": asyncio, "begun": begun})
         cell = asyncio.create_task(ip.run_cell_async(source, transformed_cell=source))
-        await asyncio.wait_for(begun.wait(), 5)
+        await asyncio.wait_for(begun.wait(), TIMEOUT)
         cell.cancel()
         await cell
 

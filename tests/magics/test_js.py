@@ -17,6 +17,8 @@ from natslab.magics import register
 from natslab.magics.editor.complete import complete
 from tests.kit.shell import ipython
 
+pytestmark = pytest.mark.live
+
 
 class Shell:
     """An IPython shell that raises the errors of cells and records their display outputs."""

@@ -13,6 +13,8 @@ from typing import Any
 import pytest
 from jupyter_client.manager import KernelManager, start_new_kernel
 
+pytestmark = pytest.mark.live
+
 CODE = """
 %load_ext natslab
 %natslab up
@@ -43,7 +45,7 @@ def kill_and_await_cleanup(wait_for: Callable[..., float], alive: Callable[[int]
     assert Path(folder).exists()
     client.stop_channels()
     os.kill(int(kernel), 9)
-    took = wait_for(lambda: not alive(int(server)) and not Path(folder).exists(), 10)
+    took = wait_for(lambda: not alive(int(server)) and not Path(folder).exists())
     with socket.socket() as s:
         assert s.connect_ex(("127.0.0.1", int(port))) != 0
     manager.shutdown_kernel(now=True)
@@ -71,7 +73,7 @@ def test_a_restarted_kernel_leaves_nothing(
 ) -> None:
     manager, client, (_, server, _, folder) = start_kernel_with_lab()
     manager.restart_kernel(now=False)
-    wait_for(lambda: not alive(int(server)) and not Path(folder).exists(), 10)
+    wait_for(lambda: not alive(int(server)) and not Path(folder).exists())
     client.stop_channels()
     manager.shutdown_kernel(now=True)
     manager.cleanup_resources()
@@ -112,7 +114,7 @@ def test_a_killed_kernel_leaves_nothing_of_a_cluster(
     assert all(map(alive, pids)) and len(ports) == 12
     client.stop_channels()
     os.kill(int(kernel), 9)
-    wait_for(lambda: not any(map(alive, pids)) and not Path(folder).exists(), 10)
+    wait_for(lambda: not any(map(alive, pids)) and not Path(folder).exists())
     for port in ports:
         with socket.socket() as s:
             assert s.connect_ex(("127.0.0.1", port)) != 0

@@ -10,6 +10,8 @@ from jupyter_client.manager import start_new_kernel
 
 from tests.kit.wording import mentions
 
+pytestmark = pytest.mark.live
+
 Cell = Callable[[str], tuple[str, list[str]]]
 START = """
 %load_ext natslab

@@ -13,6 +13,8 @@ from natslab.errors import CommandError
 from natslab.peers import catalogue
 from tests.kit.shell import ipython
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(scope="module")
 def ip():

@@ -20,6 +20,8 @@ from nbclient.exceptions import CellExecutionError
 
 from natslab.errors import Cancelled
 
+pytestmark = pytest.mark.live
+
 ROOT = Path(__file__).parents[2]
 
 

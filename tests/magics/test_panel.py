@@ -42,6 +42,7 @@ def hub() -> Iterator[PanelSession]:
     run(asyncio.sleep(0))
 
 
+@pytest.mark.live
 def test_state_follows_lab_start_and_stop(hub: PanelSession) -> None:
     panel = opened(hub)
     assert panel.wait("state")["lab"] is None
@@ -219,6 +220,7 @@ def test_lost_quorum_is_an_alarm_until_restored(hub: PanelSession, lab: Lab) -> 
     panel.wait("state", lambda m: not m["alarms"])
 
 
+@pytest.mark.live
 def test_freeze_or_cut_updates_reachable_replicas_at_once(hub: PanelSession) -> None:
     def frozen(name: str) -> Callable[[dict[str, Any]], object]:
         return lambda m: {"kind": "frozen", "of": name} in m["alarms"]
@@ -290,6 +292,7 @@ def test_client_row_marks_only_programs(hub: PanelSession, lab: Lab) -> None:
     assert is_program(state)["billing"] and not is_program(state)["audit"]
 
 
+@pytest.mark.live
 def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> None:
     with natslab.Lab.leafnodes("hub", ("edge1",)) as lab:
         panel = opened(hub)
@@ -364,6 +367,7 @@ def test_dock_request_goes_to_the_requesting_tab(hub: PanelSession, lab: Lab) ->
     assert other.of("dock") == []
 
 
+@pytest.mark.live
 def test_view_action_is_reported_to_every_panel(hub: PanelSession) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2", watch=False)
     here.wait("state")
@@ -415,6 +419,7 @@ def dock_view(hub: PanelSession, view: str, *of: str) -> Comm:
     return comm
 
 
+@pytest.mark.live
 def test_docked_view_switches_to_the_next_lab(hub: PanelSession) -> None:
     place = dock_view(hub, "routing")
     assert mentions(place.wait("sorry")["hint"], "%natslab up")
@@ -532,6 +537,7 @@ def test_dock_flag_falls_back_to_an_inline_view(
     assert capsys.readouterr().out == ""
 
 
+@pytest.mark.live
 def test_stopped_lab_is_garbage_collected(hub: PanelSession) -> None:
     panel = opened(hub)
     with natslab.Lab.up() as lab:
@@ -564,6 +570,7 @@ def test_update_task_stops_when_no_panel_watches(hub: PanelSession) -> None:
     panel.wait("state", lambda m: len(panel.of("state")) > count)
 
 
+@pytest.mark.live
 def test_concurrent_up_from_cell_and_button_starts_one_lab(hub: PanelSession) -> None:
     panel = opened(hub)
     panel.say(op="run", id=1, line="natslab up")

@@ -21,6 +21,8 @@ from natslab.magics import register
 from natslab.session import current_session
 from tests.kit.shell import WITHOUT_HISTORY, ipython
 
+pytestmark = pytest.mark.live
+
 ROOT = Path(__file__).parents[2]
 
 

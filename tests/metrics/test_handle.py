@@ -14,6 +14,8 @@ from tests.kit.streams import go
 from tests.kit.wording import mentions
 from tests.metrics.prometheus import get
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture
 def metrics():

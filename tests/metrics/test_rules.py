@@ -185,7 +185,7 @@ def test_each_fault_fires_only_its_own_alert(query, lab, rule, tmp_path):
 
     with lab.record(tmp_path / "run.tape") as block:
         with contextlib.contextmanager(globals()[rule.name.replace("-", "_")])(lab) as again:
-            until(raised, 20)
+            until(raised)
         metrics.wait()
         until(lambda: not query or not fired_in_prometheus(query, rule))
     told = [e.data["readings"] for e in block.events if isinstance(e, Snap) and e.what == "alerts"]

@@ -24,7 +24,7 @@ def test_handlers_still_get_replies_after_sigterm(go: Bench, wait_for: Callable[
     go("nats reply price 7")
     with subprocess.Popen([sys.executable, "-c", code], stdout=subprocess.PIPE, text=True) as program:
         try:
-            wait_for(lambda: "'jobs'" in str(go.lab.server("n1").report("connz", subscriptions=True)), 20)
+            wait_for(lambda: "'jobs'" in str(go.lab.server("n1").report("connz", subscriptions=True)))
             go("nats pub jobs x --count 10")
             program.terminate()
             assert program.communicate(timeout=30)[0].split() == ["7"] * 10

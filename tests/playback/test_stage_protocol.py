@@ -117,7 +117,7 @@ def test_end_of_tape_is_always_sent(
     loop().post(wire.tape.append, Pub(id="c/1/1", client="a", subject="x", t=wire.tape.now()))
     time.sleep(later)
     wire.tape.close()
-    wait_for(lambda: wire.over, 20)
+    wait_for(lambda: wire.over)
 
 
 def test_at_most_ten_frames_a_second(clock: Clock) -> None:

@@ -15,6 +15,7 @@ import pytest
 import natslab
 from natslab import CommandError, LabError
 from natslab.cli import exploring
+from natslab.faults.consumers import Consumers
 from natslab.faults.run import Outcome
 from natslab.faults.tracker import Tracker
 from natslab.servers.programs.messages import Fault, Step, Struck
@@ -23,6 +24,8 @@ from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
 from tests.programs.samples import documented_exploration, source
+
+pytestmark = pytest.mark.live
 
 SCENARIO = """
 FAULTS = ["kill", "drop"]
@@ -300,7 +303,14 @@ def test_diff_refuses_what_it_cannot_compare(explore, nats_lab, tmp_path):
 
 
 @pytest.mark.parametrize("fault", ["kill leader", "partition"])
-def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault):
+def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault, monkeypatch):
+    unfinished, describe_work = [], Consumers.describe_work
+
+    def record_faults(self):
+        unfinished.extend(self._tracker.running)
+        return describe_work(self)
+
+    monkeypatch.setattr(Consumers, "describe_work", record_faults)
     careful = (
         f'{PULL}    if msg.data.decode() not in open("done").read():\n        {RECORD}\n    await msg.ack()'
     )
@@ -308,6 +318,7 @@ def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault):
         careful.replace("TimeoutError", "Exception"), "SERVERS = 3", only=f"{fault} ack 2", timeout=60
     )
     result.check()
+    assert not unfinished, "the consumers were judged during the fault"
     events = result.finding.recording.events
     if fault == "partition":
         assert (

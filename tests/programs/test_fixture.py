@@ -7,6 +7,8 @@ import pytest
 
 import natslab
 
+pytestmark = pytest.mark.live
+
 TESTS = """
 import nats, pytest
 

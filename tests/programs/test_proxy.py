@@ -168,6 +168,7 @@ def test_only_an_open_connection_is_verified(check):
         assert not check(*ports)
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("auth", ["users", "nkeys", "jwt", "callout"])
 def test_program_is_logged_in_with_every_kind_of_authentication(auth):
     with Lab.start(auth=auth) as lab, RawClient(lab.program("raw").url) as client:
@@ -262,4 +263,4 @@ def test_address_is_closed_if_adding_it_is_interrupted(nats_lab):
         await proxy.sync(1)
 
     run(interrupt())
-    wait_until(lambda: process.num_fds() == descriptors, timeout=5)
+    wait_until(lambda: process.num_fds() == descriptors)

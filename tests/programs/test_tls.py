@@ -12,6 +12,8 @@ from tests.kit.waiting import wait_until
 from tests.programs.samples import ECHO, RawClient
 from tests.programs.test_proxy import recorded
 
+pytestmark = pytest.mark.live
+
 
 @pytest.mark.parametrize("mode", ["tls", "mutual", "tls_first"])
 def test_plain_client_exchanges_messages_with_backpressure(mode):

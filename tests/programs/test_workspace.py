@@ -127,6 +127,7 @@ APPENDS = source(
 )
 
 
+@pytest.mark.live
 def test_each_run_of_an_exploration_starts_from_the_users_file(project):
     Path("worker.py").write_text(APPENDS)
     Path("scenario.py").write_text(

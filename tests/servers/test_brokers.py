@@ -18,7 +18,7 @@ from natslab.peers.redis import start_redis
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.timeout(300)  # RabbitMQ starts slowly on a busy machine
+pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]  # RabbitMQ starts slowly on a busy machine
 
 DEFINITIONS = {
     "vhosts": [{"name": "my shop"}],
@@ -90,7 +90,7 @@ def test_broker_is_private_and_ends_with_a_killed_owner(peer, check_login, tmp_p
             check_login(url)
         finally:
             owner.kill()
-    wait_until(lambda: not any(map(is_alive, processes)), 30)  # which also closes their ports
+    wait_until(lambda: not any(map(is_alive, processes)))  # which also closes their ports
     assert not Path(folder).exists()
     assert list(home.iterdir()) == []
 

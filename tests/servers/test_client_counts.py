@@ -24,6 +24,8 @@ from tests.kit.refusals import raises
 from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
+pytestmark = pytest.mark.live
+
 
 def test_every_message_is_counted_once_at_every_speed() -> None:
     """Bursts around the limit of 2000/s, with pauses, while another thread drains the reports."""
@@ -59,7 +61,7 @@ def test_every_message_is_counted_once_at_every_speed() -> None:
                     sent, size, both = sent + 1, size + len(body), both + (i % 4 == 0)
                 await asyncio.sleep(0.0 if burst % 2 else 0.13)
             await it.hub.sync()
-            await until(lambda: got == [sent, both], 20)
+            await until(lambda: got == [sent, both])
         finally:
             stop.set()
             reader.join()
@@ -227,7 +229,7 @@ def test_publish_many_keeps_order_headers_and_counts() -> None:
         assert await a.publish_many("x", b"one") == 1
         assert await a.publish_many("x", b"none", 0) == 0
         await a.publish("x", b"last")
-        await until(lambda: len(got) == 12_005, 20)
+        await until(lambda: len(got) == 12_005)
         assert [m.data for m in got] == [
             b"first",
             *(b"%d" % i for i in range(12_000)),

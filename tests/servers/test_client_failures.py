@@ -23,6 +23,8 @@ from tests.kit.refusals import raises
 from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
+pytestmark = pytest.mark.live
+
 
 def test_max_payload_is_enforced_to_the_byte(snapshot) -> None:
     async def go(it: Lab) -> None:

@@ -10,6 +10,8 @@ from natslab.clients import records
 from tests.kit.waiting import until
 from tests.servers.client_lab import in_lab
 
+pytestmark = pytest.mark.live
+
 
 async def connect_with_stream(lab, **config):
     client = await lab.connect("a")

@@ -20,6 +20,8 @@ from tests.kit.refusals import raises
 from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
+pytestmark = pytest.mark.live
+
 
 def test_client_lifecycle_is_reported_in_order() -> None:
     async def life(it: Lab) -> None:

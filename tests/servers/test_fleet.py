@@ -13,6 +13,8 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 
+pytestmark = pytest.mark.live
+
 WaitFor = Callable[..., float]
 
 

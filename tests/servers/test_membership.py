@@ -18,6 +18,8 @@ from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single
 from tests.kit.interest import until_interest
 
+pytestmark = pytest.mark.live
+
 WaitFor = Callable[..., float]
 
 
@@ -198,7 +200,7 @@ def test_servers_can_be_added_without_a_proxy(description: Topology, wait_for: W
                     return (await js.stream_info("KEPT")).state.messages == 1
             return False
 
-        wait_for(lambda: run(kept()), 30)  # an election follows the restarts
+        wait_for(lambda: run(kept()))  # an election follows the restarts
     finally:
         run(fleet.stop())
 

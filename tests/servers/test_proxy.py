@@ -25,6 +25,7 @@ from natslab.servers.proxy.framing import Frame, Framer, account_prefix
 from natslab.servers.proxy.ipc import AB, CONTROL, FrameDecoder, encode_control, encode_message
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.process import ProxyProcess
+from tests.kit.waiting import TIMEOUT
 
 
 class Pair:
@@ -41,7 +42,7 @@ class Pair:
 
     async def dial(self) -> None:
         self.a = await asyncio.open_connection("127.0.0.1", self.link.port("a"), limit=1 << 26)
-        self.b = await asyncio.wait_for(self.accepted.get(), 30)
+        self.b = await asyncio.wait_for(self.accepted.get(), TIMEOUT)
 
     async def cross(self, data: bytes, timeout: float = 5.0) -> bytes:
         self.a[1].write(data)
@@ -95,9 +96,10 @@ async def written(writer: asyncio.StreamWriter, most: int = 200_000_000) -> int:
 
 def go(test: Callable[[], Coroutine[Any, Any, None]]) -> None:
     """Run the test on a new event loop, so that it leaves no tasks behind."""
-    asyncio.run(asyncio.wait_for(test(), 20))
+    asyncio.run(asyncio.wait_for(test(), TIMEOUT))
 
 
+@pytest.mark.live
 def test_bytes_pass_both_ways_and_are_counted() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -112,6 +114,7 @@ def test_bytes_pass_both_ways_and_are_counted() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_counts_survive_a_reconnect() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -126,6 +129,7 @@ def test_counts_survive_a_reconnect() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_cut_resets_connections_and_refuses_new_ones() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -151,6 +155,7 @@ def test_cut_resets_connections_and_refuses_new_ones() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -163,12 +168,13 @@ def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
                 await p.link.hold()
             p.a[1].write(b" and more")
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].readexactly(13), 30) == b"held and more"
+            assert await asyncio.wait_for(p.b[0].readexactly(13), TIMEOUT) == b"held and more"
             assert await p.cross(b"after") == b"after"
 
     go(test)
 
 
+@pytest.mark.live
 def test_held_bytes_are_delivered_before_eof() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -178,11 +184,12 @@ def test_held_bytes_are_delivered_before_eof() -> None:
             with pytest.raises(TimeoutError):
                 await asyncio.wait_for(p.b[0].read(), 0.2)
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].read(), 30) == b"last words"
+            assert await asyncio.wait_for(p.b[0].read(), TIMEOUT) == b"last words"
 
     go(test)
 
 
+@pytest.mark.live
 def test_a_held_connection_can_be_cut() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -197,6 +204,7 @@ def test_a_held_connection_can_be_cut() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_delay_adds_latency_and_keeps_the_order() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -226,6 +234,7 @@ def test_delay_adds_latency_and_keeps_the_order() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_heal_releases_delayed_bytes_immediately() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -233,11 +242,12 @@ def test_heal_releases_delayed_bytes_immediately() -> None:
             p.a[1].write(b"slow")
             await asyncio.sleep(0.05)
             await p.link.heal()
-            assert await asyncio.wait_for(p.b[0].readexactly(4), 10) == b"slow"
+            assert await asyncio.wait_for(p.b[0].readexactly(4), TIMEOUT) == b"slow"
 
     go(test)
 
 
+@pytest.mark.live
 def test_slow_reader_applies_backpressure() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -250,6 +260,7 @@ def test_slow_reader_applies_backpressure() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_hold_buffer_is_bounded() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -264,6 +275,7 @@ def test_hold_buffer_is_bounded() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_connection_is_reset_if_the_target_is_down() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -274,6 +286,7 @@ def test_connection_is_reset_if_the_target_is_down() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
     async def test() -> None:
         async with pair("leafnode") as p:
@@ -284,6 +297,7 @@ def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_healing_a_healthy_link_raises() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -404,6 +418,7 @@ def test_ipc_frames_round_trip_in_any_chunks(sent: list[tuple[bytes, bytes]], da
     assert got[-1] == (CONTROL, 0, 0.0, b'{"op": "end"}', b"", 0)
 
 
+@pytest.mark.live
 def test_failing_listener_does_not_affect_others() -> None:
     async def test() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)
@@ -438,6 +453,7 @@ def test_control_line_with_missing_fields_is_rejected(line: bytes) -> None:
         Frame(link, "a", "b", line, b"", 0.0)
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("strange", [b"RMSG A s what\r\n", b"RMSG A s -99999\r\n", b"RMSG A s\r\n"])
 def test_unparsable_bytes_are_still_forwarded(strange: bytes) -> None:
     async def test() -> None:
@@ -459,6 +475,7 @@ def test_unparsable_bytes_are_still_forwarded(strange: bytes) -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_no_frame_is_lost_when_natslab_reads_late() -> None:
     """The proxy applies backpressure to the servers, so that every message can be recorded."""
 
@@ -482,7 +499,7 @@ def test_no_frame_is_lost_when_natslab_reads_late() -> None:
                         await p.b[0].readexactly(1_000_020)
             assert 16 < sent < 100
             transport.resume_reading()
-            async with asyncio.timeout(5):
+            async with asyncio.timeout(TIMEOUT):
                 while len(heard) < sent:
                     await asyncio.sleep(0.01)
             assert heard == [b"%08d" % n for n in range(sent)]
@@ -490,6 +507,7 @@ def test_no_frame_is_lost_when_natslab_reads_late() -> None:
     go(test)
 
 
+@pytest.mark.live
 def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
@@ -503,7 +521,7 @@ def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool])
             os.kill(first, signal.SIGKILL)
             with contextlib.suppress(ConnectionResetError):
                 assert await p.a[0].read() == b""
-            async with asyncio.timeout(30):
+            async with asyncio.timeout(TIMEOUT):
                 while True:
                     # The dying process may still take a connection that it never forwards.
                     with contextlib.suppress(OSError):
@@ -523,6 +541,7 @@ def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool])
     go(test)
 
 
+@pytest.mark.live
 def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
@@ -537,6 +556,7 @@ def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> Non
     go(test)
 
 
+@pytest.mark.live
 def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
     busy, done = threading.Event(), threading.Event()
 
@@ -571,6 +591,7 @@ def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
             run(carrier.close())
 
 
+@pytest.mark.live
 def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
     monkeypatch.setattr("natslab.servers.proxy.process._REPLY_TIMEOUT", 600)
 

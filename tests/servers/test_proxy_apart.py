@@ -20,6 +20,8 @@ from natslab.servers.proxy.framing import Frame
 from tests.kit.interest import until_interest
 from tests.kit.waiting import until
 
+pytestmark = pytest.mark.live
+
 WaitFor = Callable[..., float]
 
 
@@ -193,7 +195,7 @@ def test_gateway_link_can_be_cut_and_healed(wait_for: WaitFor) -> None:
         run(link.cut())
         wait_for(lambda: not outbound("EAST-n1") and not outbound("WEST-n1"))
         run(link.heal())
-        wait_for(lambda: outbound("EAST-n1") == ["WEST"] and outbound("WEST-n1") == ["EAST"], 10)
+        wait_for(lambda: outbound("EAST-n1") == ["WEST"] and outbound("WEST-n1") == ["EAST"])
         wait_for(lambda: link.connected)
     finally:
         run(fleet.stop())

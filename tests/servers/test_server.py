@@ -23,6 +23,9 @@ from natslab.servers.process import disk
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.server import StateChange
 from tests.kit.disk import full_disk
+from tests.kit.waiting import TIMEOUT
+
+pytestmark = pytest.mark.live
 
 WaitFor = Callable[..., float]
 
@@ -190,7 +193,7 @@ def test_lame_duck_notifies_clients_and_then_stops(fleet: Fleet, wait_for: WaitF
         said = asyncio.Event()
         client._lame_duck_mode_cb = lambda: _set(said)
         await server.lame_duck()
-        await asyncio.wait_for(said.wait(), 5)
+        await asyncio.wait_for(said.wait(), TIMEOUT)
         assert server.state == "lame duck"
         await server.freeze()
         await server.thaw()
@@ -200,7 +203,7 @@ def test_lame_duck_notifies_clients_and_then_stops(fleet: Fleet, wait_for: WaitF
 
     with_client(fleet, told)
     # The server exits once its last client has disconnected.
-    wait_for(lambda: server.state == "down", 10)
+    wait_for(lambda: server.state == "down")
     assert [state for state, _ in heard] == ["lame duck", "frozen", "lame duck", "down"]
     assert heard[-1][1] == "lame duck"
     run(server.start())

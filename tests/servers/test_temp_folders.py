@@ -13,6 +13,8 @@ from natslab.loop import run
 from natslab.servers.process import temp_folders
 from natslab.servers.process.supervisor import Supervisor, supervisor
 
+pytestmark = pytest.mark.live
+
 
 def abandon(base):
     """Return a folder as a killed supervisor leaves it."""

@@ -22,7 +22,7 @@ from natslab.sources.raft.source import RaftSource
 from natslab.tape import event
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from natslab.tape.tape import Tape
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 
 E = TypeVar("E", bound=event.Base)
 
@@ -90,7 +90,7 @@ class Raftlab:
         known = self.raft.tracker.groups.get(group)
         return known.leader if known else ""
 
-    async def until(self, true: Callable[[], Any], seconds: float = 20.0) -> None:
+    async def until(self, true: Callable[[], Any], seconds: float = TIMEOUT) -> None:
         await until(true, seconds)
 
     async def rest(self) -> None:

@@ -18,6 +18,8 @@ from natslab.tape.event import Ack, Deliver, Snap, Store
 from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
 
+pytestmark = pytest.mark.live
+
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
 
 
@@ -341,7 +343,7 @@ def test_fast_consumer_is_summarised_and_slow_one_is_not() -> None:
             floor = newest(w, "pending")["floor"]
             assert floor == list(newest(w, "consumer")["ack_floor"].values())
             if hot:
-                await until(lambda: "singly" not in newest(w, "pending"), 10)
+                await until(lambda: "singly" not in newest(w, "pending"))
                 await js.publish("s.z", b"")
                 for message in await sub.fetch(10, timeout=5):
                     await message.ack()

@@ -11,6 +11,8 @@ from natslab.sources.clients import ClientSource
 from natslab.tape.event import Conn, Drop, End, Event, Many, Pub, Recv, Server, Store, Sub
 from tests.kit.watching import watching
 
+pytestmark = pytest.mark.live
+
 
 def test_request_and_reply_are_recorded() -> None:
     async def go() -> list[Event]:

@@ -19,6 +19,8 @@ from natslab.servers.config.topology import cluster
 from tests.kit.interest import until_interest
 from tests.kit.watching import Watched, watching
 
+pytestmark = pytest.mark.live
+
 BOTH = pytest.mark.parametrize("sources", [True, False], ids=["watched", "alone"])
 
 

@@ -8,8 +8,10 @@ import pytest
 from natslab._util.kernel_load import KernelLoad
 from natslab.loop import run
 from natslab.tape.event import Conn, Server, Snap, Sub
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
+
+pytestmark = pytest.mark.live
 
 
 def newest(w: Watched, what: str) -> dict[str, Any]:
@@ -211,7 +213,7 @@ def test_open_view_shortens_the_poll_interval(monkeypatch) -> None:
             async def next_poll():
                 polled = asyncio.Event()
                 stop = w.monitor.polled.add(polled.set)
-                await asyncio.wait_for(polled.wait(), 10)
+                await asyncio.wait_for(polled.wait(), TIMEOUT)
                 stop()
 
             w.monitor.watch(1)

@@ -49,6 +49,7 @@ def test_allowing_replies_keeps_what_was_allowed(before, after):
     assert before or widened.allows(Right("publish", "orders"))
 
 
+@pytest.mark.live
 def test_least_privilege_notes_what_its_command_cannot_express(snapshot):
     usage = Usage()
     usage.record_subscription("prices", "", "_INBOX")

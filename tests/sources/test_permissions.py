@@ -33,6 +33,7 @@ def permissions(dice: random.Random) -> Permissions:
     return Permissions(publish, subscribe, dice.choice([0, 0, 1]))
 
 
+@pytest.mark.live
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in range(1, 15))])
 def test_generated_permissions_match_the_server(seed: int) -> None:
     dice = random.Random(seed)

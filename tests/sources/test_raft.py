@@ -16,6 +16,8 @@ from natslab.sources.raft import source as raft
 from natslab.tape.event import Leader, Quorum, Raft, Snap
 from tests.sources.rafting import Raftlab, folded, rafting
 
+pytestmark = pytest.mark.live
+
 #: No follower starts an election on its own this soon after its leader stopped, in seconds.
 ELECTION_TIMEOUT = 2.5
 THREE = {"n1", "n2", "n3"}

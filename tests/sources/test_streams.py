@@ -14,8 +14,10 @@ from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 from natslab.loop import run
 from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
 from natslab.tape.event import Deliver, Drop, Snap, Store
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
+
+pytestmark = pytest.mark.live
 
 BOTH = pytest.mark.parametrize("storage", [StorageType.FILE, StorageType.MEMORY], ids=["file", "memory"])
 S = "S"
@@ -356,7 +358,7 @@ def test_compressed_block_is_not_mistaken_for_a_deletion() -> None:
             await make(js, max_bytes=120_000, compression=StoreCompression.S2)
             blocks = w.fleet.servers["n1"].config.store / "jetstream" / "A" / "streams" / S / "msgs"
             await a.publish_many("s.x", b"0123456789" * 8, 1_000)
-            async with asyncio.timeout(30):
+            async with asyncio.timeout(TIMEOUT):
                 while (await js.stream_info(S)).state.last_seq < 1_000:  # the server queues them
                     await asyncio.sleep(0.005)
 

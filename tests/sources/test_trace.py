@@ -3,6 +3,7 @@ import time
 from typing import Any
 
 import nats
+import pytest
 
 from natslab.loop import run
 from natslab.servers.config.server import User
@@ -10,6 +11,8 @@ from natslab.servers.config.topology import cluster
 from natslab.tape.event import Conn, End, Event, Hop, Pub, Snap
 from tests.kit.waiting import until
 from tests.kit.watching import Watched, watching
+
+pytestmark = pytest.mark.live
 
 
 def way(w: Watched, message: str) -> list[tuple[str, ...]]:

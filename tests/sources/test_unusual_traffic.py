@@ -12,10 +12,12 @@ from natslab.loop import run
 from natslab.sources import streams
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.streams import go as command
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
 from tests.sources.test_acks import fetch_all, newest, start, story
 from tests.sources.test_streams import agree, make, put
+
+pytestmark = pytest.mark.live
 
 
 def test_malformed_acks_and_advisories_are_ignored():
@@ -124,7 +126,7 @@ def test_messages_lost_in_a_crash_are_recorded_as_dropped(monkeypatch):
             block.write_bytes(synced)
             await server.start()
             await w.hub.wait_reconnected(5)
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(TIMEOUT):
                 while not w.all(Drop):
                     await w.monitor.poll()
             assert [(drop.seq, drop.count) for drop in w.all(Drop)] == [(3, 1)]
@@ -151,7 +153,7 @@ def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
             await until(lambda: w.all(Snap, what="pending") and newest(w, "pending").get("singly") is False)
             await ack_next(slow, 1)
             monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 10**9)
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(TIMEOUT):
                 while "singly" in newest(w, "pending"):
                     await w.jetstream()
             await w.advisories.sync()  # the new subscription is in place

@@ -14,6 +14,8 @@ from tests.kit.tenants import share, tenants
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
+pytestmark = pytest.mark.live
+
 
 @pytest.fixture(autouse=True)
 def down() -> Iterator[None]:

@@ -24,6 +24,8 @@ from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
+pytestmark = pytest.mark.live
+
 
 class Shop:
     """A lab with a stream ORDERS, and clients by name, to be used without await."""

@@ -572,6 +572,7 @@ async def jetstream(lab: Lab) -> Any:
     return (await lab.client("shop")).jetstream()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
     # Must run before any test that uses this module's lab, because only one lab can be up at a time.
@@ -601,6 +602,7 @@ def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
         assert mirrors.describe(state)[0] == snapshot
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_real_same_name_sources_differ_by_domain() -> None:
     edges = ("edge1", "edge2")

@@ -11,6 +11,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.tape.event import Conn, Server
 from natslab.views import queue
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 from tests.views.queues import Story, bulk, texts
@@ -66,6 +67,7 @@ def test_fairness_is_not_checked_across_leafnodes() -> None:
     check(queue, story.state)
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_real_routes_share_but_leafnodes_prefer_local() -> None:
     async def reply(message) -> None:
@@ -73,7 +75,7 @@ def test_real_routes_share_but_leafnodes_prefer_local() -> None:
 
     async def wait_until_known(publisher, name: str) -> None:
         """Interest spreads in order: once this request is answered, the queue subscription is known too."""
-        async with asyncio.timeout(30):
+        async with asyncio.timeout(TIMEOUT):
             while True:
                 with contextlib.suppress(nats.errors.NoRespondersError, nats.errors.TimeoutError):
                     await publisher.request(f"ready.{name}", timeout=1)

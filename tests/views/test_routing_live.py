@@ -47,6 +47,7 @@ async def replay_tape(watched: Watched, *of: str) -> Story:
     return story
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_real_fan_out() -> None:
     async def go() -> Story:
@@ -87,6 +88,7 @@ def test_a_real_fan_out() -> None:
     story.check()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_real_wildcards_agree_with_the_matcher() -> None:
     patterns = [
@@ -122,6 +124,7 @@ def test_real_wildcards_agree_with_the_matcher() -> None:
         story.check()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_real_queue_group_and_a_request() -> None:
     async def go() -> Story:
@@ -149,6 +152,7 @@ def test_a_real_queue_group_and_a_request() -> None:
     story.check()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_real_mapping() -> None:
     mappings = {"orders.old.*": "orders.eu.{{wildcard(1)}}", "w.x": (Target("w.v1", 90), Target("w.v2", 10))}
@@ -232,6 +236,7 @@ def test_configured_and_observed_mapping_weights(lab: Lab, go: Bench, mapped: Ca
     assert {f"rule/m.*.*.t/move/{move}" for move in ("2/1", "1/2", "1/3")} <= set(marks)
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_real_stream() -> None:
     async def go() -> Story:
@@ -252,6 +257,7 @@ def test_a_real_stream() -> None:
     assert way(story.check(), "way/store/ORDERS").width == 3
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_real_bulk() -> None:
     async def go() -> Story:
@@ -290,6 +296,7 @@ def checked_state(lab: Lab) -> State:
     return state
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_echoed_trace_header_counts_as_one_receiver() -> None:
     with Lab.start() as lab:
@@ -334,6 +341,7 @@ def test_traced_deliveries_imply_subscriptions() -> None:
     story.check()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_messages_from_external_publishers_are_counted() -> None:
     with Lab.start() as lab:
@@ -380,6 +388,7 @@ def test_bulk_in_flight_is_not_reported_as_external() -> None:
     story.check()
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_untraced_delivery_to_external_client_is_unknown() -> None:
     with Lab.start() as lab:

@@ -137,6 +137,7 @@ def test_imports_and_mappings_lead_into_a_stream():
     assert stored == {"orders.*": ["SHOP"], "shop.*": ["TILL"], "old.*": ["SHOP"]}
 
 
+@pytest.mark.live
 def test_programs_pub_ack_tells_namesakes_in_two_domains_apart(tmp_path):
     for name, link in {"hub": "port: 7422", "edge": 'remotes: [{url: "nats://hub:7422"}]'}.items():
         (tmp_path / f"{name}.conf").write_text(f"jetstream {{domain: {name}}}\nleafnodes {{{link}}}")

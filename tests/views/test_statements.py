@@ -231,6 +231,7 @@ def test_lowered_limit_has_its_own_removal_reason(desk: Desk, snapshot) -> None:
     assert desk.stream_loses("LOGS", reasons) == snapshot
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_views_note_a_frozen_or_down_server(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:

@@ -316,6 +316,7 @@ def test_100000_messages_are_counted_exactly(desk: Desk) -> None:
     assert mentions(desk.sentence(), "ORDERS", "100 000")
 
 
+@pytest.mark.live
 @pytest.mark.live_pictures
 def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:

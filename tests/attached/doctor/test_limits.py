@@ -18,6 +18,8 @@ from natslab.sources.diagnosis import (
 from tests.attached.doctor.kit import LOGINS, add_stream, add_worker, expect
 from tests.kit.foreign import go, until
 
+pytestmark = pytest.mark.live
+
 
 @pytest.mark.parametrize(
     ("settings", "storage", "name", "system"),

@@ -19,6 +19,8 @@ from tests.attached.doctor.kit import LOGINS, add_stream, expect
 from tests.kit import deployment as kit
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 
+pytestmark = pytest.mark.live
+
 
 def test_route_that_never_connects_is_reported(deployment):
     deployment.start("e1", deployment.cluster("e1", "e1", "e2", "e3"), jetstream=None)
