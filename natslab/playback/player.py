@@ -23,6 +23,7 @@ from natslab.views._contract import ViewState
 from natslab.views._counters import SHEETS, CounterView
 
 FOLD_BATCH = 50  # events folded between two readings of the clock
+APPROACH_BATCH = 200  # events folded before other work on the loop gets its turn
 READ_BATCH = 2_000  # events read from the tape at once
 KEYFRAME_INTERVAL = 0.008  # initial seconds of folding between two keyframes
 KEYFRAME_RATIO = 6  # a keyframe should save this many times the time that it takes to make
@@ -220,6 +221,16 @@ class Player:
                 yield state
             finally:
                 state.now, state.mode, state.selection, state.width = saved
+
+    def approach(self, n: int) -> Iterator[None]:
+        """Move forward to within APPROACH_BATCH events of event `n`, and yield after each such batch."""
+        position = self._n
+        while (position := max(position, self._n, self.tape.cut) + APPROACH_BATCH) < n:
+            with self._lock:
+                # A keyframe may be nearer, after the user has looked at the past.
+                position = max(position, self._positions[bisect.bisect_right(self._positions, n) - 1])
+                self._seek(position)
+            yield
 
     def _seek(self, n: int | None) -> ViewState:
         """Move the player to event `n` (None: the newest) and return its own state, not a copy.

@@ -37,6 +37,7 @@ LOOP_SHARE = 0.2  # of the loop's time, for all open views together
 BUSY_LOOP_SHARE = 0.02  # the same while a cell computes, because the loop and the cell share the GIL
 BUSY_CHECK_PERIOD = 0.25  # seconds between two checks for the end of that cell, or for a request
 BUSY_CLOCK_RATE = 10  # frames a second in which only time passes, for all views while a cell computes
+CATCH_UP_ROUNDS = 3  # events arrive while a view catches up, and may never stop
 MAX_COMPARED_STATE = 256_000  # bytes; encoding a larger state would add milliseconds to every frame
 MAX_OUTPUT = 15_000  # characters of a command's output; they fit into a frame in any script
 
@@ -300,6 +301,7 @@ class FrameSender:
             self._requested = False
             started, needed = time.monotonic(), True
             try:
+                started += await self._catch_up()
                 if needed := self._needs_frame():
                     self._send_frame()
             except Exception as e:
@@ -317,6 +319,19 @@ class FrameSender:
             period = self._period if self._cursor.mode == "live" or self._period > PERIOD else SCRUB_PERIOD
             await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
             await self._wait_while_busy(started + min(MAX_PERIOD, cost * _open_senders / BUSY_LOOP_SHARE))
+
+    async def _catch_up(self) -> float:
+        """Fold a live view's backlog in batches; return the seconds that other work took between them.
+
+        The lab's clients share this loop, so folding all of it at once could make their requests time out.
+        """
+        waited = 0.0
+        for _round in range(CATCH_UP_ROUNDS if self._cursor.mode == "live" else 0):
+            for _ in self._player.approach(self._cursor.n):
+                paused = time.monotonic()
+                await asyncio.sleep(0)
+                waited += time.monotonic() - paused
+        return waited
 
     async def _wait_for_browser(self) -> None:
         """Wait until a browser is back, and prepare a full scene, since it may have missed frames."""

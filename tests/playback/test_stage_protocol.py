@@ -120,6 +120,32 @@ def test_end_of_tape_is_always_sent(
     wait_for(lambda: wire.over)
 
 
+def test_long_backlog_does_not_block_the_loop(wait_for: Callable[..., float]) -> None:
+    tape, positions, sent = Tape(), [0], []
+    player = Player(tape, "routing")
+    frames = FrameSender(player, sent.append)
+
+    def publish(count: int) -> None:
+        for _ in range(count):
+            tape.append(Pub(id="", client="a", subject="x"))
+
+    def other_work() -> None:
+        positions.append(player._n)
+        if player._n and tape.head == 3000:
+            publish(2000)  # while the view catches up
+        if not sent:
+            loop().post(other_work)
+
+    publish(3000)
+    loop().post(other_work)
+    frames.receive({"op": "hello"})
+    wait_for(lambda: sent and positions[-1] >= 3000)
+    frames.close()
+    tape.close()
+    assert max(b - a for a, b in itertools.pairwise(positions)) <= 500
+    assert sent[0]["cursor"]["n"] == 5000
+
+
 def test_at_most_ten_frames_a_second(clock: Clock) -> None:
     assert clock.intervals(6) == pytest.approx([PERIOD] * 6)
 

@@ -115,6 +115,16 @@ def test_store_file_timestamp_takes_precedence() -> None:
     assert orders.slots[1].t == 1.2
 
 
+def test_messages_that_pub_acks_have_overtaken_are_inserted_in_order() -> None:
+    story = Story()
+    orders = story.add_stream()
+    slots = orders.slots
+    story.store(4, 6, client="shop")
+    story.store(1, 2, 3, 5)
+    assert list(orders.slots) == [1, 2, 3, 4, 5, 6]
+    assert orders.slots is slots, "copying all slots for each message takes quadratic time"
+
+
 def test_order_of_arrival_does_not_matter() -> None:
     story = Story()
     orders = story.add_stream()

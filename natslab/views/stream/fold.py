@@ -149,10 +149,11 @@ def _store_one(state: State, stream: Stream, event: Store) -> None:
         if answer is not None and answer.what == "duplicate" and answer.seq == seq:
             slot.twice = answer.count  # the publish ack arrived before the message was read
         _note_arrival(stream, seq, event.t)
-        ordered = not stream.slots or seq > next(reversed(stream.slots))
-        stream.slots[seq] = slot
-        if not ordered:
-            stream.slots = dict(sorted(stream.slots.items()))
+        # One PubAck can overtake thousands of messages, so sorting all slots for each would take seconds.
+        later = []
+        while stream.slots and next(reversed(stream.slots)) > seq:
+            later.append(stream.slots.popitem())
+        stream.slots.update([(seq, slot), *reversed(later)])
         _count_subject(stream, event.subject, 1)
         for reader in stream.readers.values():
             if reader.exact < event.n and seq > reader.delivered and reader.wants(event.subject):
