@@ -1,6 +1,6 @@
 """Connect to the kernels that natslab starts over Unix sockets instead of TCP.
 
-jupyter_client picks five free ports a second before the kernel binds them. A nats-server that starts in the
+jupyter_client picks five free ports a second before the kernel binds them. Any program that starts in the
 meantime can take one, and then the kernel never answers. This module is also a pytest plugin for nbval runs.
 """
 
