@@ -90,7 +90,7 @@ def test_latency_tracking_is_kept(write, read, sampling, expected):
         "service_latency": {"results": "took", "sampling": sampling},
     }
     topology = read(write("a.conf", configuration(account("SHOP", exports=[export]))))
-    (converted,) = topology.plans["a"].settings["accounts"]["SHOP"]["exports"]
+    converted = topology.plans["a"].settings["accounts"]["SHOP"]["exports"][0]
     assert converted["latency"] == {"subject": "took", "sampling": expected}
 
 

@@ -17,7 +17,6 @@ from natslab.learning.lessons import shipped
 from natslab.peers import catalogue
 from natslab.peers.broker import Broker
 from natslab.servers.config import syntax
-from tests.kit.refusals import refused
 from tests.kit.streams import go
 from tests.released.checks import (
     RELEASED,
@@ -148,7 +147,7 @@ def test_released_names_keep_their_arguments_and_results_their_keys():
             "lab": lab, "server": lab.server("n1"), "program": program, "broker": Broker,
             "exploration": exploration, "finding": exploration.finding, "session": natslab.Session(),
             "grade": go("natslab challenge check course/challenges/tripler --seed 1 -- false"),
-            "error": refused("natslab needs never-was", natslab.CommandError),
+            "error": natslab.CommandError("what", "hint"),
             "generated": lab.run("natslab generate conf generated"),
         }  # fmt: skip
         assert incompatible_names(surface["names"], objects) == {}
