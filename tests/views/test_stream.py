@@ -125,6 +125,29 @@ def test_messages_that_pub_acks_have_overtaken_are_inserted_in_order() -> None:
     assert orders.slots is slots, "copying all slots for each message takes quadratic time"
 
 
+@pytest.mark.parametrize("order", [1, -1])
+@pytest.mark.parametrize("read", [(101, 172), (1, 1000), (401, 700)])
+def test_batch_that_is_both_acknowledged_and_read_is_counted_once(read, order) -> None:
+    story = Story()
+    orders = story.add_stream()
+    for (first, last), subject in [((1, 500), "orders.new"), ((501, 1000), "orders.new"), (read, "")][
+        ::order
+    ]:
+        story.store(last, subject=subject, count=last - first + 1)
+    assert {subject: n for subject, n in orders.subjects.items() if n} == {"orders.new": 1000}
+    story.tell(Drop(stream="ORDERS", seq=1, last=1000, count=1000, why="purged"))
+    assert orders.reasons == {"purged": 1000}
+
+
+def test_purge_inside_a_batch_allows_for_the_messages_that_were_read_singly() -> None:
+    story = Story()
+    orders = story.add_stream()
+    story.store(*range(1, 101))
+    story.store(1000, count=1000)
+    story.tell(Drop(stream="ORDERS", seq=1, last=110, count=110, why="purged"))
+    assert (orders.reasons, orders.subjects) == ({"purged": 110}, {"orders.new": 890})
+
+
 def test_order_of_arrival_does_not_matter() -> None:
     story = Story()
     orders = story.add_stream()

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import takewhile
 from typing import Any
 
 from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
+from natslab.views.stream.overlaps import find_uncounted, remove_unnamed
 from natslab.views.stream.reasons import guess_reason
 from natslab.views.stream.state import (
     BLOCK,
@@ -100,7 +102,7 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
         return
     stream.exists, stream.lost = True, False
     if event.count > 1:
-        _store_batch(state, stream, event)
+        _store_batch(stream, event)
     else:
         _store_one(state, stream, event)
     _compact_slots(state, stream)
@@ -221,18 +223,27 @@ def _note_arrival(stream: Stream, seq: int, t: float, count: int = 1) -> None:
     stream.changed = max(stream.changed, t)
 
 
-def _store_batch(state: State, stream: Stream, event: Store) -> None:
-    """Add a batch of stored messages to the stream: the newest as Slots, the rest as a counted Range.
-
-    Also update its last sequence and subject count. Without a subject there are no Slots; if all are tracked
-    already, nothing changes.
-    """
+def _store_batch(stream: Stream, event: Store) -> None:
+    """Add those messages of a batch that the stream does not count yet, or counts without their subject."""
     first, last = event.seq - event.count + 1, event.seq
+    unnamed = remove_unnamed(stream, first, last) if event.subject else 0
+    if unnamed:
+        _count_subject(stream, "", -unnamed)
+    for start, end in [(first, last)] if event.subject else find_uncounted(stream, first, last):
+        _store_span(stream, event, start, end, unnamed)
+    stream.ranges.sort(key=lambda r: r.first)
+
+
+def _store_span(stream: Stream, event: Store, first: int, last: int, known: int) -> None:
+    """Add a part of a batch: the newest messages as Slots if they have a subject, and the rest as a Range.
+
+    `known` of them have arrived before, without their subject.
+    """
     tracked = [s for s in stream.slots if first <= s <= last]
-    fresh = event.count - len(tracked)
+    fresh = last - first + 1 - len(tracked)
     if fresh <= 0:
         return
-    _note_arrival(stream, last, event.t, fresh)
+    _note_arrival(stream, last, event.t, max(0, fresh - known))
     _count_subject(stream, event.subject, fresh)
     tail = max(first, last - _BATCH_TAIL + 1) if event.subject else last + 1
     for seq in range(tail, last + 1):
@@ -304,8 +315,8 @@ def _on_drop(stream: Stream, event: Drop) -> None:
     stream.changed = max(stream.changed, event.t)
     few = last - first < len(stream.slots)
     seqs = [s for s in range(first, last + 1) if s in stream.slots] if few else [*stream.slots]
-    slots = [stream.slots.pop(s) for s in seqs if first <= s <= last]
     counted = _cut_ranges(stream, first, last) if stream.ranges and first <= stream.ranges[-1].last else {}
+    slots = [stream.slots.pop(s) for s in seqs if first <= s <= last]
     removed = len(slots) + sum(counted.values())
     for slot in slots:
         _record_gone(stream, Gone(slot.seq, slot.seq, event.why, slot.subject, event.t, 1, inferred))
@@ -372,14 +383,16 @@ def _cut_ranges(stream: Stream, first: int, last: int) -> dict[str, int]:
     """Remove sequences `first` to `last` from the counted ranges; return the number removed per subject.
 
     Partial overlaps are estimated in proportion, and emptied ranges are deleted. `stream.subjects` is not
-    changed.
+    changed. Call it before removing the Slots, because a range does not count those within it.
     """
     removed: dict[str, int] = {}
     for block in stream.ranges:
         a, b = max(first, block.first), min(last, block.last)
         if a > b:
             continue
-        span, overlap = block.last - block.first + 1, b - a + 1
+        singles = [seq for seq in takewhile(block.last.__ge__, stream.slots) if seq >= block.first]
+        span = block.last - block.first + 1 - len(singles)
+        overlap = b - a + 1 - sum(a <= seq <= b for seq in singles)
         take = block.count if overlap == span else round(block.count * overlap / span)
         for subject in list(block.subjects):
             n = min(block.subjects[subject], take)
@@ -506,9 +519,9 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
         for slot in [s for s in stream.slots.values() if s.seq > last and s.t < event.t]:
             _infer_removal(stream, slot, "restart", event.t)
         stream.last_seq = min(stream.last_seq, max(last, *stream.slots, 0)) if stream.slots else last
+    counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for slot in [s for s in stream.slots.values() if s.seq < stream.first_seq]:
         _infer_removal(stream, slot, guess_reason(stream, slot, event.t), event.t)
-    counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for subject, n in counted.items():
         _count_subject(stream, subject, -n)
     if counted:
