@@ -114,7 +114,7 @@ def test_a_kernel_that_dies_during_the_download_leaves_nothing(tmp_path):
         with subprocess.Popen([sys.executable, "-c", code], env=env) as kernel, index.accept()[0]:
             assert list(tmp_path.glob("natslab/.install-*"))
             kernel.kill()
-            until(lambda: [one.name for one in tmp_path.rglob("*")] == ["natslab"])
+            until(lambda: [path.name for path in tmp_path.rglob("*")] == ["natslab"])
 
 
 def test_a_warning_does_not_stop_an_upgrade():
