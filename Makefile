@@ -5,6 +5,8 @@ BIN := $(VENV)/bin
 STAMP := $(VENV)/.installed
 COLAB := .venv-colab
 PYTEST := $(BIN)/python -m pytest -p no:nbval
+# A file's tests share a lab, and tests/plugins/tiers.py sets the order of the files.
+BY_FILE := --dist loadfile --no-loadscope-reorder
 # Most tests wait for servers, so two cores carry four of them; a browser needs a core.
 WORKERS ?= 4
 BROWSERS ?= 2
@@ -52,16 +54,16 @@ lint: $(STAMP)  ## run ruff and mypy
 	$(BIN)/mypy
 
 quick: $(STAMP)  ## run the tests that start no process
-	$(PYTEST) -q -n logical --maxprocesses $(WORKERS) --dist loadfile -m 'not live' $(SERVER_TESTS)
+	$(PYTEST) -q -n logical --maxprocesses $(WORKERS) $(BY_FILE) -m 'not live' $(SERVER_TESTS)
 
 live: $(STAMP)  ## run the tests that use real servers or other processes
-	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'live and not alone and not soak' $(SERVER_TESTS)
+	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'live and not alone and not soak' $(SERVER_TESTS)
 
 alone: $(STAMP)  ## run the tests of scale and pacing, one at a time
 	$(PYTEST) -q -m 'alone and not soak' $$(grep -rl --include='test_*.py' 'mark\.alone' tests)
 
 unit: $(STAMP)  ## run quick, live and alone together; T=tests/test_docs.py selects a file
-	$(PYTEST) -n $(WORKERS) --dist loadfile -m 'not soak' $(or $(T),$(SERVER_TESTS))
+	$(PYTEST) -n $(WORKERS) $(BY_FILE) -m 'not soak' $(or $(T),$(SERVER_TESTS))
 
 # JupyterLab needs newer versions of some packages than natslab does; $(COLAB) has the old ones.
 oldest:  ## run unit with the oldest packages that pyproject.toml allows
@@ -72,16 +74,16 @@ oldest:  ## run unit with the oldest packages that pyproject.toml allows
 	$(MAKE) unit VENV=$(VENV)-oldest
 
 notebooks: $(STAMP)  ## run every lesson, and compare its outputs with the stored ones
-	$(PYTEST) -n $(WORKERS) -m 'not soak' tests/notebooks
+	$(PYTEST) -n $(WORKERS) --maxschedchunk 1 -m 'not soak' tests/notebooks
 
 browser: $(COLAB)/.installed  ## run the tests in JupyterLab and Chromium
-	$(PYTEST) -n $(BROWSERS) --dist loadfile -m 'not soak' tests/browser
+	$(PYTEST) -n $(BROWSERS) $(BY_FILE) -m 'not soak' tests/browser
 
 # Every process writes a file of its own. Tracing slows tests down, so the report also follows a failure.
 coverage: export COVERAGE_FILE = $(CURDIR)/build/coverage/data
 coverage: $(STAMP)  ## measure the branch coverage of unit and notebooks, including child processes; T=... selects tests
 	rm -rf build/coverage && mkdir -p build/coverage
-	COVERAGE_PROCESS_START=$(CURDIR)/pyproject.toml $(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' \
+	COVERAGE_PROCESS_START=$(CURDIR)/pyproject.toml $(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' \
 	  --timeout 400 $(or $(T),tests --ignore=tests/browser --ignore=tests/benchmarks); status=$$?; \
 	$(BIN)/coverage combine -q && $(BIN)/coverage html -q -d build/coverage/html && $(BIN)/coverage report && exit $$status
 
@@ -116,7 +118,7 @@ site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records onl
 	  $(if $(filter 1,$(REUSE)),--reuse)
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
-	$(PYTEST) -q -n $(WORKERS) --dist loadfile -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
+	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
 
 pictures: $(STAMP)  ## run the lessons and store their outputs; regenerate the images in the docs
 	$(BIN)/python -m tests.browser.pictures

@@ -30,6 +30,7 @@ pytest_plugins = [
     "tests.plugins.leaks",
     "tests.plugins.missing_programs",
     "tests.plugins.picture_snapshots",
+    "tests.plugins.quick_children",
     "tests.plugins.short_gc_pauses",
     "tests.plugins.tiers",
 ]

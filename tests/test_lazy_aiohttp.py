@@ -9,7 +9,7 @@ import pytest
 
 from natslab import Lab
 
-pytestmark = pytest.mark.lab(websocket=True)
+pytestmark = [pytest.mark.lab(websocket=True), pytest.mark.usefixtures("plain_children")]
 
 FROM_THREADS = """
 import asyncio, sys, threading, types

@@ -20,6 +20,9 @@ from natslab.errors import CommandError
 from natslab.learning import marks
 from natslab.learning.lessons import find_notebook, shipped
 
+#: Cells run in a kernel, so these pytest plugins would only take time or print warnings.
+_UNUSED_PLUGINS = ("anyio", "asyncio", "cacheprovider", "unraisableexception", "xdist", "xdist.looponfail")
+
 
 def run_notebook_tests(
     notebooks: tuple[Path, ...],
@@ -58,7 +61,7 @@ def run_notebook_tests(
             write_atomic(target, json.dumps(notebook))  # nbval reads only UTF-8 without a byte order mark
         names = list(notebooks_by_name)
         command = [sys.executable, "-m", "pytest", "-v" if verbose else "-q"]
-        command += ["-p", "no:cacheprovider", "-p", "no:xdist"]
+        command += [word for plugin in _UNUSED_PLUGINS for word in ("-p", f"no:{plugin}")]
         # one broken notebook must not stop the others
         command.append("--continue-on-collection-errors")
         command += ["-p", "natslab.cli.quick_nbval"]

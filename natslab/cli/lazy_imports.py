@@ -33,8 +33,9 @@ def install() -> None:
 
 
 def skip_iri_validation() -> None:
-    """Keep jsonschema from importing rfc3987_syntax, which takes seconds and checks nothing in a notebook.
+    """Keep jsonschema from importing format checkers that take seconds and check nothing in a notebook.
 
     This affects the whole process, so only natslab's own programs may call it.
     """
-    sys.modules.setdefault("rfc3987_syntax", None)  # type: ignore[arg-type]
+    for name in ("isoduration", "rfc3986_validator", "rfc3987_syntax"):
+        sys.modules.setdefault(name, None)  # type: ignore[arg-type]

@@ -7,7 +7,8 @@ from collections.abc import Callable, Iterator
 import pytest
 from playwright.sync_api import Browser, expect, sync_playwright
 
-from tests.browser.jupyter import FLAGS, Jupyter, Notebook, close_notebook, open_notebook, running
+from tests.browser.jupyter import FLAGS, Jupyter, Notebook, running
+from tests.browser.shared_page import SharedPage
 from tests.kit.waiting import TIMEOUT
 from tests.plugins.missing_programs import require
 
@@ -30,17 +31,30 @@ def jupyter(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Jupyter]:
         yield started
 
 
+@pytest.fixture(scope="session")
+def shared_page(browser, jupyter):
+    page = SharedPage(browser, jupyter)
+    yield page
+    page.close()
+
+
 @pytest.fixture
-def notebook(browser: Browser, jupyter: Jupyter) -> Iterator[Callable[..., Notebook]]:
+def notebook(request, shared_page, jupyter) -> Iterator[Callable[..., Notebook]]:
     """Open a notebook of the docs folder: `notebook("01.ipynb")` or `notebook("x.ipynb", ["cell", ...])`."""
-    opened: list[Notebook] = []
+    failures = request.session.testsfailed
 
     def go(name: str, cells: list[str] | None = None, width: int = 1400) -> Notebook:
         if cells is not None:
             jupyter.put(name, cells)
-        opened.append(open_notebook(browser, jupyter, name, width))
-        return opened[-1]
+        return shared_page.open(name, width)
 
     yield go
-    for one in opened:
-        close_notebook(one)
+    shared_page.clear(passed=request.session.testsfailed == failures)
+
+
+@pytest.fixture
+def own_page(shared_page):
+    """Give the test a new page, and close it afterwards."""
+    shared_page.close()
+    yield
+    shared_page.close()

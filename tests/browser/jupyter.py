@@ -95,9 +95,9 @@ def running(
         path.write_text(json.dumps(settings))
     switches = root / "config" / "labconfig"
     switches.mkdir(parents=True)
-    (switches / "page_config.json").write_text(
-        json.dumps({"disabledExtensions": dict.fromkeys(without, True)})
-    )
+    page_config = {"disabledExtensions": dict.fromkeys(without, True)}
+    page_config["buildAvailable"] = False  # or every page load runs Node.js to see whether a build is due
+    (switches / "page_config.json").write_text(json.dumps(page_config))
     # The path of `root` can be too long for the kernels' Unix sockets.
     runtime = Path(tempfile.mkdtemp(prefix="jupyter-"))
     (root / "config" / "jupyter_server_config.json").write_text(json.dumps(jupyter_server_config(runtime)))
@@ -120,7 +120,8 @@ def running(
         f"--ServerApp.port={port}", f"--IdentityProvider.token={token}",
         f"--ServerApp.root_dir={docs}", "--LabApp.expose_app_in_browser=True",
         "--JupyterNotebookApp.expose_app_in_browser=True",
-        "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate", *flags,
+        "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
+        "--LabApp.extension_manager=readonly", *flags,
     ]  # fmt: skip
     log = root / "jupyter.log"
     with log.open("w") as out:

@@ -74,7 +74,7 @@ def test_published_message_is_animated(routing: Any) -> None:
               const box = dot.getBoundingClientRect();
               window.seen.push(`${Math.round(box.x)},${Math.round(box.y)}`);
             }
-            requestAnimationFrame(look);
+            if (new Set(window.seen).size <= 20) requestAnimationFrame(look);
           };
           look();
         }"""

@@ -48,3 +48,5 @@ def test_code_cards_and_pictures_are_large_on_a_projector(notebook: Callable[...
     large(".nl-full .nl-picture", 15)
     expect(page.locator(".nl-picture")).to_be_in_viewport(ratio=0.99)
     assert one.faults == []
+    page.evaluate("document.fullscreenElement && document.exitFullscreen()")
+    one.command("application:toggle-presentation-mode")  # the next test uses this page

@@ -38,6 +38,7 @@ def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., 
              window.seen = [];
              new MutationObserver(() => {
                const el = document.querySelector('.natslab.nl');
+               if (!el) { return; }
                const text = el.querySelector("[data-key='sentence']")?.textContent;
                const now = `${el.dataset.mode}: ${text}`;
                if (window.seen.at(-1) !== now) { window.seen.push(now); }

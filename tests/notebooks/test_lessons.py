@@ -1,15 +1,12 @@
-"""Every lesson runs, and each output matches the stored one: `natslab test`, as users run it."""
-
-import subprocess
-import sys
+"""Every lesson runs, and each output matches the stored one, under nbval as in `natslab test`."""
 
 import pytest
 
+from natslab.authoring.nbval_runner import run_notebook_tests
 from natslab.learning.lessons import shipped
 
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("path", sorted(shipped().glob("*.ipynb")), ids=lambda path: path.stem)
 def test_outputs_match(path):
-    done = subprocess.run([sys.executable, "-m", "natslab", "test", path], capture_output=True, text=True)
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert run_notebook_tests((path,), timeout=120, jobs=1, junit=None, verbose=False) == 0

@@ -25,7 +25,8 @@ class Program(NamedTuple):
 
 def find_chromium():
     """The browser's path: NATSLAB_CHROMIUM, or Chromium on the PATH. None if there is neither."""
-    return os.environ.get("NATSLAB_CHROMIUM") or shutil.which("chromium") or shutil.which("chromium-browser")
+    names = ("chromium-headless-shell", "chromium", "chromium-browser")  # the first needs a third less CPU
+    return os.environ.get("NATSLAB_CHROMIUM") or next(filter(None, map(shutil.which, names)), None)
 
 
 PROGRAMS = {

@@ -8,6 +8,8 @@ import gc
 
 import pytest
 
+gc.set_threshold(50_000)  # with the default of 700, it takes a tenth of the tests' time
+
 
 @pytest.fixture(scope="module", autouse=True)
 def frozen_heap():

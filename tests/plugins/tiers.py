@@ -15,6 +15,12 @@ LIVE_FIXTURES = {"lab", "shared", "fleet", "deployment", "nats_lab"}
 LIVE_FOLDERS = tuple(Path(__file__).parents[1] / name for name in ("benchmarks", "browser", "notebooks"))
 LIVE_MARKERS = {"soak", "alone"}
 PROCESS_EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
+#: These take longest. If they started last, the other workers would be idle until they end.
+SLOWEST = (
+    "tests/programs/", "tests/released/", "tests/challenges/", "tests/lab/test_secrets.py", "tests/test_",
+    "tests/attached/", "tests/notebooks/test_workshop.py", "tests/browser/workbench/", "tests/browser/test_",
+    "tests/views/",
+)  # fmt: skip
 
 #: The commands that the running test has tried to start; None while that is allowed.
 _attempts = None
@@ -47,6 +53,11 @@ def pytest_itemcollected(item):
         or str(item.path).startswith(tuple(f"{folder}/" for folder in LIVE_FOLDERS))
     ):
         item.add_marker("live")
+
+
+def pytest_collection_modifyitems(config, items):
+    if hasattr(config, "workerinput"):
+        items.sort(key=lambda item: [not item.nodeid.startswith(prefix) for prefix in SLOWEST])
 
 
 @pytest.hookimpl(wrapper=True)

@@ -83,9 +83,7 @@ def documented_exploration(folder):
     return natslab.explore(folder / "scenario.py", [sys.executable, folder / "worker.py"])
 
 
-def explore_pair(pair, twin, jobs, folder):
-    """Explore the buggy or correct twin of a sample program, using `folder` for a stand-in module."""
-    # Without aiohttp, which nats-py would import, each of several hundred starts takes a third of the time.
-    (folder / "aiohttp.py").write_text("raise ImportError")
-    argv, env = [sys.executable, PAIRS / pair / f"{twin}.py"], {"PYTHONPATH": str(folder)}
-    return natslab.explore(PAIRS / pair / "scenario.py", argv, env=env, jobs=jobs, timeout=60)
+def explore_pair(pair, twin, jobs):
+    """Explore the buggy or correct twin of a sample program."""
+    argv = [sys.executable, PAIRS / pair / f"{twin}.py"]
+    return natslab.explore(PAIRS / pair / "scenario.py", argv, jobs=jobs, timeout=60)

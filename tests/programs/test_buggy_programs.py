@@ -8,8 +8,8 @@ from tests.programs.samples import PAIR_NAMES, explore_pair
 @pytest.mark.live
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("pair", PAIR_NAMES)
-def test_bug_is_found(pair, tmp_path):
+def test_bug_is_found(pair):
     timed = pair == "two-local-writes"
-    result = explore_pair(pair, "buggy", 1 if timed else 4, tmp_path)
+    result = explore_pair(pair, "buggy", 1 if timed else 4)
     assert result.verdict == "broken", result.report()
     assert result.failures[0].timed == timed

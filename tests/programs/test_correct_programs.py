@@ -8,5 +8,5 @@ from tests.programs.samples import PAIR_NAMES, explore_pair
 @pytest.mark.live
 @pytest.mark.timeout(600)
 @pytest.mark.parametrize("pair", PAIR_NAMES)
-def test_every_schedule_holds(pair, tmp_path):
-    explore_pair(pair, "correct", 6, tmp_path).check()
+def test_every_schedule_holds(pair):
+    explore_pair(pair, "correct", 6).check()

@@ -2,18 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 
 import pytest
-from playwright.sync_api import Browser, Locator
+from playwright.sync_api import Locator
 
 from tests.browser.jupyter import (
-    Jupyter,
     Notebook,
-    close_notebook,
-    next_notebook,
-    open_notebook,
-    put_away,
 )
 
 START = "%load_ext natslab\n%natslab up"
@@ -57,69 +52,7 @@ class Bench:
         self.panel.locator(".nlp-root[data-lab='up']").wait_for(timeout=20_000)
 
 
-class Desk:
-    """A JupyterLab page that many tests share, because loading it takes longer than most of them."""
-
-    def __init__(self, browser: Browser, jupyter: Jupyter) -> None:
-        self._browser = browser
-        self._jupyter = jupyter
-        self._notebook: Notebook | None = None
-
-    def open(self, name: str) -> Notebook:
-        before = self._notebook
-        self._notebook = (
-            open_notebook(self._browser, self._jupyter, name)
-            if before is None
-            else next_notebook(before, name)
-        )
-        return self._notebook
-
-    def clear(self, well: bool) -> None:
-        """Close the tabs for the next test. After a failure (`well` is false), print the logs and close the
-        page.
-        """
-        if self._notebook is not None:
-            if well:
-                put_away(self._notebook)
-            else:
-                print((self._jupyter.docs.parent / "jupyter.log").read_text()[-3000:])
-                print(
-                    *self._notebook.console,
-                    " ".join(self._notebook.page.inner_text("body").split()),
-                    sep="\n",
-                )
-                self.close()
-
-    def close(self) -> None:
-        if self._notebook is not None:
-            close_notebook(self._notebook)
-            self._notebook = None
-
-
-@pytest.fixture(scope="session")
-def desk(browser: Browser, jupyter: Jupyter) -> Iterator[Desk]:
-    made = Desk(browser, jupyter)
-    yield made
-    made.close()
-
-
 @pytest.fixture
-def bench(request: pytest.FixtureRequest, desk: Desk, jupyter: Jupyter) -> Iterator[Callable[..., Bench]]:
+def bench(notebook: Callable[..., Notebook]) -> Callable[..., Bench]:
     """Open a notebook with the panel: `bench("x.ipynb", ["cell", ...])`."""
-    failed = request.session.testsfailed
-
-    def go(name: str, cells: list[str] | None = None) -> Bench:
-        if cells is not None:
-            jupyter.put(name, cells)
-        return Bench(desk.open(name))
-
-    yield go
-    desk.clear(request.session.testsfailed == failed)
-
-
-@pytest.fixture
-def own_page(desk: Desk) -> Iterator[None]:
-    """Give the test a new page, and close it afterwards."""
-    desk.close()
-    yield
-    desk.close()
+    return lambda name, cells=None: Bench(notebook(name, cells))

@@ -25,7 +25,6 @@ CELLS = [
 SVG = "application/vnd.natslab.view+json"
 
 
-@pytest.mark.usefixtures("own_page")
 def test_saved_views_are_static_until_the_cell_is_rerun(
     bench: Callable[..., Bench], jupyter: Jupyter
 ) -> None:

@@ -17,10 +17,10 @@ pytestmark = pytest.mark.browser
 
 
 @pytest.fixture
-def restored_settings(desk, jupyter):
+def restored_settings(shared_page, jupyter):
     """Later tests share this JupyterLab, and expect natslab's default settings."""
     yield
-    desk.close()
+    shared_page.close()
     (jupyter.docs.parent / "settings/natslab/plugin.jupyterlab-settings").unlink(missing_ok=True)
 
 
