@@ -29,16 +29,16 @@ _WRITE_FLAG = re.compile(r"\bO_(WRONLY|RDWR|CREAT)\b")
 
 def direct_writes(source: str) -> list[str]:
     """The calls in the source that write a file without the helper."""
-    tree = ast.parse(source)
+    nodes = list(ast.walk(ast.parse(source)))
     atomic_streams = {
         ast.unparse(item.optional_vars)
-        for item in ast.walk(tree)
+        for item in nodes
         if isinstance(item, ast.withitem)
         and item.optional_vars is not None
         and ast.unparse(item.context_expr).startswith("rewriting(")
     }
     writes = []
-    for call in (node for node in ast.walk(tree) if isinstance(node, ast.Call)):
+    for call in (node for node in nodes if isinstance(node, ast.Call)):
         name = ast.unparse(call.func)
         values = [*call.args, *(keyword.value for keyword in call.keywords)]
         modes = [v.value for v in values if isinstance(v, ast.Constant) and isinstance(v.value, str)]

@@ -25,6 +25,7 @@ from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.ports import free_port
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 ROOT = Path(__file__).parents[1]
@@ -150,7 +151,7 @@ def test_run_exits_quietly_on_sigint(env: dict[str, str], tmp_path: Path) -> Non
         while not (tmp_path / "begun").exists() and process.poll() is None:
             time.sleep(0.02)
         process.send_signal(signal.SIGINT)
-        _, said = process.communicate(timeout=10)
+        _, said = process.communicate(timeout=TIMEOUT)
     assert (process.returncode, said) == (130, b"")
 
 

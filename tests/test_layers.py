@@ -56,9 +56,14 @@ FILES = {
 
 
 @cache
+def _import_sets(path):
+    tree = ast.parse(path.read_bytes())
+    return {types: FILES.keys() & _imports(tree, types) for types in (False, True)}
+
+
 def imports(path: Path, types: bool = True) -> set[str]:
     """Return the natslab modules that a file imports; with `types` false, skip TYPE_CHECKING imports."""
-    return {m for m in _imports(ast.parse(path.read_text(encoding="utf-8")), types) if m in FILES}
+    return _import_sets(path)[types]
 
 
 def _imports(node: ast.AST, types: bool) -> Iterator[str]:

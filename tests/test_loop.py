@@ -12,6 +12,7 @@ import pytest
 
 from natslab.errors import CommandError
 from natslab.loop import loop, run
+from tests.kit.waiting import TIMEOUT
 
 
 def test_run_returns_the_result_or_raises() -> None:
@@ -101,7 +102,7 @@ def test_post_calls_on_the_loop() -> None:
     done = threading.Event()
     inside: list[bool] = []
     loop().post(lambda: (inside.append(loop().inside()), done.set()))
-    assert done.wait(5)
+    assert done.wait(TIMEOUT)
     assert inside == [True]
 
 

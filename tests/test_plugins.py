@@ -81,13 +81,31 @@ def test_only_live_tests_may_start_a_process(tmp_path):
     assert not (tmp_path / "ran").exists()
 
 
+FAILING_WITHOUT_A_LAB = """
+from natslab.loop import run
+from tests.kit.watching import watching
+async def fail():
+    async with watching() as watched:
+        await (await watched.connect("shop")).publish("clue")
+        await watched.settle()
+        1 / 0
+def test(): run(fail())
+"""
+
+
 @pytest.mark.live
-def test_failed_test_keeps_the_tape_and_logs_of_its_lab(tmp_path):
-    source = f"{LAB_FIXTURE}def test_bad(lab): lab.run('pub clue x'); 1 / 0\ndef test_good(lab): pass"
-    problems = run_pytest(tmp_path, {"a": source}, ["failed_labs"], PYTEST_ADDOPTS="--natslab-artifacts kept")
-    (folder,) = (tmp_path / "kept").iterdir()
-    assert str(folder) in problems["a"] and (folder / "server-n1.log").read_text()
-    assert "clue" in (folder / "lab.tape").read_text()
+def test_failed_test_keeps_the_tape_and_logs_of_its_servers(tmp_path):
+    files = {
+        "fixture": f"{LAB_FIXTURE}def test_bad(lab): lab.run('pub clue x'); 1 / 0\ndef test_good(lab): pass",
+        "block": "def test():\n    with natslab.Lab.up() as lab: lab.run('pub clue x'); 1 / 0",
+        "watching": FAILING_WITHOUT_A_LAB,
+    }
+    problems = run_pytest(tmp_path, files, ["failed_labs"], PYTEST_ADDOPTS="--natslab-artifacts kept")
+    folders = list((tmp_path / "kept").iterdir())
+    assert len(folders) == len(files)
+    for name in files:
+        (folder,) = (folder for folder in folders if str(folder) in problems[name])
+        assert (folder / "server-n1.log").read_text() and "clue" in (folder / "lab.tape").read_text()
 
 
 @pytest.mark.live

@@ -16,6 +16,7 @@ from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.loop import run
 from tests.kit.foreign import Foreign, go
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -158,7 +159,7 @@ def test_read_only_commands_print_no_controls_and_forge_no_rows(foreign, capfdbi
 def test_watchers_escape_names(foreign, line):
     watcher = go(f"{line} --server {foreign.url()}")
     try:
-        watcher.wait(10, count=2)
+        watcher.wait(TIMEOUT, count=2)
         printed = b"\n".join(run(watcher.lines())).decode()
     finally:
         watcher.stop()

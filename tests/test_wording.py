@@ -26,17 +26,22 @@ SENTENCE_LENGTH = 5
 
 
 def strings(tree):
-    """The string literals below `tree`, except docstrings and the explanations of failed assertions."""
-    ignored = set()
+    """The strings of several words below `tree`, except docstrings and the messages of assertions."""
+    ignored, constants = set(), []
     for node in ast.walk(tree):
-        if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+        if isinstance(node, ast.Constant):
+            constants.append(node)
+        elif isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
             ignored.add(node.value)
         elif isinstance(node, ast.Assert) and node.msg:
             ignored.update(ast.walk(node.msg))
         elif isinstance(node, ast.keyword) and node.arg == "reason":
             ignored.update(ast.walk(node.value))
-    constants = (node for node in ast.walk(tree) if isinstance(node, ast.Constant) and node not in ignored)
-    return [node for node in constants if isinstance(node.value, str)]
+    return [
+        node
+        for node in constants
+        if isinstance(node.value, str) and " " in node.value and node not in ignored
+    ]
 
 
 def phrases(text):

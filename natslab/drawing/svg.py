@@ -6,7 +6,7 @@ import html
 import pathlib
 import re
 import zlib
-from functools import cache
+from functools import cache, lru_cache
 
 from natslab.drawing.header import header, headline
 from natslab.drawing.legend import legend_height, legend_marks
@@ -90,6 +90,7 @@ def to_svg(scene: Scene, *, patterns: bool = False, theme: str = "") -> str:
 _INVALID_XML = re.compile(r"[\x00-\x08\x0b-\x1f]")  # not allowed in XML, even when escaped
 
 
+@lru_cache(maxsize=4096)  # classes, keys and coordinates repeat
 def _esc(text: str) -> str:
     """Return text escaped for XML, with control characters and lone surrogates replaced."""
     return html.escape(_INVALID_XML.sub("�", text).encode("utf-8", "replace").decode("utf-8"), quote=True)

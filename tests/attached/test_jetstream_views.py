@@ -13,6 +13,7 @@ from natslab.servers.process.ports import free_port
 from natslab.tape.counters import CONSUMER, STREAM
 from natslab.views._counters import SHEETS
 from tests.kit.foreign import PASSWORD, Foreign, until
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
@@ -30,7 +31,7 @@ async def read(js, stream, name, fetched, acked, **config):
     await js.add_consumer(stream, durable_name=name, ack_wait=600, **config)
     sub = await js.pull_subscribe_bind(name, stream)
     for msg in (await sub.fetch(fetched))[:acked]:
-        await msg.ack_sync()
+        await msg.ack_sync(timeout=TIMEOUT)
     return sub
 
 

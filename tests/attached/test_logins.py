@@ -74,6 +74,7 @@ def test_attach_with_mutual_tls_checks_the_host_name(tmp_path, name):
             assert mentions(caught.value, "TLS", "'127.0.0.1'", "SAN")
 
 
+@pytest.mark.usefixtures("plain_children")
 def test_attach_over_websocket(tmp_path):
     port = free_port()
     with Foreign(tmp_path, conf=f'websocket {{listen: "127.0.0.1:{port}", no_tls: true}}'):

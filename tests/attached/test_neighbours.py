@@ -9,6 +9,7 @@ from natslab.sources.diagnosis import backlog, clients, consumers, limits, serve
 from natslab.sources.diagnosis.reports import WINDOW, Entry
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -37,7 +38,7 @@ def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
         return rules_and_levels(there)
 
     client = run(shop.connect("web", reconnect_time_wait=0.05))
-    run(client.request("$JS.API.INFO", timeout=5))
+    run(client.request("$JS.API.INFO", timeout=TIMEOUT))
     there = shop.attach()
     there.look()
     run(client.force_reconnect())

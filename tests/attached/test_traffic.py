@@ -15,6 +15,7 @@ from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load_view
 from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until
 from tests.kit.refusals import refused
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
@@ -105,9 +106,9 @@ def test_services_and_requests_views_count_replies(shop, snapshot):
         service = await nats.micro.add_service(await shop.connect("pricer"), name="prices", version="1.0.0")
         await service.add_endpoint(name="get", handler=lambda request: request.respond(b"1"))
         for _ in range(3):
-            await shop.clients[-1].request("get", timeout=10)
+            await shop.clients[-1].request("get", timeout=TIMEOUT)
         with pytest.raises(nats.errors.NoRespondersError):
-            await (await shop.connect("legacy")).request("got", timeout=10)
+            await (await shop.connect("legacy")).request("got", timeout=TIMEOUT)
 
     run(serve())
     there = shop.attach()

@@ -9,6 +9,7 @@ import nats.micro
 
 from natslab.clients.workload import ignore
 from tests.kit.foreign import PASSWORD
+from tests.kit.waiting import TIMEOUT
 
 
 async def _worker(shop, stream, name, handle, **config):
@@ -123,7 +124,7 @@ async def service_errors(shop):
         service = await nats.micro.add_service(client, name=name, version="1.0.0")
         await service.add_endpoint(name=name, subject=f"shop.{name}", handler=handler)
         for _ in range(20):
-            await client.request(f"shop.{name}", timeout=5)
+            await client.request(f"shop.{name}", timeout=TIMEOUT)
 
 
 async def reconnects(shop):

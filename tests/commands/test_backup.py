@@ -14,6 +14,7 @@ from natslab.errors import CommandError, ServerError
 from natslab.lab import Lab
 from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
+from tests.kit.waiting import TIMEOUT
 
 
 @pytest.fixture
@@ -30,7 +31,7 @@ def orders(go: Bench, lab: Lab, wait_for) -> None:
         sub = await client.jetstream().pull_subscribe_bind("W", "ORDERS")
         for n, message in enumerate(await sub.fetch(10, timeout=5)):
             if n < 7:
-                await message.ack_sync()
+                await message.ack_sync(timeout=TIMEOUT)
 
     wait_for(lambda: go("js stream state ORDERS").messages == 1000)
     lab.do(consume())

@@ -26,6 +26,7 @@ from natslab.tape.event import Store
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, refusal
 from tests.kit.streams import go as run
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions, stable
 
 Waiting = Callable[..., float]
@@ -79,7 +80,7 @@ def test_bench_sub_counts_messages_of_varying_size(go: Bench) -> None:
     measured = go("bench sub {s}.two --msgs 5000")
     go("pub {s}.two 'n{{Count}}' --count 2500")
     go("pub {s}.two same --count 2501")  # one too many
-    measured.wait(10)
+    measured.wait(TIMEOUT)
     assert measured.result.count == 5000
     assert measured.result.bytes == sum(len(f"n{i}") for i in range(1, 2501)) + 2500 * 4
 
@@ -87,7 +88,7 @@ def test_bench_sub_counts_messages_of_varying_size(go: Bench) -> None:
 def test_bench_pub_is_paced_by_throughput_and_duration(go: Bench) -> None:
     said = go("bench pub {s}.three --throughput 2000 --duration 250ms --clients 2")
     assert said.count == 500
-    assert 0.2 < said.seconds < 5
+    assert 0.2 < said.seconds < TIMEOUT
     assert json.loads(repr(go("bench pub {s}.three --msgs 3 --sleep 1ms --json")))["messages"] == 3
 
 
@@ -96,7 +97,7 @@ def test_bench_sub_reports_missing_messages(go: Bench, wait_for: Waiting, snapsh
     with pytest.raises(Timeout):
         short.wait(0.05)
     go("bench pub {s}.four --msgs 7")
-    short.wait(10)
+    short.wait(TIMEOUT)
     assert (short.result.count, short.limit) == (7, 10)
     idle = go("bench sub {s}.five")
     idle.stop()

@@ -14,6 +14,7 @@ from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import refusal
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 
@@ -139,7 +140,7 @@ class TestObjectStore:
     def test_watch_ends_when_the_store_is_removed(self, go, snapshot):
         watch = go("obj watch FILES")
         go("obj rm FILES -f")
-        assert_message(watch.wait(10).why, snapshot, "FILES")
+        assert_message(watch.wait(TIMEOUT).why, snapshot, "FILES")
 
 
 class TestCounter:

@@ -28,6 +28,7 @@ from natslab.magics.editor.complete import complete
 from natslab.tape.event import Snap, Store
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import Bench, refusal
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions, stable
 
 pytestmark = pytest.mark.lab(servers=3)
@@ -138,7 +139,7 @@ class TestStepDown:
         assert isinstance(led, Led)
         assert led.before == before != led.leader
         assert by_role(repr(led), new=led.leader) == snapshot
-        assert 0 < led.took < 10
+        assert 0 < led.took < TIMEOUT
         wait_for(lambda: set(reported_leaders(lab, "ORDERS").values()) == {led.leader})  # a follower may lag
         assert go("js stream info ORDERS").state.messages == 3
 

@@ -19,6 +19,7 @@ from natslab.servers.config import syntax
 from natslab.session import current_lab
 from tests.kit.foreign import until
 from tests.kit.refusals import refused
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.live
@@ -273,6 +274,6 @@ def test_service_import_of_a_new_account_works_without_a_restart(n1):
 
         await bank.subscribe("pay", cb=confirm)
         await bank.sync()
-        return (await shop.request("pay", timeout=10)).data
+        return (await shop.request("pay", timeout=TIMEOUT)).data
 
     assert run(pay()) == b"paid" and not result.restarted

@@ -25,6 +25,7 @@ from natslab.session import current_session
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 
@@ -40,7 +41,7 @@ class TestMiscCommands:
     def test_events(self, go: Bench) -> None:
         handle = go("events --count 1")
         go("rtt --as newcomer")
-        handle.wait(10)
+        handle.wait(TIMEOUT)
         assert "newcomer" in repr(handle)
         assert handle.events[0]["client"]["name"] == "newcomer"
 
@@ -49,7 +50,7 @@ class TestMiscCommands:
         config = json.dumps({"name": "EV", "subjects": ["ev"], "storage": "memory"})
         go(f"req $JS.API.STREAM.CREATE.EV {shlex.quote(config)}")
         go("req $JS.API.STREAM.DELETE.EV ''")
-        handle.wait(10, count=2)
+        handle.wait(TIMEOUT, count=2)
         assert [e["action"] for e in handle.events] == ["create", "delete"]
         assert handle.messages[0].subject == "$JS.EVENT.ADVISORY.STREAM.CREATED.EV"
         handle.stop()
@@ -73,7 +74,7 @@ class TestMiscCommands:
     def test_events_on_a_subject(self, go: Bench) -> None:
         handle = go("events --no-srv-advisory --subjects lat.>")
         go('pub lat.x \'{"type": "a.b.some_metric"}\'')
-        handle.wait(10, count=1)
+        handle.wait(TIMEOUT, count=1)
         assert "some metric" in repr(handle)
 
     @cases(
@@ -130,7 +131,7 @@ class TestConnectionFlags:
         subscriber.wait(count=1)
         far = go(f"sub far2 {where} --count 1")
         go("pub far2 y")
-        far.wait(10)
+        far.wait(TIMEOUT)
         assert far.messages[0].text == "y"
         assert "Account: A" in repr(go(f"account info {where}"))
 
@@ -215,7 +216,7 @@ class TestFaults:
     def test_commands_report_a_killed_server(self, go: Bench, lab: Lab, snapshot) -> None:
         mute = go("sub mute")
         request = go.later("req mute x --timeout 10m")
-        mute.wait(10, count=1)
+        mute.wait(TIMEOUT, count=1)
         lab.server("n1").kill()
         with raises(ServerError, snapshot, "n1", "down"):
             request.result(30)

@@ -389,7 +389,8 @@ def test_an_encrypted_key_is_named(server, tls):
 def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
     config = {
         "server": "max_connections: 1",
-        "server with TLS": f"max_connections: 1\n{tls}",
+        # By default the server closes the held connection after 2 s without a handshake.
+        "server with TLS": "max_connections: 1\n" + tls.replace("{", "{timeout: 120, ", 1),
         "account": "accounts {A {users: [{user: a, password: b}], limits {max_connections: 1}}}",
     }[limited]
     flags = "--tlsca ca.pem" if "TLS" in limited else ""

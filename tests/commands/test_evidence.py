@@ -14,13 +14,14 @@ from natslab.commands.learning.bet import AnswerCard
 from natslab.lab import Lab
 from natslab.session import current_session
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 
 
 @pytest.fixture
 def names(lab: Lab, go: Bench) -> Iterator[dict[str, Any]]:
     late = go("sub news.> --as late")
     go("pub news.a 1 --as desk")
-    late.wait(5, count=1)
+    late.wait(TIMEOUT, count=1)
     go("js stream add {S} --subjects {S} --defaults")
     go("pub {S} x -J")
     lab.settle()
@@ -59,13 +60,13 @@ def test_evidence_shows_in_an_open_view_or_on_the_card(names: dict[str, Any], la
     frames = names["routing"].frames(said.put)
     frames.receive({"op": "hello"})
     try:
-        assert said.get(timeout=5)["op"] == "scene"
+        assert said.get(timeout=TIMEOUT)["op"] == "scene"
         parse("pub news.b 2").run()
         card.say("\tpicture")
         assert "<svg" not in card.html(True)
         seen = {}
         while not (seen.get("look") and seen.get("cursor", {}).get("mode") == "paused"):
-            frame = said.get(timeout=5)
+            frame = said.get(timeout=TIMEOUT)
             seen |= {frame["op"]: True, **({"cursor": frame["cursor"]} if "cursor" in frame else {})}
         assert (seen["cursor"]["n"], seen["cursor"]["selection"]) == (at, f"msg/{message}")
     finally:

@@ -21,6 +21,7 @@ from natslab.lab import Lab
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 load_all()
@@ -426,7 +427,7 @@ class TestWatch:
         go("kv put CFG b x")
         go("kv del CFG b -f")
         go("kv purge CFG a -f")
-        h.wait(5)
+        h.wait(TIMEOUT)
         assert_message(h, snapshot)
         assert [(e.key, e.value, e.revision, e.operation) for e in h.entries][:2] == [
             ("a", b"2", 2, "PUT"),
@@ -489,7 +490,7 @@ class TestWatch:
         go("kv add CFG")
         h = go("kv watch CFG")
         go("kv del CFG -f")
-        h.wait(10)
+        h.wait(TIMEOUT)
         assert_message(h.why, snapshot, "CFG")
 
     def test_stopped_watch_leaves_no_consumer(self, go: Bench) -> None:

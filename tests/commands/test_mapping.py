@@ -16,6 +16,7 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
 from tests.kit.refusals import all_refused
+from tests.kit.waiting import TIMEOUT
 
 # Destinations for the source m<i>.*.* (or m<i>.*.>), covering every deterministic mapping function.
 TWO = [
@@ -64,7 +65,7 @@ def test_agrees_with_the_server_on_300_subjects() -> None:
         for subject in subjects:
             await client.publish(subject, subject.encode())
         for _ in subjects:
-            msg = await sub.next_msg(5)
+            msg = await sub.next_msg(TIMEOUT)
             got[msg.data.decode()] = msg.subject
         await client.close()
         return got

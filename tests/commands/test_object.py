@@ -15,6 +15,7 @@ from natslab.lab import Lab
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 
 
 @pytest.fixture(autouse=True)
@@ -202,6 +203,6 @@ class TestObjects:
         h = go("obj watch FILES --count 3 --as watcher")
         go("%%nats obj put FILES --name b", "x")
         go("obj del FILES a -f")
-        h.wait(5)
+        h.wait(TIMEOUT)
         assert_message(repr(h), snapshot)
         assert [(e.name, e.deleted) for e in h.entries] == [("a", False), ("b", False), ("a", True)]

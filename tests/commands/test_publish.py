@@ -20,6 +20,7 @@ from natslab.errors import (
 from natslab.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 
 
 class TestPublish:
@@ -75,7 +76,7 @@ class TestPublish:
         assert go("pub bulk.b 'n {{Count}}' --count 3000").bytes == sum(len(f"n {i}") for i in range(1, 3001))
         assert go("pub bulk.c 'x' --count 2500 -H a:b").count == 2500
         assert go("pub 'bulk.d.{{Count}}' 'x' --count 2500").count == 2500
-        subscriber.wait(10, count=13000)
+        subscriber.wait(TIMEOUT, count=13000)
         assert subscriber.count == 13000
         assert subscriber.messages[-1].subject == "bulk.d.2500"
         assert subscriber.subjects["bulk.b"] == 3000

@@ -20,6 +20,7 @@ from natslab.errors import (
 from tests.commands.programs import UPPER
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 
 
@@ -68,7 +69,7 @@ class TestRequest:
     def test_wait_for_empty(self, go: Bench, snapshot) -> None:
         requests = go("sub parts")
         waiting = go.later("req parts x --wait-for-empty --timeout 10m")
-        inbox = requests.wait(10, count=1).messages[0].reply
+        inbox = requests.wait(TIMEOUT, count=1).messages[0].reply
         for answer in ("one", "two", "", "late"):
             go(f"pub {inbox} '{answer}'")
         assert [m.text for m in waiting.result(30)] == ["one", "two"]
@@ -112,7 +113,7 @@ class TestReply:
     def test_count_ends_the_responder(self, go: Bench) -> None:
         handle = go("reply once yes --count 1")
         go("req once x")
-        handle.wait(10)
+        handle.wait(TIMEOUT)
         with pytest.raises(NoResponders):
             go("req once x")
 
@@ -190,7 +191,7 @@ class TestReply:
         go("reply quick yes")
         slow = go.later("req slow x --timeout 60s")
         try:
-            assert entered.wait(10)
+            assert entered.wait(TIMEOUT)
             assert go("req quick x").data == b"yes"
         finally:
             release.set()

@@ -18,6 +18,7 @@ from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal
+from tests.kit.waiting import TIMEOUT
 
 #: The ways in which programs alter a file when they save it.
 SAVED: list[Callable[[str], bytes]] = [
@@ -120,4 +121,4 @@ def test_info_json_can_be_used_as_config(go: Bench) -> None:
 def test_send_on_newline_strips_bom_and_crlf(lab: Lab, go: Bench) -> None:
     heard = go("sub lines --count 2")
     go("pub lines --send-on newline", "\ufeffone\r\ntwo\r\n")
-    assert [m.data for m in heard.wait(5).messages] == [b"one", b"two"]
+    assert [m.data for m in heard.wait(TIMEOUT).messages] == [b"one", b"two"]

@@ -21,6 +21,7 @@ from natslab.lab import Lab
 from tests.commands.programs import UPPER
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 
 
 class TestSubscribe:
@@ -28,14 +29,14 @@ class TestSubscribe:
         for i in range(20):
             subscriber = go(f"sub live.{i} --count 1")
             go(f"pub live.{i} x")
-            subscriber.wait(10)
+            subscriber.wait(TIMEOUT)
             assert subscriber.ended
 
     def test_count_ends_the_subscription_without_blocking(self, go: Bench, lab: Lab) -> None:
         subscriber = go("sub c.> --count 2")
         assert not subscriber.ended and subscriber.id in lab.jobs
         go("pub c.x hi --count 5")
-        subscriber.wait(10)
+        subscriber.wait(TIMEOUT)
         assert subscriber.count == 2 == len(subscriber) == len(list(subscriber))
         assert subscriber.id not in lab.jobs
         assert subscriber.name not in lab.hub.clients
@@ -43,8 +44,8 @@ class TestSubscribe:
     def test_queue_group_loses_nothing_when_a_member_ends(self, go: Bench) -> None:
         short, long = go("sub g --queue w --count 3"), go("sub g --queue w")
         go("pub g x --count 50")
-        short.wait(10)
-        long.wait(10, count=47)
+        short.wait(TIMEOUT)
+        long.wait(TIMEOUT, count=47)
         assert short.count + long.count == 50
 
     def test_wait_blocks_until_count_or_timeout(self, go: Bench, lab: Lab, wait_for, snapshot) -> None:
@@ -76,7 +77,7 @@ class TestSubscribe:
         go("pub m.a 1")
         go("pub m.b 2")
         go("pub m.a 3")
-        subscriber.wait(10)
+        subscriber.wait(TIMEOUT)
         assert subscriber.subjects == {"m.a": 2, "m.b": 1}
 
     def test_client_names_are_unique(self, go: Bench) -> None:
@@ -95,7 +96,7 @@ class TestSubscribe:
         subscriber = go("sub i.> -I i.no.* -I i.bad --count 2")
         for subject in ("i.yes", "i.no.x", "i.bad", "i.yes"):
             go(f"pub {subject} x")
-        subscriber.wait(10)
+        subscriber.wait(TIMEOUT)
         assert subscriber.subjects == {"i.yes": 2}
 
     def test_sub_output_format_flags(self, go: Bench) -> None:
@@ -151,7 +152,7 @@ class TestSubscribe:
     def test_translate(self, go: Bench) -> None:
         subscriber = go(f"sub tr --translate {UPPER}")
         go("pub tr hello")
-        subscriber.wait(5, count=1)
+        subscriber.wait(TIMEOUT, count=1)
         assert subscriber.messages[0].text.strip() == "HELLO"
 
     @cases(
@@ -195,7 +196,7 @@ class TestSubscribe:
             go("pub back x")
         go("natslab restart n1")
         go("pub back x")
-        subscriber.wait(10, count=1)
+        subscriber.wait(TIMEOUT, count=1)
 
     def test_output_shows_only_the_latest_rows(self, go: Bench, snapshot) -> None:
         subscriber = go("sub rows")

@@ -16,6 +16,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import loop, run
 from tests.kit.clusters import Group, agrees, led, tcp_ports
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.lab(servers=3, fresh=True)
 
@@ -74,7 +75,7 @@ def test_repeated_cut_and_heal_leaks_nothing(lab: Lab, wait_for: WaitFor, rounds
 
     def become(wanted: dict[str, set[str]]) -> None:
         """Wait until the routes equal `wanted` and all pass through the proxy."""
-        end = time.monotonic() + 15
+        end = time.monotonic() + TIMEOUT
         while (found := {name: routes(lab, name) for name in names}) != wanted:
             assert time.monotonic() < end, found
             time.sleep(0.02)
@@ -122,7 +123,7 @@ def test_stopped_cluster_leaves_no_tasks_or_open_files() -> None:
     with Lab.up(servers=3, name="gone") as lab:
         lab.isolate("n2")
         lab.heal()
-    end = time.monotonic() + 5
+    end = time.monotonic() + TIMEOUT
     while left() - before and time.monotonic() < end:
         time.sleep(0.05)
     assert not left() - before

@@ -8,6 +8,7 @@ from pathlib import Path
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import PASSWORD, VIEWER, WATCHER, ExternalServers, until
+from tests.kit.waiting import TIMEOUT
 
 
 class Deployment(ExternalServers):
@@ -79,5 +80,5 @@ class Deployment(ExternalServers):
     def socket(self, name="e1", listener="client"):
         """A raw connection to one of these servers."""
         host, _, port = self.address(name, listener).partition(":")
-        with socket.create_connection((host, int(port)), timeout=10) as connection:
+        with socket.create_connection((host, int(port)), timeout=TIMEOUT) as connection:
             yield connection

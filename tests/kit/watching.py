@@ -21,6 +21,7 @@ from natslab.sources.streams import StreamSource
 from natslab.sources.trace import TraceSource
 from natslab.tape import event
 from natslab.tape.tape import Tape
+from tests.plugins.failed_labs import keep_evidence
 
 E = TypeVar("E", bound=event.Base)
 
@@ -98,6 +99,9 @@ async def watching(
         if sources:
             await watched.monitor.poll()
         yield watched
+    except BaseException:
+        keep_evidence(fleet, tape)
+        raise
     finally:
         for part in reversed(started):
             await part.stop()

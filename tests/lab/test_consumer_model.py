@@ -29,6 +29,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.tape.event import Ack
 from tests.kit.agreeing import agree, call
+from tests.kit.waiting import TIMEOUT
 
 ACK_WAIT = 0.4  # seconds
 MAX_DELIVER = 3
@@ -188,7 +189,7 @@ class Consumers(RuleBasedStateMachine):
         async def send(reply: str) -> None:
             client = await self.lab.client("worker")
             # The server queues acks, so after a mere flush the next pull could overtake this one.
-            await client.request(reply, body, timeout=10)
+            await client.request(reply, body, timeout=TIMEOUT)
 
         if seq is not None:
             self.log.append(f"{body.decode()} {seq}")

@@ -11,6 +11,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import loop, run
 from tests.kit.agreeing import agree, call
+from tests.kit.waiting import TIMEOUT
 
 
 @pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=pytest.mark.soak)])
@@ -65,7 +66,7 @@ def test_acknowledged_messages_survive_sigkill(lab: Lab, wait_for: Callable[...,
     wait_for(lambda: len(acknowledged) > before[0] + 20 and len(settled) > before[1])
     going = False
     for task in tasks:
-        task.result(10)
+        task.result(TIMEOUT)
 
     async def stored() -> dict[int, bytes]:
         js = (await lab.client("tester")).jetstream()

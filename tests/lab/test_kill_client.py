@@ -5,6 +5,7 @@ import time
 
 from natslab.loop import loop
 from tests.kit.streams import go
+from tests.kit.waiting import TIMEOUT
 
 
 def test_subscriber_receives_what_was_published_before_it_is_killed(lab):
@@ -19,7 +20,7 @@ def test_subscriber_receives_what_was_published_before_it_is_killed(lab):
         time.sleep(0.2)  # noqa: ASYNC251  the loop is stalled, so the kill is the next thing that it runs
 
     loop().submit(publish_on_a_busy_machine())
-    assert published.wait(10)
+    assert published.wait(TIMEOUT)
     go("natslab kill reader")
     assert subscriber.count == 1
     connections = lab.do(lab.fleet.query("n1", "connz"))["connections"]

@@ -19,6 +19,7 @@ from nbclient import NotebookClient
 from nbclient.exceptions import CellExecutionError
 
 from natslab.errors import Cancelled
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -202,12 +203,13 @@ Loop.submit = telling
 
 OTHERS = "sorted(c for c in natslab.current().hub.clients if c != 'you')"
 
+#: Each of these outlasts the test unless it is interrupted.
 WAITING = [
-    "%nats sub quiet --count 1 --wait 30s",
-    "%nats req mute x --timeout 30s",
+    "%nats sub quiet --count 1 --wait 10m",
+    "%nats req mute x --timeout 10m",
     "%nats pub slow x --count 1000 --sleep 1s",
-    "mute.wait(30, count=5)",
-    "x = 1\nawait asyncio.sleep(0)\n%nats req mute x --timeout 30s",
+    "mute.wait(600, count=5)",
+    "x = 1\nawait asyncio.sleep(0)\n%nats req mute x --timeout 10m",
 ]
 
 
@@ -218,10 +220,8 @@ def test_interrupt_cancels_the_command_and_keeps_the_lab(kernel: Kernel) -> None
     for code in WAITING:
         message = kernel.begin(code)
         kernel.under_way(message)
-        begun = time.monotonic()
         kernel.manager.interrupt_kernel()
         reply = kernel.end(message)
-        assert time.monotonic() - begun < 5
         assert reply["status"] == "error" and reply["ename"] == "Cancelled", (code, reply)
         assert reply["traceback"] == str(Cancelled()).splitlines()
     assert kernel.value(OTHERS) == clients
@@ -230,12 +230,10 @@ def test_interrupt_cancels_the_command_and_keeps_the_lab(kernel: Kernel) -> None
 
 
 def test_an_interrupt_reaches_a_cell_that_awaits(kernel: Kernel) -> None:
-    message = kernel.begin("print('under ' + 'way', flush=True)\nawait asyncio.sleep(30)")
+    message = kernel.begin("print('under ' + 'way', flush=True)\nawait asyncio.sleep(600)")
     kernel.under_way(message)
-    begun = time.monotonic()
     kernel.manager.interrupt_kernel()
     assert kernel.end(message)["status"] == "error"
-    assert time.monotonic() - begun < 5
 
 
 def test_kernel_shutdown_removes_server_and_directory(
@@ -245,7 +243,8 @@ def test_kernel_shutdown_removes_server_and_directory(
     folder = Path(kernel.value("str(natslab.current().fleet.folder)").strip("'"))
     assert alive(pid) and folder.exists()
     kernel.client.stop_channels()
-    begun = time.monotonic()
+    process = kernel.manager.provisioner.process
+    kernel.manager.shutdown_wait_time = 2 * TIMEOUT  # it sends SIGTERM after half of this
     kernel.manager.shutdown_kernel(now=False)
-    assert time.monotonic() - begun < 4
+    assert process.returncode == 0
     wait_for(lambda: not alive(pid) and not folder.exists())

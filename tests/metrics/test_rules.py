@@ -14,6 +14,7 @@ from natslab.sources.metrics.rules import RULES
 from natslab.tape.event import Snap
 from natslab.views import alerts
 from tests.kit.foreign import go, until
+from tests.kit.waiting import TIMEOUT
 from tests.metrics import prometheus
 from tests.plugins.missing_programs import require
 from tests.views.pictures import check
@@ -36,7 +37,7 @@ def query(shared, tmp_path_factory):
 
 def client(lab, then=""):
     """A connection to n1 that reads nothing after its login."""
-    raw = socket.create_connection(("127.0.0.1", lab.fleet.servers["n1"].port), timeout=10)
+    raw = socket.create_connection(("127.0.0.1", lab.fleet.servers["n1"].port), timeout=TIMEOUT)
     login = json.dumps({"user": lab.login["user"], "pass": lab.login["password"], "verbose": False})
     raw.sendall(f"CONNECT {login}\r\n{then}PING\r\n".encode())
     with raw.makefile("rb") as lines:
@@ -131,7 +132,7 @@ def reconnects(lab):
 
     def churn():
         for _ in range(7):
-            for raw in [socket.create_connection(address, timeout=10) for _ in range(10)]:
+            for raw in [socket.create_connection(address, timeout=TIMEOUT) for _ in range(10)]:
                 with raw:
                     raw.recv(4096)
 

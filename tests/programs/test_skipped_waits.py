@@ -5,6 +5,7 @@ import pytest
 from natslab.faults.consumers import Consumers
 from natslab.faults.tracker import Tracker
 from natslab.servers.programs.messages import Fault, Step, Struck
+from tests.kit.waiting import TIMEOUT
 
 
 @pytest.mark.parametrize(
@@ -31,7 +32,7 @@ def test_only_messages_that_may_be_pending_get_a_nak(nats_lab, acks, expected, s
             for kind in ["delivery"] if ack == "never sent" else ["delivery", "ack"]:
                 tracker.add(Step(0, "worker", 1, kind, "jobs", count, msg.reply))
             if ack == "arrived":
-                await msg.ack_sync()
+                await msg.ack_sync(timeout=TIMEOUT)
         tracker.add(Step(0, "worker", 1, "disconnect"))
         naks = await client.subscribe("$JS.ACK.JOBS.>")
         consumers = Consumers(client, tracker, skip=True, guess=False, handling=0)
@@ -39,6 +40,6 @@ def test_only_messages_that_may_be_pending_get_a_nak(nats_lab, acks, expected, s
             await consumers.describe_work()
         await client.sync()
         numbers = {msg.reply: int(msg.data) for msg in messages}
-        return [numbers[(await naks.next_msg()).subject] for _ in range(naks.pending_msgs)]
+        return [numbers[(await naks.next_msg(timeout=TIMEOUT)).subject] for _ in range(naks.pending_msgs)]
 
     assert nats_lab.run_coroutine(collect_naks()) == expected

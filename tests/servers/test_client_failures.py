@@ -20,7 +20,7 @@ from natslab.servers.config.server import User
 from natslab.servers.config.topology import single
 from tests.kit.ports import closed_port
 from tests.kit.refusals import raises
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.servers.client_lab import Lab, box, in_lab
 
 pytestmark = pytest.mark.live
@@ -229,7 +229,7 @@ def test_push_flushes_a_client_whose_loop_is_blocked() -> None:
             await mine.publish("x", b"1")
             hub.push()
             # This thread's loop is blocked here, as it is while a cell runs.
-            deadline = time.monotonic() + 5
+            deadline = time.monotonic() + TIMEOUT
             while True:
                 conn = run(fleet.query("n1", "connz", account="A"))["connections"][0]
                 if conn["in_msgs"] == 1:
@@ -309,7 +309,7 @@ def test_cancellation_at_the_moment_of_a_reply_is_not_lost() -> None:
 
         async def ask() -> None:
             for _ in range(5):
-                await a.request("q", timeout=5)
+                await a.request("q", timeout=TIMEOUT)
 
         async def then_cancelled(*args: Any) -> None:
             await took(*args)

@@ -17,7 +17,7 @@ from natslab.clients.meter import StoreMeter
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NoResponders
 from tests.kit.refusals import raises
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.servers.client_lab import Lab, box, in_lab
 
 pytestmark = pytest.mark.live
@@ -256,12 +256,12 @@ def test_gather_collects_replies_and_reports_outcomes(snapshot) -> None:
 
             await b.subscribe("who", cb=answer)
         await it.hub.sync()
-        assert len(await a.gather("who", b"?", replies=2, timeout=5)) == 2
+        assert len(await a.gather("who", b"?", replies=2, timeout=TIMEOUT)) == 2
         everybody = await a.gather("who", headers={"K": "v"}, timeout=600, stall=2)
         assert {m.data for m in everybody} == {b"b", b"c", b"d"}
         assert len(await a.gather("who", replies=5, timeout=2)) == 3
         with raises(NoResponders, snapshot):
-            await a.gather("none", timeout=5)
+            await a.gather("none", timeout=TIMEOUT)
         await a.subscribe("mute")
         assert await a.gather("mute", timeout=0.1) == []
         assert [(e.outcome, e.count) for e in it.all(records.Outcome)] == [

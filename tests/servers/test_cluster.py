@@ -233,7 +233,7 @@ def test_client_fails_over_to_a_discovered_server(three: Fleet, wait_for: WaitFo
         )
         first = str(client._server_info["server_name"])
         await three.servers[first].kill()
-        end = time.monotonic() + 5
+        end = time.monotonic() + TIMEOUT
         while client.is_connected and client._server_info["server_name"] == first:
             assert time.monotonic() < end
             await asyncio.sleep(0.01)

@@ -12,6 +12,7 @@ from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -70,7 +71,7 @@ def test_watcher_receives_traces_hidden_from_the_learner(fleet: Fleet) -> None:
         for client in (learner, watcher):
             await client.flush()
             await client.flush()
-        end = time.monotonic() + 3
+        end = time.monotonic() + TIMEOUT
         while not {"$JS.EVENT", "$JS.ACK.S", "_NATSLAB."} <= {_kind(s) for s in watched}:
             assert time.monotonic() < end, watched
             await asyncio.sleep(0.01)

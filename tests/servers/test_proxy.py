@@ -562,7 +562,7 @@ def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
 
     def compute() -> None:
         busy.set()
-        done.wait(10)
+        done.wait(TIMEOUT)
 
     with socket.create_server(("127.0.0.1", 0)) as there:
 
@@ -580,7 +580,7 @@ def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
         try:
             with socket.create_connection(("127.0.0.1", link.port("a"))) as a, there.accept()[0] as b:
                 loop().post(compute)
-                assert busy.wait(5)
+                assert busy.wait(TIMEOUT)
                 b.settimeout(5)
                 for _ in range(100):
                     a.sendall(b"x")

@@ -15,7 +15,7 @@ from natslab.sources.ack_subject import parse
 from natslab.sources.acks import parse_ack_body
 from natslab.sources.consumer_file import ConsumerState, decode
 from natslab.tape.event import Ack, Deliver, Snap, Store
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
 
 pytestmark = pytest.mark.live
@@ -35,7 +35,7 @@ async def start(w: Watched, count: int, storage: StorageType = StorageType.FILE,
 
 async def fetch_all(sub, count):
     """Fetch `count` messages. Each is redelivered when its own timer ends, so one pull may get fewer."""
-    return [(await sub.fetch(1, timeout=10))[0] for _ in range(count)]
+    return [(await sub.fetch(1, timeout=TIMEOUT))[0] for _ in range(count)]
 
 
 def story(w: Watched, seq: int, consumer: str = "C") -> list[str]:
@@ -65,8 +65,8 @@ def test_each_kind_of_ack_is_recorded_with_its_client(storage: StorageType) -> N
             await two.nak(delay=0.3)
             await three.in_progress()
             await three.term()
-            await four.ack_sync(5)
-            await five._client.request(five.reply, b"+TERM no use", timeout=5)
+            await four.ack_sync(TIMEOUT)
+            await five._client.request(five.reply, b"+TERM no use", timeout=TIMEOUT)
             assert await w.jetstream()
             told = {(e.seq, e.verb): e for e in w.all(Ack)}
             assert set(told) == {(1, "ack"), (2, "nak"), (3, "wpi"), (3, "term"), (4, "ack"), (5, "term")}
@@ -82,8 +82,8 @@ def test_each_kind_of_ack_is_recorded_with_its_client(storage: StorageType) -> N
             if storage is StorageType.FILE:
                 said = newest(w, "pending")
                 assert [p[:2] for p in said["pending"]] == [[2, 2]] and said["delivered"] == [5, 5]
-            (again,) = await sub.fetch(1, timeout=5)
-            await again.ack_sync(5)
+            (again,) = await sub.fetch(1, timeout=TIMEOUT)
+            await again.ack_sync(TIMEOUT)
             assert await w.jetstream()
             assert story(w, 2) == ["deliver 1", "nak 1", "deliver 2", "ack 2"]
             assert newest(w, "consumer")["ack_floor"] == {"consumer_seq": 6, "stream_seq": 5}
@@ -113,7 +113,7 @@ def test_wildcard_subscriber_is_not_credited_with_a_delivery() -> None:
             await listener.subscribe("*.*.*")
             await listener.flush()
             sub = await start(w, 1)
-            await (await sub.fetch(1))[0].ack_sync(5)
+            await (await sub.fetch(1))[0].ack_sync(TIMEOUT)
             await listener.flush()
             await w.jetstream()
             return w.all(Deliver)
@@ -169,10 +169,10 @@ def test_immediate_redelivery_is_recorded_after_the_expiry(monkeypatch) -> None:
             sub = await start(w, 1, backoff=[0.3, 60], max_deliver=3)
             assert await w.jetstream()
             await sub.fetch(1)
-            (again,) = await sub.fetch(1, timeout=5)  # waits for it
+            (again,) = await sub.fetch(1, timeout=TIMEOUT)  # waits for it
             await again.nak()
-            (last,) = await sub.fetch(1, timeout=5)
-            await last.ack_sync(5)
+            (last,) = await sub.fetch(1, timeout=TIMEOUT)
+            await last.ack_sync(TIMEOUT)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "expired 1?", "deliver 2", "nak 2", "deliver 3", "ack 3"]
 
@@ -197,7 +197,7 @@ def test_deliveries_to_an_external_client_are_inferred() -> None:
             await until(lambda: len(w.all(Deliver)) == 5)
             assert story(w, 2) == ["deliver 1?", "expired 1?", "deliver 2?"]
             for message in messages:
-                await message.ack_sync(5)
+                await message.ack_sync(TIMEOUT)
             assert await w.jetstream()
             assert newest(w, "pending")["pending"] == []
             await alone.close()
@@ -233,7 +233,7 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
             sub = await start(w, 3, ack_wait=2)
             await asyncio.sleep(2.1)
             messages = await sub.fetch(2)
-            await messages[0].ack_sync(5)
+            await messages[0].ack_sync(TIMEOUT)
             assert await w.jetstream()
             server = w.fleet.servers["n1"]
             if how == "kill":
@@ -246,7 +246,7 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
             again = await sub.fetch(2, timeout=5)
             assert w.tape.now() - up < 1.5
             for message in again:
-                await message.ack_sync(5)
+                await message.ack_sync(TIMEOUT)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "ack 1"]
             assert story(w, 2) == ["deliver 1", "expired 1?", "deliver 2", "ack 2"]
@@ -301,7 +301,7 @@ def test_store_delivery_and_ack_are_recorded_in_order() -> None:
             assert await w.jetstream()
             for i in range(60):
                 await js.publish(f"s.{i}", b"")
-                (message,) = await sub.fetch(1, timeout=5)
+                (message,) = await sub.fetch(1, timeout=TIMEOUT)
                 await message.ack()
             assert await w.jetstream()
             for seq in range(1, 61):
@@ -334,7 +334,7 @@ def test_fast_consumer_is_summarised_and_slow_one_is_not() -> None:
                     done += 1
             hot = [s for s in w.all(Snap, what="pending") if s.data.get("singly") is False]
             assert hot or len(w.all(Ack, consumer="C")) > 5_000  # or this machine is too slow for it
-            (message,) = await slow.fetch(1, timeout=5)
+            (message,) = await slow.fetch(1, timeout=TIMEOUT)
             await message.ack()
             assert await w.jetstream(10)
             # the slow consumer still gets single events
@@ -403,7 +403,7 @@ def test_inbox_wildcard_subscriber_is_not_the_receiver(pattern: str) -> None:
             overheard = await listener.subscribe(pattern)
             await listener.sync()
             await pulls.fetch(1)
-            while not (await overheard.next_msg(5)).reply.startswith("$JS.ACK."):
+            while not (await overheard.next_msg(TIMEOUT)).reply.startswith("$JS.ACK."):
                 pass
             await w.settle()
             assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["a"]
@@ -421,7 +421,7 @@ def test_raw_pull_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
             await listener.sync()
             await puller.publish("$JS.API.CONSUMER.MSG.NEXT.S.C", b"1", "mine.1")
             for inbox in inboxes:
-                await inbox.next_msg(5)
+                await inbox.next_msg(TIMEOUT)
             await w.settle()
             assert [e.client for e in w.tape.between(0, w.tape.head) if isinstance(e, Deliver)] == ["puller"]
 

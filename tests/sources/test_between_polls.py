@@ -8,7 +8,7 @@ import pytest
 from natslab.loop import run
 from natslab.sources import acks, streams
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
 from tests.sources.test_acks import fetch_all, newest, start, story
 from tests.sources.test_streams import agree, make, put
@@ -92,7 +92,7 @@ def test_unchanged_counters_are_repeated_after_an_ack():
         async with watching() as w:
             (message,) = await (await start(w, 1)).fetch(1)
             assert await w.jetstream()
-            await message._client.request(message.reply, b"+WPI", timeout=5)
+            await message._client.request(message.reply, b"+WPI", timeout=TIMEOUT)
             assert await w.jetstream()
             assert w.all(Snap, what="consumer")[-1].n > w.all(Ack)[0].n
 
@@ -106,7 +106,7 @@ def test_long_lists_in_a_state_file_are_truncated(monkeypatch):
         async with watching() as w:
             sub = await start(w, 5)
             for message in (await fetch_all(sub, 5))[:3]:
-                await message._client.request(message.reply, b"-NAK", timeout=5)
+                await message._client.request(message.reply, b"-NAK", timeout=TIMEOUT)
             await fetch_all(sub, 3)
             assert await w.jetstream()
             state = newest(w, "pending")
@@ -156,11 +156,11 @@ def test_an_ack_after_a_consumer_reset_is_not_ignored():
     async def go():
         async with watching() as w:
             sub = await start(w, 3, ack_policy="all")
-            await (await fetch_all(sub, 2))[1].ack_sync(5)
+            await (await fetch_all(sub, 2))[1].ack_sync(TIMEOUT)
             await stop_polling(w)
-            await sub._nc.request("$JS.API.CONSUMER.RESET.S.C", timeout=5)
+            await sub._nc.request("$JS.API.CONSUMER.RESET.S.C", timeout=TIMEOUT)
             (message,) = await fetch_all(sub, 1)
-            await message.ack_sync(5)
+            await message.ack_sync(TIMEOUT)
             assert (await sub.consumer_info()).ack_floor.stream_seq == 3
             await until(lambda: w.all(Ack, seq=3))
             assert [(ack.cseq, ack.ignored) for ack in w.all(Ack)] == [(2, False), (1, False)]

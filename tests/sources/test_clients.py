@@ -9,6 +9,7 @@ from nats.js.errors import APIError, NoStreamResponseError
 from natslab.loop import run
 from natslab.sources.clients import ClientSource
 from natslab.tape.event import Conn, Drop, End, Event, Many, Pub, Recv, Server, Store, Sub
+from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import watching
 
 pytestmark = pytest.mark.live
@@ -196,8 +197,8 @@ def test_service_error_reply_ends_the_request_as_an_error() -> None:
 
             await b.subscribe("price", cb=fail)
             await w.hub.sync()
-            await a.request("price", timeout=5)
-            await a.gather("price", replies=1, timeout=5)
+            await a.request("price", timeout=TIMEOUT)
+            await a.gather("price", replies=1, timeout=TIMEOUT)
             await w.settle()
             told = [(e.outcome, e.count, e.error) for e in w.all(End, of="request")]
             assert told == [("error", 1, "404 no price")] * 2

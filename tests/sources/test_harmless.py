@@ -17,6 +17,7 @@ from natslab.clients.client import TooLarge
 from natslab.loop import run
 from natslab.servers.config.topology import cluster
 from tests.kit.interest import until_interest
+from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import Watched, watching
 
 pytestmark = pytest.mark.live
@@ -72,13 +73,13 @@ async def outcomes(w: Watched) -> dict[str, Any]:
         await alone.flush()  # one flush is not a barrier
 
     # Requests.
-    reply = await a.request("q", b"?", timeout=5)
+    reply = await a.request("q", b"?", timeout=TIMEOUT)
     told["answer"] = (reply.data, reply.headers)
-    answers = await a.gather("q", replies=1, timeout=5)
+    answers = await a.gather("q", replies=1, timeout=TIMEOUT)
     told["answers"] = [(m.data, m.headers) for m in answers]
     for subject in ("nobody", "$SRV.PING"):
         with pytest.raises(nats.errors.NoRespondersError):
-            await a.request(subject, timeout=5)
+            await a.request(subject, timeout=TIMEOUT)
     with pytest.raises(nats.errors.TimeoutError):
         await a.request("mute", timeout=0.05)
 
@@ -104,7 +105,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     fetched = await sub.fetch(2, timeout=5)
     told["fetched"] = [(m.data, m.headers) for m in fetched]
     for m in fetched:
-        await m.ack_sync(5)
+        await m.ack_sync(TIMEOUT)
 
     # A consumer whose messages are nak'd, time out, and reach max_deliver. It has a filter because the last
     # pull may still be waiting at the server when s.3 arrives. With this backoff, the first deliveries are
@@ -121,7 +122,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     one, two = await again.fetch(2, timeout=5)
     await one.nak(delay=0.1)
     await two.term()
-    (one,) = await again.fetch(1, timeout=5)
+    (one,) = await again.fetch(1, timeout=TIMEOUT)
     told["again"] = (one.metadata.sequence, one.metadata.num_delivered)
     with pytest.raises(nats.errors.TimeoutError):
         await again.fetch(1, timeout=0.5)
@@ -227,11 +228,11 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     for server in ("n1", "n2"):
         await until_interest(w.fleet, server, ">", links=0)
 
-    reply = await a.request("ask", b"?", timeout=5)
+    reply = await a.request("ask", b"?", timeout=TIMEOUT)
     told["answer"] = (reply.data, reply.headers)
     for client in (a, b, c):
         with pytest.raises(nats.errors.NoRespondersError):
-            await client.request("nobody", timeout=5)
+            await client.request("nobody", timeout=TIMEOUT)
 
     js = a.jetstream(timeout=20)
     await js.add_stream(name="S", subjects=["s.>"], num_replicas=3)
@@ -255,16 +256,16 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
             break
         await asyncio.sleep(0.1)
     told["fetched"] = [(m.data, m.headers) for m in (one, two, three, four)]
-    await one.ack_sync(timeout=5)
+    await one.ack_sync(timeout=TIMEOUT)
     await two.nak()
     await three.term()
-    (again,) = await sub.fetch(1, timeout=5)
+    (again,) = await sub.fetch(1, timeout=TIMEOUT)
     told["again"] = (again.data, again.metadata.num_delivered)
-    await again.ack_sync(timeout=5)
+    await again.ack_sync(timeout=TIMEOUT)
     await b.sever()  # its pulls must not take what comes next
     await asyncio.sleep(0.1)
     await js.publish("s.5", b"5")
-    end = time.monotonic() + 10
+    end = time.monotonic() + TIMEOUT
     while not (said := await js.consumer_info("S", "C")).num_pending and time.monotonic() < end:
         await asyncio.sleep(0.05)  # until the message reaches the consumer's leader
     told["consumer"] = (said.num_ack_pending, said.num_redelivered, said.num_pending)

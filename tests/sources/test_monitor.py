@@ -190,7 +190,7 @@ def test_monitor_survives_a_frozen_or_killed_server(capfd: pytest.CaptureFixture
             await again.flush()  # one flush is not a barrier
             began = time.monotonic()
             while not w.all(Conn, source="monitor", client="t"):
-                assert time.monotonic() - began < 10
+                assert time.monotonic() - began < TIMEOUT
                 await w.monitor.poll()
                 await asyncio.sleep(0.01)
             await again.close()

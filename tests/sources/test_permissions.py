@@ -16,6 +16,7 @@ from natslab.servers.config import syntax
 from natslab.sources.permissions.trial import open_trials
 from natslab.sources.permissions.violations import parse_violation
 from natslab.tape.permissions import OPERATIONS, Operation, Permissions, Right, Rules
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions, stable
 
 
@@ -86,7 +87,7 @@ async def pulls(client: Client) -> None:
     js = client.jetstream(timeout=5)
     await js.publish("jobs.new")
     (job,) = await (await js.pull_subscribe_bind("crew", "JOBS")).fetch(1)
-    await job.ack_sync(5)
+    await job.ack_sync(TIMEOUT)
 
 
 async def watches(client: Client) -> None:

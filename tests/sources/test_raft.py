@@ -14,6 +14,7 @@ from natslab.servers.cluster import leaders
 from natslab.servers.config.topology import cluster, supercluster
 from natslab.sources.raft import source as raft
 from natslab.tape.event import Leader, Quorum, Raft, Snap
+from tests.kit.waiting import TIMEOUT
 from tests.sources.rafting import Raftlab, folded, rafting
 
 pytestmark = pytest.mark.live
@@ -145,7 +146,7 @@ def test_step_down_transfers_leadership_without_a_timeout(wires: bool) -> None:
             for _ in range(3):
                 head, old, when = lab.tape.head, lab.leader(group), lab.tape.now()
                 client = await lab.client()
-                await client.request("$JS.API.STREAM.LEADER.STEPDOWN.S", timeout=5)
+                await client.request("$JS.API.STREAM.LEADER.STEPDOWN.S", timeout=TIMEOUT)
                 await lab.until(lambda old=old: lab.leader(group) not in (old, ""), 5)
                 events = lab.all(Raft, head, group=group)
                 transfer = next(e for e in events if e.ops == ["leader transfer"])
@@ -170,7 +171,7 @@ def test_unknown_server_version_falls_back_to_monitoring(monkeypatch: pytest.Mon
             await lab.until(lambda: lab.leader(group))
             head, old = lab.tape.head, lab.leader(group)
             client = await lab.client()
-            await client.request("$JS.API.STREAM.LEADER.STEPDOWN.S", timeout=5)
+            await client.request("$JS.API.STREAM.LEADER.STEPDOWN.S", timeout=TIMEOUT)
             await lab.until(lambda: lab.leader(group) not in (old, ""), 5)
             assert lab.raft.by == "monitoring" and lab.all(Raft) == []
             assert {s.data["by"] for s in lab.all(Snap, what="group")} == {"monitoring"}
@@ -252,8 +253,8 @@ def test_consumer_raft_group_is_recorded() -> None:
             js = await lab.js()
             sub = await js.pull_subscribe("S.>", "C")
             await lab.publish("S.x", b"one")
-            (msg,) = await sub.fetch(1, timeout=5)
-            await msg.ack_sync(5)
+            (msg,) = await sub.fetch(1, timeout=TIMEOUT)
+            await msg.ack_sync(TIMEOUT)
             await lab.until(lambda: lab.group("S", "C"))
             group = lab.group("S", "C")
             await lab.rest()
@@ -275,7 +276,7 @@ def test_catchup_of_a_new_peer_is_recorded() -> None:
             client = await lab.client()
             head = lab.tape.head
             body = json.dumps({"peer": away}).encode()
-            await client.request("$JS.API.STREAM.PEER.REMOVE.S", body, timeout=5)
+            await client.request("$JS.API.STREAM.PEER.REMOVE.S", body, timeout=TIMEOUT)
             await lab.until(lambda: lab.all(Raft, head, group=group, what="catchup", b=new))
             gone = {"group": group, "gone": True}
             await lab.until(lambda: lab.all(Snap, head, what="raft", place=away, data=gone))
@@ -348,14 +349,14 @@ async def run_under_load(watch: bool, wires: bool, seconds: float) -> tuple[Any,
             await asyncio.gather(*(js.publish("S.x", b"%d" % i) for i in range(20)))
             sent += 20
             with pytest.raises(nats.errors.NoRespondersError):
-                await client.request("nobody", timeout=5)
+                await client.request("nobody", timeout=TIMEOUT)
             nobody += 1
             await asyncio.sleep(0.02)
         after = await _terms(lab)
         sub = await js.pull_subscribe("S.>", "C")
         fetched = await sub.fetch(50, timeout=5)
         for msg in fetched:
-            await msg.ack_sync(5)
+            await msg.ack_sync(TIMEOUT)
         info = await js.stream_info("S")
         consumer = await js.consumer_info("S", "C")
         assert info.state.messages == sent and nobody

@@ -33,7 +33,7 @@ async def put(js: Any, *subjects: str, **options: Any) -> None:
 
 
 async def raw(js: Any, subject: str, **body: Any) -> dict[str, Any]:
-    answer = await js._nc.request(f"$JS.API.{subject}", json.dumps(body).encode(), timeout=5)
+    answer = await js._nc.request(f"$JS.API.{subject}", json.dumps(body).encode(), timeout=TIMEOUT)
     said: dict[str, Any] = json.loads(answer.data)
     assert "error" not in said, said
     return said
@@ -187,9 +187,9 @@ def test_removal_by_work_queue_and_interest_retention(storage: StorageType) -> N
             await put(js, *(f"w.{i}" for i in range(5)))
             messages = await (await js.pull_subscribe("w.>", "C")).fetch(5)
             for i in (2, 0, 4):
-                await messages[i].ack_sync(5)
+                await messages[i].ack_sync(TIMEOUT)
                 await agree(w, js, "W")
-            await js._nc.request(messages[1].reply, b"+TERM", timeout=5)
+            await js._nc.request(messages[1].reply, b"+TERM", timeout=TIMEOUT)
             await agree(w, js, "W")
             acked = dict.fromkeys((1, 3, 5), ("acked", "inferred"))
             assert drop_reasons(w, "W") == {2: ("terminated", "inferred"), **acked}
@@ -199,7 +199,7 @@ def test_removal_by_work_queue_and_interest_retention(storage: StorageType) -> N
             assert drop_reasons(w, "I") == {1: ("no interest", "inferred")}
             consumer = await js.pull_subscribe("i.a", "C")
             await put(js, "i.a", "i.a")
-            await (await consumer.fetch(2))[1].ack_sync(5)
+            await (await consumer.fetch(2))[1].ack_sync(TIMEOUT)
             await agree(w, js, "I")
             await js.delete_consumer("I", "C")
             await agree(w, js, "I")

@@ -9,7 +9,7 @@ from natslab.loop import run
 from natslab.servers.config.server import User
 from natslab.servers.config.topology import cluster
 from natslab.tape.event import Conn, End, Event, Hop, Pub, Snap
-from tests.kit.waiting import until
+from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
 
 pytestmark = pytest.mark.live
@@ -63,7 +63,7 @@ def test_trace_lists_every_recipient() -> None:
             ends = {e.id: e for e in w.all(End, of="trace")}
             assert (ends["c/1/1"].outcome, ends["c/1/1"].count) == ("delivered", 5)
             assert (ends["c/1/2"].outcome, ends["c/1/2"].count) == ("nobody", 0)
-            assert 0 <= ends["c/1/1"].took < 5 and ends["c/1/1"].client == "a"
+            assert 0 <= ends["c/1/1"].took < TIMEOUT and ends["c/1/1"].client == "a"
             hops = w.all(Hop)
             assert {h.place for h in hops} == {"n1"} and {h.how for h in hops} == {"observed"}
             assert hops[0].account == "A" and hops[0].cid == a.client_id
@@ -139,7 +139,7 @@ def test_denied_publish_is_traced_as_refused() -> None:
             )
             await server.reload(server.config.with_account(dataclasses.replace(account, users=users)))
             a = await w.connect("a")
-            deadline = time.monotonic() + 5
+            deadline = time.monotonic() + TIMEOUT
             while not w.all(End, outcome="refused"):  # the new permissions are in force a moment later
                 assert time.monotonic() < deadline
                 await a.publish("secret", b"")
@@ -158,7 +158,7 @@ def test_messages_captured_by_a_stream_are_not_traced() -> None:
         async with watching(mappings={"in.*": "s.{{wildcard(1)}}"}) as w:
             a = await w.connect("a")
             await a.jetstream().add_stream(name="S", subjects=["s.>"])
-            deadline = time.monotonic() + 5
+            deadline = time.monotonic() + TIMEOUT
             while not any(s.data["streams"] for s in w.all(Snap, what="jsz")):
                 assert time.monotonic() < deadline
                 await asyncio.sleep(0.005)
@@ -183,7 +183,7 @@ def test_messages_captured_by_a_stream_are_not_traced() -> None:
             # It keeps the header, as "trace disabled" (ADR-41); a subscriber does not see it.
             assert (await a.jetstream().get_msg("S", 3)).headers == {"Nats-Trace-Dest": "trace disabled"}
             sub = await a.jetstream().pull_subscribe("s.3", "C")
-            assert [m.headers for m in await sub.fetch(1, timeout=5)] == [None]
+            assert [m.headers for m in await sub.fetch(1, timeout=TIMEOUT)] == [None]
 
     run(go())
 
@@ -200,7 +200,7 @@ def test_trace_has_no_end_until_the_server_reports_it() -> None:
             assert 0.5 < time.monotonic() - began < 60  # a trace is awaited for one second
             assert len(w.all(Pub)) == 1 and w.all(Hop) == w.all(End) == []
             await w.fleet.servers["n1"].thaw()
-            deadline = time.monotonic() + 5
+            deadline = time.monotonic() + TIMEOUT
             while not w.all(End):  # the trace arrives late, and is then recorded
                 assert time.monotonic() < deadline
                 await asyncio.sleep(0.01)
@@ -246,7 +246,7 @@ def test_trace_across_two_servers_is_joined_in_order() -> None:
 
             await b.subscribe("x.*", cb=put)
             await c.subscribe("x.>", cb=put)
-            deadline = time.monotonic() + 10
+            deadline = time.monotonic() + TIMEOUT
             while len(got) < 2:  # until the interest has reached n1
                 assert time.monotonic() < deadline
                 got.clear()
@@ -282,7 +282,7 @@ def test_late_part_of_a_trace_is_still_recorded() -> None:
         async with watching(topology=cluster(2)) as w:
             a, b = await w.connect("a", "n1"), await w.connect("b", "n2")
             await b.subscribe("x")
-            end = time.monotonic() + 10
+            end = time.monotonic() + TIMEOUT
             while not w.all(Hop, place="n2"):  # until the interest has reached n1
                 assert time.monotonic() < end
                 await a.publish("x")

@@ -27,8 +27,8 @@ def test_malformed_acks_and_advisories_are_ignored():
             client = message._client
             await client.publish("$JS.ACK.S.C.nonsense", b"+ACK")
             await client.publish("$JS.EVENT.ADVISORY.NONSENSE", b"[]")
-            await client.request(message.reply, b"hello", timeout=5)
-            await message.ack_sync(5)
+            await client.request(message.reply, b"hello", timeout=TIMEOUT)
+            await message.ack_sync(TIMEOUT)
             assert await w.jetstream()
             assert story(w, 1) == ["deliver 1", "ack 1"]
             assert (await w.fleet.watcher_client("n1")).last_error is None
@@ -60,7 +60,7 @@ def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
             sub = await start(w, 5, storage="memory")
             assert await w.jetstream()
             for message in await fetch_all(sub, 5):
-                await message.ack_sync(5)
+                await message.ack_sync(TIMEOUT)
             await until(lambda: w.all(Snap, what="pending"))
             assert await w.jetstream()
             assert w.all(Snap, what="pending")[0].data == {"stream": "S", "consumer": "C", "singly": False}
@@ -141,7 +141,7 @@ def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
 
     async def ack_next(sub, count):
         for message in await fetch_all(sub, count):
-            await message.ack_sync(5)
+            await message.ack_sync(TIMEOUT)
 
     async def go():
         async with watching() as w:

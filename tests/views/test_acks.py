@@ -82,7 +82,7 @@ class Shop:
             *others, last = messages
             for message in others:
                 await message._client.publish(message.reply, body)
-            await last._client.request(last.reply, body, timeout=10)
+            await last._client.request(last.reply, body, timeout=TIMEOUT)
 
         run(say())
 

@@ -27,6 +27,7 @@ from natslab.views import requests
 from natslab.views.requests import Request, State
 from natslab.views.requests.state import MAX_KINDS, MAX_REPLIES, MAX_REQUESTS
 from tests.kit.seeded import seeded
+from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import watching
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted, text_boxes
@@ -628,16 +629,16 @@ def test_real_requests() -> None:
             slow = await w.connect("slow")
             await slow.subscribe("slow.get", cb=answers(given_up))
             await w.hub.sync()
-            await web.request("price.get", b"", timeout=10)
+            await web.request("price.get", b"", timeout=TIMEOUT)
             with contextlib.suppress(nats.errors.NoRespondersError):
                 await web.request("stock.get", b"", timeout=10)
             with contextlib.suppress(nats.errors.TimeoutError):
                 await web.request("slow.get", b"", timeout=0.1)
             given_up.set()
-            await web.request("help.me", b"", timeout=10)
+            await web.request("help.me", b"", timeout=TIMEOUT)
             answered.set()
             await w.settle()
-            assert len(await web.gather("help.all", b"", replies=3, timeout=10)) == 3
+            assert len(await web.gather("help.all", b"", replies=3, timeout=TIMEOUT)) == 3
             state = requests.start()
             for _ in range(100):  # wait for the late reply and the discarded ones
                 await w.settle()

@@ -14,6 +14,7 @@ from natslab.lab import Lab
 from natslab.tape.event import Snap
 from natslab.views import services
 from tests.kit.streams import Bench
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
@@ -36,7 +37,7 @@ def serve(lab: Lab, client: Any, name: str, version: str = "1.0.0", **more: Any)
 
 def ask(lab: Lab, subject: str, *bodies: bytes) -> None:
     for body in bodies:
-        lab.do(lab.do(lab.client("web")).request(subject, body, timeout=5))
+        lab.do(lab.do(lab.client("web")).request(subject, body, timeout=TIMEOUT))
 
 
 def checked_state(lab: Lab, *of: str) -> Any:

@@ -6,6 +6,7 @@ from natslab.loop import run
 from natslab.sources.diagnosis import clients
 from tests.attached.doctor.kit import LOGINS, add_stream, expect
 from tests.kit.foreign import PASSWORD, until
+from tests.kit.waiting import TIMEOUT
 
 
 @LOGINS
@@ -135,7 +136,7 @@ def test_requests_whose_responder_has_gone_are_a_note(deployment):
     run(service.subscribe("price", cb=answer))
     run(service.flush())
     for _ in range(1000):
-        run(caller.request("price", timeout=10))
+        run(caller.request("price", timeout=TIMEOUT))
     run(service.close())
     attached = deployment.attach()
     run(keep_asking())
