@@ -63,7 +63,7 @@ def _loads() -> list[float]:
     found = []
     with (
         tempfile.TemporaryDirectory() as folder,
-        running(Path(folder)) as jupyter,
+        running(Path(folder), lessons=None) as jupyter,
         sync_playwright() as playwright,
     ):
         browser = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)

@@ -34,6 +34,8 @@ SETTINGS = {
     # With the default timeout, completion gives up while the kernel is running a cell.
     "completer-extension/manager": {"providerTimeout": 60_000},
 }
+#: At each page load, these load all of nbconvert's exporters, and animate without a GPU.
+SLOW_PLUGINS = ["@jupyterlab/notebook-extension:export", "@jupyterlab/apputils-extension:splash"]
 
 READY = """async () => {
   const panel = window.jupyterapp.shell.currentWidget;
@@ -80,22 +82,28 @@ class Jupyter:
 
 @contextlib.contextmanager
 def running(
-    root: Path, app: str = "jupyterlab", without: tuple[str, ...] = (), flags: tuple[str, ...] = ()
+    root: Path,
+    app: str = "jupyterlab",
+    without: tuple[str, ...] = (),
+    flags: tuple[str, ...] = (),
+    lessons: int | None = 5,
 ) -> Iterator[Jupyter]:
     """Run JupyterLab (or Notebook 7, if `app` is "notebook") on a copy of the lessons, with all files in
     `root`.
 
-    `without` names the extensions to disable, and `flags` are passed to the server.
+    `without` names the extensions to disable, and `flags` are passed to the server. `lessons` is how many to
+    copy, or None for all: the panel reads each of them whenever a page loads.
     """
     docs = root / "docs"
-    shutil.copytree(LESSONS, docs, ignore=shutil.ignore_patterns(".ipynb_checkpoints"))
+    omitted = [] if lessons is None else sorted(path.name for path in LESSONS.glob("*.ipynb"))[lessons:]
+    shutil.copytree(LESSONS, docs, ignore=shutil.ignore_patterns(".ipynb_checkpoints", *omitted))
     for place, settings in SETTINGS.items():
         path = root / "settings" / "@jupyterlab" / f"{place}.jupyterlab-settings"
         path.parent.mkdir(parents=True)
         path.write_text(json.dumps(settings))
     switches = root / "config" / "labconfig"
     switches.mkdir(parents=True)
-    page_config = {"disabledExtensions": dict.fromkeys(without, True)}
+    page_config = {"disabledExtensions": dict.fromkeys([*SLOW_PLUGINS, *without], True)}
     page_config["buildAvailable"] = False  # or every page load runs Node.js to see whether a build is due
     (switches / "page_config.json").write_text(json.dumps(page_config))
     # The path of `root` can be too long for the kernels' Unix sockets.

@@ -56,7 +56,7 @@ SCREENSHOT = [
 
 def screenshot(browser: Browser, target: Path) -> None:
     """Save a screenshot of the routing view in JupyterLab to `target`."""
-    with tempfile.TemporaryDirectory() as folder, running(Path(folder)) as jupyter:
+    with tempfile.TemporaryDirectory() as folder, running(Path(folder), lessons=None) as jupyter:
         jupyter.put("orders.ipynb", SCREENSHOT)
         notebook = open_notebook(browser, jupyter, "orders.ipynb", width=1240, scale=1.5)
         for i in range(len(SCREENSHOT)):
@@ -86,7 +86,7 @@ WORKBENCH = [
 
 def workbench(browser: Browser, target: Path) -> None:
     """Save a screenshot of JupyterLab with the panel and a docked view to `target`."""
-    with tempfile.TemporaryDirectory() as folder, running(Path(folder)) as jupyter:
+    with tempfile.TemporaryDirectory() as folder, running(Path(folder), lessons=None) as jupyter:
         jupyter.put("cluster.ipynb", WORKBENCH)
         notebook = open_notebook(browser, jupyter, "cluster.ipynb", width=1560, scale=1.25)
         notebook.page.set_viewport_size({"width": 1560, "height": 1060})

@@ -31,6 +31,7 @@ from tests.kit.foreign import quiet, until
 from tests.kit.ports import closed_port
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
+from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions, stable
 
 PASSWORD = "p@ss/w:rd,%41"
@@ -389,8 +390,7 @@ def test_an_encrypted_key_is_named(server, tls):
 def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
     config = {
         "server": "max_connections: 1",
-        # By default the server closes the held connection after 2 s without a handshake.
-        "server with TLS": "max_connections: 1\n" + tls.replace("{", "{timeout: 120, ", 1),
+        "server with TLS": f"max_connections: 1\n{tls}\ndebug: true",
         "account": "accounts {A {users: [{user: a, password: b}], limits {max_connections: 1}}}",
     }[limited]
     flags = "--tlsca ca.pem" if "TLS" in limited else ""
@@ -400,7 +400,9 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
         held.makefile("rb") as lines,
     ):
         lines.readline()
-        if "TLS" not in limited:
+        if "TLS" in limited:  # the server sends INFO before it counts the connection
+            wait_until(lambda: "Starting TLS client connection handshake" in server.log)
+        else:
             held.sendall(b'CONNECT {"user":"a","pass":"b"}\r\n')
             lines.readline()
         for command in ("pub a b -s", "natslab doctor --wait 0s", "bench pub a --msgs 5 -s") * 3:
