@@ -7,8 +7,8 @@ COLAB := .venv-colab
 PYTEST := $(BIN)/python -m pytest -p no:nbval
 # A file's tests share a lab, and tests/plugins/tiers.py sets the order of the files.
 BY_FILE := --dist loadfile --no-loadscope-reorder
-# Most tests wait for servers, so two cores carry four of them; a browser needs a core.
-WORKERS ?= 4
+# Most tests wait for servers, so two cores carry five of them; a browser needs a core.
+WORKERS ?= 5
 BROWSERS ?= 2
 BROWSER_PART := $(shell find labextension/src labextension/style labextension/schema -type f)
 TIERS := lint quick live notebooks browser alone

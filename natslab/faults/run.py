@@ -315,7 +315,8 @@ class _Run:
             failure, now = future.exception(), time.monotonic()
             if isinstance(failure, ScenarioError):
                 self._outcome.settling = now - first + 5 * POLL_INTERVAL
-                is_overdue = now - quiet_since > retry + (MAX_BUSY if self._is_computing() else 0)
+                late = now - quiet_since - retry
+                is_overdue = late > MAX_BUSY or (late > 0 and not self._is_computing())
                 if is_overdue and not self._tracker.may_retry:
                     reason = self._plan.scenario.describe_error(failure.error, self._secrets)
                     if isinstance(failure.error, AssertionError):

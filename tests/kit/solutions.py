@@ -11,6 +11,7 @@ A lesson's own `wrong` cells run one after another in one lab, so they cannot be
 """
 
 import copy
+import functools
 import re
 from dataclasses import dataclass
 from pathlib import Path
@@ -27,6 +28,11 @@ _HEADER = re.compile(r"^# %% ([\w-]+) (right|wrong): (.+)\n", re.MULTILINE)
 _EXERCISE = re.compile(r"\s*%%natslab (predict|answer|check)\b")
 
 
+@functools.cache
+def _read(lesson):
+    return nbformat.read(lesson, as_version=4)
+
+
 @dataclass(frozen=True)
 class Solution:
     lesson: Path
@@ -40,13 +46,14 @@ class Solution:
 
     def cells(self):
         """The cells that "Reset this task" runs, followed by this solution and the check."""
-        notebook = nbformat.read(self.lesson, as_version=4)
+        notebook = _read(self.lesson)
         gap, check = task_cells(notebook)[self.task]
         rest = [i for i in range(gap + 1, check + 1) if notebook.cells[i].cell_type == "code"]
-        notebook.cells[gap].source = self.source
         cells = []
         for i in [*needed_cells(notebook, gap), gap, *rest]:
             cell = copy.deepcopy(notebook.cells[i])
+            if i == gap:
+                cell.source = self.source
             earlier_task = i < gap and marks.is_solution(cell)
             if earlier_task:
                 cell.source = marks.learner_source(cell)
@@ -86,7 +93,7 @@ def needed_cells(notebook, target):
 
 def solutions_of(lesson):
     """The author's solution of each task of a lesson, followed by those in the lesson's file."""
-    notebook = nbformat.read(lesson, as_version=4)
+    notebook = _read(lesson)
     solutions = [
         Solution(lesson, task, True, "the author's", notebook.cells[gap].source)
         for task, (gap, _) in task_cells(notebook).items()

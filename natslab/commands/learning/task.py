@@ -24,6 +24,7 @@ from natslab.learning.tasks import SIGNS, Task, Verdict
 from natslab.session import current_session
 
 _SETTLE_TIMEOUT = 3.0  # seconds to wait for messages in transit
+_MAX_PAUSE = 0.5  # seconds between tries; each may send messages of its own
 
 # Only the workbench can restart the kernel, so it alone shows this button and handles its click.
 _RESET = (
@@ -188,7 +189,7 @@ def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:
 
     Before each try it waits for the target's messages in transit. Without a target it tries once.
     """
-    deadline = time.monotonic() + _SETTLE_TIMEOUT
+    deadline, pause = time.monotonic() + _SETTLE_TIMEOUT, 0.05
     while True:
         try:
             current_session().target().settle()
@@ -197,7 +198,8 @@ def _judge_when_settled(task: Task, variables: Mapping[str, Any]) -> Verdict:
         verdict = tasks.run_check(task, _with_jobs(variables), current_session().cells())
         if verdict.state != "not yet" or time.monotonic() > deadline:
             return verdict
-        time.sleep(0.05)
+        time.sleep(max(0.0, min(pause, deadline - time.monotonic())))
+        pause = min(2 * pause, _MAX_PAUSE)
 
 
 def _with_jobs(variables: Mapping[str, Any]) -> dict[str, Any]:
