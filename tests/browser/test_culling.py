@@ -53,7 +53,6 @@ def apply(action, processes):
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("workbench", [True, False])
 def test_updates_pause_for_a_sleeping_browser_and_end_with_a_killed_one(browser, tmp_path, workbench):
     with running(tmp_path, without=() if workbench else ("natslab",), flags=CULLING) as jupyter:

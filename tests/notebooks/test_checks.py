@@ -17,7 +17,6 @@ def cases():
         yield pytest.param(solution, id=str(solution), marks=marks)
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("solution", list(cases()))
 def test_verdict_after_a_reset(solution):
     verdict = solution.verdict()

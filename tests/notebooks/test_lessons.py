@@ -6,7 +6,6 @@ from natslab.authoring.nbval_runner import run_notebook_tests
 from natslab.learning.lessons import shipped
 
 
-@pytest.mark.timeout(300)
 @pytest.mark.parametrize("path", sorted(shipped().glob("*.ipynb")), ids=lambda path: path.stem)
 def test_outputs_match(path):
     assert run_notebook_tests((path,), timeout=120, jobs=1, junit=None, verbose=False) == 0

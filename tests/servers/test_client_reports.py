@@ -271,7 +271,7 @@ def test_gather_collects_replies_and_reports_outcomes(snapshot) -> None:
             ("no responders", 0),
             ("timeout", 0),
         ]
-        assert [p.timeout for p in it.all(records.Published, client="a")] == [5, 600, 2, 5, 0.1]
+        assert [p.timeout for p in it.all(records.Published, client="a")] == [TIMEOUT, 600, 2, TIMEOUT, 0.1]
         open_ = {s.sid for s in it.all(records.Subscription, client="a", state="open")}
         assert open_ - {s.sid for s in it.all(records.Subscription, client="a", state="closed")} == {5}
 

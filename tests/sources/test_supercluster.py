@@ -16,7 +16,6 @@ pytestmark = pytest.mark.lab(start=Lab.supercluster, sizes={"EAST": 2, "WEST": 2
 
 
 @pytest.mark.soak
-@pytest.mark.timeout(180)
 def test_stream_moved_between_clusters_is_not_reported_gone(lab: Lab) -> None:
     go = Group(lab, "MOVED")
     go.make("c", replicas=2, placement={"cluster": "EAST"})
