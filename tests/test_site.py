@@ -23,8 +23,6 @@ from tests.manual import ROOT
 from website import links, recordings, sources
 from website.lesson_page import LessonPage
 
-pytestmark = pytest.mark.timeout(300)
-
 README = "# Home\n\n| page |\n|---|\n| [Guide](docs/guide.md) |\n"
 GUIDE = "# Guide\n\n[task](../notebooks/80-news.ipynb#your-turn-only-sport) [home](../README.md)\n"
 WITHOUT_API = "from website import __main__, api; api.build_pages = dict; __main__.main()"

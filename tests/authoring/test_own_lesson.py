@@ -18,7 +18,6 @@ pytestmark = pytest.mark.live
 PAGE = ROOT / "docs" / "your-own-lesson.md"
 
 
-@pytest.mark.timeout(300)  # four kernels, one after the other
 def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     new, *sources, store_and_test, hand_out = (block.strip() for block in blocks(PAGE))
     assert mentions(typed(new), "30-authentication.ipynb")

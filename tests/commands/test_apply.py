@@ -343,6 +343,15 @@ def test_dry_run_checks_the_limits_of_an_account_and_selects_a_domain() -> None:
             lab.run("js apply --dry-run --user ann", body.replace("jsDomain", "description"))
 
 
+def test_dry_run_checks_the_accounts_limit_on_pending_acks(tmp_path):
+    account = "A {users: [{user: a, password: b}], jetstream {max_ack_pending: 70}}"
+    with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}"}}\naccounts {{{account}}}') as server:
+        line = f"js apply -s a:b@{server.address}"
+        fits, exceeds = (resources(stream("S"), consumer(streamName="S", maxAckPending=n)) for n in (70, 71))
+        refused(f"{line} --dry-run", CommandError, "70", "maxAckPending", body=exceeds)
+        assert actions(run(f"{line} --force", fits)) == ["created"] * 2
+
+
 def test_sealing_needs_force(go: Bench) -> None:
     go.make()
     body = go.fill(resources(stream(sealed=True)))

@@ -15,6 +15,7 @@ import pytest
 import natslab
 from natslab import Lab, NatslabError
 from natslab._util.text import major_minor
+from natslab.clients.jsapi import Api
 from natslab.errors import LabError
 from natslab.servers.cluster.configuring import configure
 from natslab.servers.cluster.upgrading import API_LEVELS, upgrade
@@ -59,6 +60,15 @@ def test_a_setting_that_is_too_new_leaves_the_server_running():
         with pytest.raises(NatslabError, match="server_metadata"):
             lab.server("n1").upgrade("2.11", force=True)
         assert lab.server("n1").pid == pid
+
+
+def test_request_that_an_old_single_server_lacks_is_not_sent():
+    with Lab.up(version="2.12", watch=False) as lab:
+        client = lab.do(lab.client("tester"))
+        sent = client.stats["out_msgs"]
+        with pytest.raises(NatslabError, match=r"2\.14"):
+            lab.do(Api(client).call("CONSUMER.RESET.S.C"))
+        assert client.stats["out_msgs"] == sent
 
 
 def test_upgrades_run_singly_and_versions_are_shown():

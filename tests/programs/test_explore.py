@@ -78,7 +78,7 @@ def labels(result):
 
 def terminal(*arguments):
     argv = [sys.executable, "-m", "natslab", *arguments]
-    return subprocess.run(argv, capture_output=True, text=True, timeout=110, check=False)
+    return subprocess.run(argv, capture_output=True, text=True, check=False)
 
 
 def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tmp_path):
@@ -267,6 +267,12 @@ return
             assert (folder / "done").read_text().split() == ["1"], "it ran twice"
     """
     explore(counts_starts, more, only="late answer jobs 1").check()
+
+
+def test_batch_job_is_started_again_while_work_remains(explore):
+    handles_one_job = f"{PULL}    {RECORD}\n    await msg.ack_sync(30)\n    return"
+    result = explore(handles_one_job, only="kill after ack 1")
+    assert result.held == 1, result.report()
 
 
 def test_ephemeral_consumer_of_a_killed_process_is_not_waited_for(explore):

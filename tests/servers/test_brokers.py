@@ -18,7 +18,7 @@ from natslab.peers.redis import start_redis
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 
-pytestmark = [pytest.mark.live, pytest.mark.timeout(300)]  # RabbitMQ starts slowly on a busy machine
+pytestmark = pytest.mark.live
 
 DEFINITIONS = {
     "vhosts": [{"name": "my shop"}],

@@ -7,9 +7,11 @@ from types import SimpleNamespace
 import pytest
 
 from natslab.commands.lab.explore import diff
+from natslab.faults.diagram import compare
 from natslab.tape.event import Pub, Recv, Server
 from natslab.tape.tape import Tape
 from natslab.views.sequence.rows import MAX_ROWS, select_rows
+from natslab.views.sequence.state import MAX_STEPS
 from tests.views.test_sequence import Run
 
 
@@ -57,3 +59,10 @@ def test_diff_names_a_recording_by_the_part_of_its_path_that_differs(monkeypatch
     function = inspect.unwrap(getattr(diff, "callback", diff))
     assert f" {Path(name)}" in function(None, Path(first), Path(second), ()).text
     tape.close()
+
+
+@pytest.mark.parametrize(("steps", "name"), [(MAX_STEPS, "baseline"), (MAX_STEPS + 1, "")])
+def test_run_whose_beginning_is_forgotten_is_not_compared(steps, name):
+    other = Run()
+    add_traffic(other, "orders", steps)
+    assert compare(Tape(), other.state, "baseline").view("sequence").state.other_name == name
