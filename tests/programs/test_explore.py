@@ -379,6 +379,18 @@ def test_note_names_why_the_search_stopped_early(explore, monkeypatch, status, b
     assert all(note in result.text() for note in result.notes)
 
 
+@pytest.mark.parametrize(("exhaustive", "numbers"), [(False, [2]), (True, [2, 1])])
+def test_failure_that_repeats_is_preferred(explore, monkeypatch, exhaustive, numbers):
+    statuses = iter(["held", "broken", *["held"] * 3, *["broken"] * 4])
+
+    async def run_schedule(plan, schedule, baseline):
+        points = [Step(1.0, "worker", 1, "ack", "", 1)]
+        return Outcome(schedule, next(statuses, "held"), points=points, tape=Tape())
+
+    monkeypatch.setattr("natslab.faults.explorer.run_schedule", run_schedule)
+    assert [failure.number for failure in explore(all=exhaustive).failures] == numbers
+
+
 @pytest.mark.parametrize(
     ("more", "fact"),
     [
