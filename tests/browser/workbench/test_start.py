@@ -10,7 +10,7 @@ import pytest
 from playwright.sync_api import expect
 
 from natslab.authoring import handout, skeleton
-from tests.browser.jupyter import Jupyter
+from tests.browser.jupyter import LESSONS, Jupyter
 from tests.browser.workbench.conftest import Bench
 
 pytestmark = pytest.mark.browser
@@ -91,7 +91,9 @@ def test_panel_copies_lessons_when_there_are_none(
             arg="natslab-lessons/course.natslab",
         )
         expect(b.row("lesson-00")).to_contain_text("Meet the lab")
-        assert len(list((jupyter.docs / "natslab-lessons").glob("*.ipynb"))) == len(lessons)
+        assert len(list((jupyter.docs / "natslab-lessons").glob("*.ipynb"))) == len(
+            list(LESSONS.glob("*.ipynb"))
+        )
     finally:
         shutil.rmtree(jupyter.docs / "natslab-lessons", ignore_errors=True)
         for path in lessons:
