@@ -151,8 +151,8 @@ def test_run_exits_quietly_on_sigint(env: dict[str, str], tmp_path: Path) -> Non
         while not (tmp_path / "begun").exists() and process.poll() is None:
             time.sleep(0.02)
         process.send_signal(signal.SIGINT)
-        _, said = process.communicate(timeout=TIMEOUT)
-    assert (process.returncode, said) == (130, b"")
+        _, stderr = process.communicate(timeout=TIMEOUT)
+    assert (process.returncode, stderr) == (130, b"")
 
 
 @pytest.mark.live
