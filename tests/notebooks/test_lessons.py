@@ -8,4 +8,4 @@ from natslab.learning.lessons import shipped
 
 @pytest.mark.parametrize("path", sorted(shipped().glob("*.ipynb")), ids=lambda path: path.stem)
 def test_outputs_match(path):
-    assert run_notebook_tests((path,), timeout=120, jobs=1, junit=None, verbose=False) == 0
+    assert run_notebook_tests((path,), timeout=60, jobs=1, junit=None, verbose=False) == 0

@@ -1,6 +1,6 @@
 """Start the tests' thousands of Python processes without slow optional imports, and with less collection.
 
-The browser tests' Jupyter servers and kernels are left as users have them.
+This does not apply to the browser tests' Jupyter servers and kernels, which get their own PYTHONPATH.
 """
 
 import os
