@@ -215,7 +215,7 @@ def test_nats_pub_reaches_nats_sub(natslab: Run, fleet: Fleet, env: dict[str, st
     )
     done = natslab("nats", "-s", url, "pub", "orders.file", "--force-stdin", stdin="from a file\n")
     assert done.returncode == 0, done.stderr
-    out, error = listener.communicate(timeout=30)
+    out, error = listener.communicate(timeout=TIMEOUT)
     assert listener.returncode == 0, error
     assert out.splitlines() == ["#1  orders.new  it's {=here}", "#2  orders.file  from a file\\n"]
 
@@ -317,7 +317,7 @@ def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterat
     )  # fmt: skip
     yield process
     process.send_signal(signal.SIGTERM)
-    process.communicate(timeout=20)
+    process.communicate(timeout=TIMEOUT)
 
 
 @pytest.mark.live

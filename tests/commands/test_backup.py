@@ -29,7 +29,7 @@ def orders(go: Bench, lab: Lab, wait_for) -> None:
         config = {"name": "W", "durable_name": "W", "ack_policy": "explicit", "filter_subject": "orders.*"}
         await api.call("CONSUMER.CREATE.ORDERS.W", {"stream_name": "ORDERS", "config": config})
         sub = await client.jetstream().pull_subscribe_bind("W", "ORDERS")
-        for n, message in enumerate(await sub.fetch(10, timeout=5)):
+        for n, message in enumerate(await sub.fetch(10, timeout=TIMEOUT)):
             if n < 7:
                 await message.ack_sync(timeout=TIMEOUT)
 

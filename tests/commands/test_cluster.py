@@ -329,6 +329,7 @@ class TestUnavailableServers:
         notes = go("server report health").notes
         assert mentions(notes[0], "n2", "down") and mentions(notes[1], "n3", "frozen") and notes == snapshot
 
+    @pytest.mark.alone
     def test_every_command_names_the_down_servers(self, lab: Lab, go: Bench, tmp_path: Path) -> None:
         """Each command names the down servers or succeeds; none overruns its timeout, and no data is lost."""
         file = tmp_path / "file"

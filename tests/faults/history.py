@@ -16,6 +16,7 @@ from natslab.clients.jsapi import JetStreamError
 from natslab.errors import NatslabError, NoResponders, Timeout
 from natslab.lab import Lab
 from natslab.tape.event import End, Event, Pub, Store
+from tests.kit.waiting import TIMEOUT
 
 PATIENCE = 1.0  # seconds that a publisher waits for a PubAck
 
@@ -96,7 +97,7 @@ async def contents(lab: Lab, stream: str) -> dict[int, bytes]:
     """Return the payload of every message in the stream, by sequence."""
     client = await nats.connect(**lab.fleet.login(), name="reader")
     try:
-        js = client.jetstream(timeout=20)  # creating a consumer soon after a fault is slow
+        js = client.jetstream(timeout=TIMEOUT)  # creating a consumer soon after a fault is slow
         config = ConsumerConfig(ack_policy=AckPolicy.NONE, mem_storage=True, num_replicas=1)
         sub = await js.pull_subscribe("", stream=stream, config=config)
         found: dict[int, bytes] = {}

@@ -12,6 +12,7 @@ import pytest
 import natslab
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.lab import Lab
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.lab(fresh=True)
 
@@ -92,7 +93,7 @@ def test_any_client_connects_with_the_url_or_the_login(lab: Lab) -> None:
         await one.flush()
         await one.flush()  # one flush is not a barrier
         await two.publish("greet", b"hello")
-        got = (await sub.next_msg(timeout=30)).data
+        got = (await sub.next_msg(timeout=TIMEOUT)).data
         await one.close()
         await two.close()
         return [got]
@@ -213,7 +214,7 @@ def test_unwatched_lab_adds_no_headers_or_events() -> None:
             await raw.flush()
             await raw.flush()  # one flush is not a barrier
             await client.publish("a", b"x")
-            headers = (await sub.next_msg(timeout=30)).headers
+            headers = (await sub.next_msg(timeout=TIMEOUT)).headers
             await raw.close()
             await client.close()
             return headers

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+from itertools import pairwise
+from types import SimpleNamespace
 from typing import Any
 
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.learning.task import TaskCard
+from natslab.commands.learning.task import TaskCard, _judge_when_settled
 from natslab.errors import CommandError, LabError
 from natslab.learning import tasks
 from natslab.learning.editions import GAP
@@ -90,3 +92,15 @@ def test_rerun_of_a_cell_is_blamed_only_if_it_may_concern_the_checked_stream() -
 def test_check_reads_the_given_namespace() -> None:
     card = parse("natslab check n", "assert n == 1\n# done: yes", names={"n": 1}).run()
     assert "done: yes" in str(card)
+
+
+def test_failing_check_is_repeated_less_and_less_often(lab, monkeypatch):
+    pauses, attempts = [], []
+    clock = SimpleNamespace(
+        monotonic=lambda: sum(pauses), sleep=lambda seconds: pauses.append(seconds + 1e-6)
+    )
+    monkeypatch.setattr("natslab.commands.learning.task.time", clock)
+    task = tasks.parse_task("late", "assert arrived(), 'nothing has arrived'")
+    verdict = _judge_when_settled(task, {"arrived": lambda: attempts.append(sum(pauses))})
+    gaps = [round(later - earlier, 2) for earlier, later in pairwise(sorted(set(attempts)))]
+    assert verdict.state == "not yet" and gaps == [0.05, 0.1, 0.2, 0.4, 0.5, 0.5, 0.5, 0.5, 0.25]

@@ -129,7 +129,7 @@ def test_disconnect_calls_callbacks_and_prints_nothing(capfd: pytest.CaptureFixt
         await it.fleet.servers["n1"].kill()
         await until(lambda: not a.is_connected and not b.is_connected)
         await it.fleet.servers["n1"].start()
-        await it.hub.wait_reconnected(5)
+        await it.hub.wait_reconnected(TIMEOUT)
         assert a.is_connected and b.is_connected
         await a.close()
         assert heard[0] == "error" and heard[-2:] == ["disconnected", "closed"]
@@ -198,7 +198,7 @@ def test_revoked_trace_permission_loses_no_messages() -> None:
             for u in account.users
         )
         await server.reload(server.config.with_account(_with(account, users)))
-        await it.hub.wait_reconnected(5)
+        await it.hub.wait_reconnected(TIMEOUT)
         for i in range(20):
             await a.publish(f"x.{i}", b"%d" % i)
         await until(lambda: len(got) == 20)

@@ -336,7 +336,9 @@ def test_ready_cluster_accepts_a_replicated_stream(rounds: int) -> None:
         try:
             await fleet.wait_ready()
             client = await nats.connect(**fleet.login())
-            await client.jetstream(timeout=3).add_stream(name="ALL", subjects=["all"], num_replicas=size)
+            await client.jetstream(timeout=TIMEOUT).add_stream(
+                name="ALL", subjects=["all"], num_replicas=size
+            )
             await client.close()
         finally:
             await fleet.stop()

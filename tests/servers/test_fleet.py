@@ -233,7 +233,7 @@ def test_initial_mappings_are_applied() -> None:
         client = await nats.connect(**fleet.login())
         sub = await client.subscribe("out")
         await client.publish("in", b"")
-        subject = (await sub.next_msg(timeout=30)).subject
+        subject = (await sub.next_msg(timeout=TIMEOUT)).subject
         await client.close()
         return subject
 

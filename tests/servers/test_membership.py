@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-import time
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
@@ -17,6 +17,7 @@ from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import Topology, cluster, leafnodes, single
 from tests.kit.interest import until_interest
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -205,17 +206,17 @@ def test_servers_can_be_added_without_a_proxy(description: Topology, wait_for: W
         run(fleet.stop())
 
 
-def test_without_a_majority_nothing_is_removed_or_added() -> None:
+def test_without_a_majority_nothing_is_removed_or_added(monkeypatch) -> None:
+    # Waiting for an election would then outlast the test.
+    monkeypatch.setattr("natslab.servers.cluster.membership._REMOVAL_TIMEOUT", 10 * TIMEOUT)
     fleet = run(Fleet.start(cluster(3)))
     try:
         run(fleet.wait_ready())
         for name in ("n1", "n2"):
             run(fleet.servers[name].kill())
         for act, say in ((fleet.remove("n1"), "cannot be removed now"), (fleet.add(), "n4 cannot join now")):
-            began = time.monotonic()
             with pytest.raises(LabError, match=say):
-                run(act)
-            assert time.monotonic() - began < 10, "no election is waited for"
+                run(asyncio.wait_for(act, TIMEOUT))
         assert set(fleet.servers) == {"n1", "n2", "n3"} and len(fleet.links) == 3
     finally:
         run(fleet.stop())

@@ -47,7 +47,7 @@ def routed(fleet: Fleet, subject: str) -> str:
     async def go(client: Client) -> str:
         sub = await client.subscribe(">")
         await client.publish(subject, b"x")
-        return (await sub.next_msg(timeout=30)).subject
+        return (await sub.next_msg(timeout=TIMEOUT)).subject
 
     said: str = with_client(fleet, go)
     return said

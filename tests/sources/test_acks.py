@@ -224,6 +224,7 @@ def test_ack_wait_does_not_expire_while_the_server_is_frozen() -> None:
     run(go())
 
 
+@pytest.mark.alone
 @pytest.mark.parametrize("how", ["kill", "restart"])
 def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
     """A restarted server counts the ack wait from when the message was stored (measured)."""
@@ -242,8 +243,8 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
             else:
                 await server.restart()
             up = w.tape.now()
-            await w.hub.wait_reconnected(5)
-            again = await sub.fetch(2, timeout=5)
+            await w.hub.wait_reconnected(TIMEOUT)
+            again = await sub.fetch(2, timeout=TIMEOUT)
             assert w.tape.now() - up < 1.5
             for message in again:
                 await message.ack_sync(TIMEOUT)

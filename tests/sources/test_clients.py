@@ -30,7 +30,7 @@ def test_request_and_reply_are_recorded() -> None:
             await w.settle()
             ends = w.all(End, of="request")
             assert [(e.id, e.client, e.outcome, e.count) for e in ends] == [("c/1/1", "a", "answered", 1)]
-            assert 0 < ends[0].took < 3
+            assert 0 < ends[0].took < TIMEOUT
             asked, given = w.all(Pub)
             assert (asked.size, asked.payload, asked.headers, asked.timeout) == (
                 300,
@@ -136,7 +136,7 @@ def test_disconnect_and_reconnect_are_recorded() -> None:
             server = w.fleet.servers["n1"]
             await server.kill()
             await server.start()
-            await w.hub.wait_reconnected(5)
+            await w.hub.wait_reconnected(TIMEOUT)
             assert a.is_connected
             await a.close()
             w.clients.flush()

@@ -19,7 +19,7 @@ from natslab.views._contract import load_view
 from tests.kit.agreeing import agree
 from tests.kit.clusters import Group, agrees, ask, attach, events, led, other, remove, soon, told_once
 from tests.kit.interest import until_interest
-from tests.kit.waiting import until, wait_until
+from tests.kit.waiting import TIMEOUT, until, wait_until
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(servers=3)
@@ -279,7 +279,7 @@ def test_each_removed_message_is_recorded_once(go: Group) -> None:
 
     async def stranger() -> None:
         client = await nats.connect(**go.lab.fleet.login(), name="stranger")
-        await client.jetstream(timeout=20).delete_msg(go.stream, 7)
+        await client.jetstream(timeout=TIMEOUT).delete_msg(go.stream, 7)
         await client.close()
 
     run(stranger())  # in a cluster, the audit omits the request's body

@@ -102,7 +102,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     info = await js.stream_info("S")
     told["stream"] = (info.state.messages, info.state.bytes)
     sub = await js.pull_subscribe("s.>", "C")
-    fetched = await sub.fetch(2, timeout=5)
+    fetched = await sub.fetch(2, timeout=TIMEOUT)
     told["fetched"] = [(m.data, m.headers) for m in fetched]
     for m in fetched:
         await m.ack_sync(TIMEOUT)
@@ -119,7 +119,7 @@ async def outcomes(w: Watched) -> dict[str, Any]:
     )
     await js.add_consumer("S", config)
     again = await js.pull_subscribe_bind("R", "S")
-    one, two = await again.fetch(2, timeout=5)
+    one, two = await again.fetch(2, timeout=TIMEOUT)
     await one.nak(delay=0.1)
     await two.term()
     (one,) = await again.fetch(1, timeout=TIMEOUT)
@@ -234,7 +234,7 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
         with pytest.raises(nats.errors.NoRespondersError):
             await client.request("nobody", timeout=TIMEOUT)
 
-    js = a.jetstream(timeout=20)
+    js = a.jetstream(timeout=TIMEOUT)
     await js.add_stream(name="S", subjects=["s.>"], num_replicas=3)
     for n in range(4):
         for _ in range(100):
@@ -247,12 +247,12 @@ async def outcomes_of_three(w: Watched) -> dict[str, Any]:
     told["stream"] = (info.state.messages, info.state.bytes)
     config = ConsumerConfig(durable_name="C", ack_policy="explicit", ack_wait=30, filter_subject="s.>")
     await js.add_consumer("S", config)
-    sub = await b.jetstream(timeout=20).pull_subscribe_bind("C", "S")
+    sub = await b.jetstream(timeout=TIMEOUT).pull_subscribe_bind("C", "S")
     for _ in range(100):
         with contextlib.suppress(
             nats.js.errors.ServiceUnavailableError
         ):  # b's server does not know the consumer yet
-            one, two, three, four = await sub.fetch(4, timeout=20)
+            one, two, three, four = await sub.fetch(4, timeout=TIMEOUT)
             break
         await asyncio.sleep(0.1)
     told["fetched"] = [(m.data, m.headers) for m in (one, two, three, four)]

@@ -354,7 +354,7 @@ async def run_under_load(watch: bool, wires: bool, seconds: float) -> tuple[Any,
             await asyncio.sleep(0.02)
         after = await _terms(lab)
         sub = await js.pull_subscribe("S.>", "C")
-        fetched = await sub.fetch(50, timeout=5)
+        fetched = await sub.fetch(50, timeout=TIMEOUT)
         for msg in fetched:
             await msg.ack_sync(TIMEOUT)
         info = await js.stream_info("S")

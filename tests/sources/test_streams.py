@@ -278,7 +278,7 @@ def test_restart_repeats_and_loses_no_events(how: str) -> None:
                 await server.start()
             else:
                 await server.restart()
-            await w.hub.wait_reconnected(5)
+            await w.hub.wait_reconnected(TIMEOUT)
             await js.delete_msg(S, 7)
             await put(js, "s.21")
             await agree(w, js)

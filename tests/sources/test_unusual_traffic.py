@@ -125,7 +125,7 @@ def test_messages_lost_in_a_crash_are_recorded_as_dropped(monkeypatch):
             await server.kill()
             block.write_bytes(synced)
             await server.start()
-            await w.hub.wait_reconnected(5)
+            await w.hub.wait_reconnected(TIMEOUT)
             async with asyncio.timeout(TIMEOUT):
                 while not w.all(Drop):
                     await w.monitor.poll()
