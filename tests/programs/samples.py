@@ -52,6 +52,7 @@ class RawClient:
 
     def __init__(self, url):
         self.socket = socket.create_connection(("127.0.0.1", urlsplit(url).port), timeout=30)
+        self.socket.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 2**17)  # or it could grow to 32 MB
         self.file = self.socket.makefile("rb")
         self.info = json.loads(self.file.readline()[5:])
 

@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import sys
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import psutil
@@ -16,7 +17,7 @@ from natslab.clients.meter import MAX_REPORTED_RATE
 from natslab.loop import run
 from natslab.servers.programs import login
 from natslab.servers.programs.messages import Identity
-from tests.kit.waiting import wait_until
+from tests.kit.waiting import TIMEOUT, wait_until
 from tests.programs.samples import ECHO, RawClient, command
 
 
@@ -264,3 +265,43 @@ def test_address_is_closed_if_adding_it_is_interrupted(nats_lab):
 
     run(interrupt())
     wait_until(lambda: process.num_fds() == descriptors)
+
+
+@pytest.mark.skipif(sys.platform != "linux", reason="it reads Linux's table of sockets")
+def test_backlog_of_a_slow_consumer_stays_on_the_server(nats_lab):
+    with RawClient(nats_lab.program("slow").url) as slow, RawClient(nats_lab.program("fast").url) as fast:
+        assert slow.connect() == fast.connect() == slow.send(b"SUB a 1\r\n") == b""
+        fast.send(b"PUB a 1000000\r\n%b\r\n" % bytes(1_000_000) * 20)
+        run(nats_lab.program_manager.proxy.sync(TIMEOUT))
+        connections = run(nats_lab.fleet.query("n1", "connz"))["connections"]
+        stalled = max(connections, key=lambda connection: connection["pending_bytes"])
+        rows = map(str.split, Path("/proc/net/tcp").read_text().splitlines())
+        ports = [f"{port:04X}" for port in (stalled["port"], urlsplit(nats_lab.url).port)]
+        unread = {int(row[4][-8:], 16) for row in rows if [row[1][-4:], row[2][-4:]] == ports}
+        assert stalled["pending_bytes"] and sum(unread) < 2**20
+
+
+def test_unknown_unsubscribe_and_malformed_subscribe_get_the_servers_response(nats_lab):
+    with RawClient(nats_lab.program("raw").url) as client:
+        assert client.connect() == client.send(b"UNSUB 7\r\n") == b""
+        assert client.send(b"SUB a 1\r\nPUB a 1\r\nx\r\n") == b"MSG a 1 1\r\nx\r\n"
+        client.send(b"SUB b group extra 2\r\n")
+    assert {event.subject for event in recorded(nats_lab, events.Sub, client="raw")} == {"a"}
+
+
+def test_burst_of_duplicates_and_requests_is_relayed_and_stored_once(nats_lab):
+    nats_lab.run("stream add JOBS --subjects jobs")
+    headers = b"NATS/1.0\r\nNats-Msg-Id: same\r\n\r\n"
+    count = 2 * MAX_REPORTED_RATE
+    with RawClient(nats_lab.program("raw").url) as client:
+        client.connect(headers=True, no_responders=True)
+        client.send(b"SUB _INBOX.* 1\r\n")
+        burst = b"".join(
+            b"HPUB %b _INBOX.%d %d %d\r\n%b\r\n" % (subject, number, len(headers), len(headers), headers)
+            for number, subject in enumerate([b"jobs", b"absent"] * count)
+        )
+        replies = bytearray(client.send(burst))
+        wait_until(lambda: replies.extend(client.send(b"")) or replies.count(b'"JOBS"') == count)
+    assert replies.count(b"NATS/1.0 503") == count
+    wait_until(lambda: sum(e.count for e in recorded(nats_lab, events.Store, client="raw")) == count)
+    assert sum(e.count for e in recorded(nats_lab, events.Store, client="raw", duplicate=False)) == 1

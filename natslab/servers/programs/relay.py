@@ -8,6 +8,7 @@ import functools
 import itertools
 import json
 import select
+import socket
 import time
 from collections import deque
 from collections.abc import Iterator
@@ -26,6 +27,8 @@ if TYPE_CHECKING:
 
 _LINGER = 1.0  # seconds for which the server may keep its side open after the program's has closed
 _MAX_BEHIND = 0.1  # seconds for which a program may read nothing before it counts as stalled
+#: Bytes. Linux would grow the buffer to as much as 32 MB, and so hide a slow consumer from the server.
+_RECEIVE_BUFFER = 256 * 1024
 
 
 class _ServerSide(asyncio.Protocol):
@@ -98,9 +101,13 @@ class Relay(asyncio.Protocol):
         """Connect to the preferred server or else to any running one; if none accepts, disconnect."""
         for name in sorted(self.shared.running, key=lambda name: name != self._preferred):
             with contextlib.suppress(OSError, KeyError):
-                await asyncio.get_running_loop().create_connection(
+                tcp, _ = await asyncio.get_running_loop().create_connection(
                     functools.partial(self._make_server_side, name), "127.0.0.1", self.shared.ports[name]
                 )
+                with contextlib.suppress(OSError):  # it has closed already
+                    tcp.get_extra_info("socket").setsockopt(
+                        socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER
+                    )
                 return
         self.disconnect("no server is running")
 
