@@ -45,6 +45,9 @@ def test_authorizer_decides_who_may_download_and_restore(tmp_path):
         assert status_of(jupyter, "folder=") == 200
         assert status_of(jupyter, "folder=&deny") == 403
         assert status_of(jupyter, f"folder={'x' * 300}") == 400
+        (jupyter.docs / ".hidden").mkdir()
+        (jupyter.docs / ".hidden" / "course.natslab").write_text("{}")
+        assert status_of(jupyter, "folder=.hidden") == 400
         assert status_of(jupyter, "folder=new", SAMPLE.read_bytes()) == 403
         assert not (jupyter.docs / "new").exists()
 

@@ -13,10 +13,15 @@ from tests.kit.capstones import CHALLENGES, Solution, read_capstone, read_refere
 
 pytestmark = pytest.mark.timeout(900)
 each_challenge = pytest.mark.parametrize("challenge", CHALLENGES, ids=lambda challenge: challenge.name)
+QUICK_STAGES = ("isolation", "shared-services", "checkout", "transfers", "gateway")  # a few seconds each
 
 
 def each_solution(kind):
-    solutions = [solution for challenge in CHALLENGES for solution in solutions_of(challenge, kind)]
+    solutions = [
+        pytest.param(solution, marks=[] if solution.stage in QUICK_STAGES else pytest.mark.soak)
+        for challenge in CHALLENGES
+        for solution in solutions_of(challenge, kind)
+    ]
     return pytest.mark.parametrize("solution", solutions, ids=str)
 
 
@@ -87,7 +92,7 @@ def test_other_correct_solution_passes_every_stage(solution, tmp_path):
     solution.grade(tmp_path).check()
 
 
-@pytest.mark.soak
+@pytest.mark.live
 @each_solution("wrong")
 def test_wrong_solution_fails_at_its_stage(solution, tmp_path):
     grade = solution.grade(tmp_path)

@@ -8,6 +8,7 @@ import psutil
 import pytest
 from click.testing import CliRunner
 from nats.aio.msg import Msg
+from nats.errors import NoRespondersError
 
 import natslab
 from natslab.challenges import definition, workloads
@@ -20,6 +21,7 @@ from natslab.faults import explorer
 from natslab.faults.scenario import Scenario
 from natslab.learning import progress, roster
 from tests.kit.capstones import Solution
+from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -223,3 +225,34 @@ def test_capstone_enforces_its_contract(tmp_path, name, stage, edits, guarantee)
 def test_judge_shows_its_view_unless_that_is_empty(doubler, view, is_drawn):
     edit(doubler / "challenge.toml", 'judge = "', f'view = "{view}"\njudge = "')
     assert bool(check_challenge("doubler", WORKER, stage="greets").finding.diagram()) == is_drawn
+
+
+def test_failed_stage_quotes_the_programs_output(doubler):
+    edit("worker.py", "asyncio.run(", 'print("last", 6 * 7)\nasyncio.run(')
+    assert "last 42" in check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 1").report()
+
+
+def test_passing_replay_is_not_recorded_and_says_so(doubler, tmp_path):
+    grade = parse(f"natslab challenge check doubler --stage doubles --seed 1 -- {WORKER}").run()
+    assert grade and "--seed" in grade.notes[-1] and not recorded(tmp_path)
+
+
+def test_missing_judge_and_a_command_instead_of_a_file_are_refused(doubler):
+    (doubler / "judge.py").write_text("")
+    with pytest.raises(CommandError, match=r"judge\.py"):
+        check_challenge("doubler", WORKER, stage="3")
+    with pytest.raises(CommandError, match="instead"):
+        check_challenge("saas-tenancy", WORKER)
+
+
+def test_workload_gives_up_without_responders(nats_lab):
+    async def exhaust():
+        client = await nats_lab.connect("grader")
+        with pytest.raises(NoRespondersError):
+            await workloads.retry(lambda: client.request("absent", timeout=TIMEOUT), 0.1)
+        before = client.stats["out_msgs"]
+        with pytest.raises(AssertionError, match="absent"):
+            await workloads.request(client, "absent", {}, 0.3)
+        return client.stats["out_msgs"] - before
+
+    assert nats_lab.run_coroutine(asyncio.wait_for(exhaust(), TIMEOUT)) <= 2

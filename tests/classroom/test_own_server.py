@@ -12,6 +12,7 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
+from natslab.auth import keys
 from natslab.classroom import remote, ticket
 from natslab.classroom import teacher as teacher_module
 from natslab.classroom.credentials import default_key_path
@@ -22,6 +23,7 @@ from natslab.learning import bets
 from natslab.loop import run
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
+from natslab.servers.process.ports import free_port
 from natslab.servers.tls.signing import Authority
 from natslab.session import Session
 from tests.classroom.conftest import BET
@@ -268,3 +270,9 @@ def test_invalid_command_changes_nothing(command, fact, tmp_path, monkeypatch):
     error = refusal(f"natslab class {command}")
     assert mentions(error, fact) and "hunter2" not in str(error)
     assert attendance.current_member() is None and not list(tmp_path.iterdir())
+
+
+def test_teachers_key_must_be_a_user_seed(tmp_path):
+    (tmp_path / "account.nk").write_text(keys.generate_seed("account"))
+    error = refusal(f"natslab class open --server wss://127.0.0.1:{free_port()} --nkey {tmp_path}/account.nk")
+    assert mentions(error, "account.nk", "seed", "class config")

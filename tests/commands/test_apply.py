@@ -440,3 +440,46 @@ def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
         body = resources(stream("KEPT"), stream("HUGE", maxBytes=2**60))
         refused("js apply --force", CommandError, "KEPT", "HUGE", body=body)
         assert actions(run("js apply --dry-run", resources(stream("KEPT")))) == ["unchanged"]
+
+
+@pytest.mark.parametrize(
+    ("limit", "fits", "exceeds", "fact"),
+    [
+        ("max_bytes_required: true", [stream("S", maxBytes=9000)], [stream("S")], "maxBytes"),
+        ("disk_max_stream_bytes: 9000", [stream("S", maxBytes=9000)], [stream("S", maxBytes=9001)], "9,000"),
+        ("max_streams: 1", [stream("S")], [stream("S"), stream("T")], "2"),
+    ],
+)
+def test_dry_run_checks_the_accounts_limits_on_streams(tmp_path, limit, fits, exceeds, fact):
+    account = f"A {{users: [{{user: a, password: b}}], jetstream {{{limit}}}}}"
+    with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}"}}\naccounts {{{account}}}') as server:
+        line = f"js apply -s a:b@{server.address}"
+        refused(f"{line} --dry-run", CommandError, fact, body=resources(*exceeds))
+        assert actions(run(f"{line} --force", resources(*fits))) == ["created"]
+
+
+def test_dry_run_refuses_swapped_subjects_and_a_new_sealed_stream(go):
+    go("js apply", resources(stream("A"), stream("B")))
+    swapped = resources(stream("A", subjects=["b.>"]), stream("B", subjects=["a.>"]))
+    refused("js apply --dry-run", CommandError, "A", "subjects", body=swapped)
+    refused("js apply --dry-run", CommandError, "C", "sealed", body=resources(stream("C", sealed=True)))
+
+
+def test_selectors_that_have_no_effect_are_reported(go):
+    refused("js apply --account bank", CommandError, "--account", body=resources(stream("A", account="shop")))
+    assert mentions(go("js apply --dry-run", resources(stream(jsDomain="hub"))).notes[-1], "--js-domain")
+
+
+def test_update_keeps_headers_only_and_consumers_within_the_new_limits(go):
+    go("stream add {S} --subjects {s}.>", 'republish: {src: ">", dest: "again.>", headers_only: true}')
+    go("js apply", resources(consumer(maxAckPending=3)))
+    republish = {"source": ">", "destination": "again.>"}
+    go("js apply", resources(stream(republish=republish, consumerLimits={"maxAckPending": 5})))
+    config = go.api("STREAM.INFO.{S}")["config"]
+    assert config["republish"]["headers_only"] and config["consumer_limits"]["max_ack_pending"] == 5
+
+
+def test_existing_source_is_not_checked_for_losses_again(go):
+    sources = [{"name": "FAR", "externalApiPrefix": "$JS.far.API"}]
+    first, second = (go("js apply", resources(stream(sources=sources, description=text))) for text in "ab")
+    assert "FAR" in str(first.notes) and "FAR" not in str(second.notes)

@@ -476,3 +476,68 @@ def test_resources_and_defaults_match_the_definitions_of_nack(tmp_path: Path) ->
     for file in tmp_path.glob("*.yaml"):
         for document in yaml.safe_load_all(file.read_text()):
             jsonschema.validate(document["spec"], schemas[document["kind"]] | {"additionalProperties": False})
+
+
+def test_helm_values_have_tls_the_resolver_and_the_files(tmp_path):
+    with Lab.start(auth="jwt", tls=True) as lab:
+        result = generate(lab, "helm", tmp_path)
+    [values] = (yaml.safe_load(path.read_text()) for path in tmp_path.glob("*.values.yaml"))
+    config, [mount] = values["config"], values["container"]["patch"]
+    assert config["resolver"]["enabled"] and not config["merge"].keys() & {"resolver", "tls"}
+    assert config["nats"]["tls"]["merge"]["cert_file"].startswith(mount["value"]["mountPath"])
+    assert values["podTemplate"]["patch"][0]["value"]["name"] == mount["value"]["name"]
+    with pytest.raises(CommandError, match="NATS_OPERATOR_JWT"):
+        result.environment()
+
+
+def test_helm_values_keep_imported_settings_unless_the_chart_would_evaluate_them(tmp_path):
+    (tmp_path / "a.conf").write_text(
+        'https_port: 8443, lame_duck_duration: "5m", tls {cert_file: a.crt, key_file: a.key, timeout: 7}'
+    )
+    with Lab.start(files=[tmp_path / "a.conf"]) as lab:
+        lab.run(f"natslab generate helm {tmp_path}")
+        lab.configure('server_tags: ["<< disk >>"]')
+        with pytest.raises(CommandError, match="disk"):
+            lab.run(f"natslab generate helm {tmp_path} --force")
+    [values] = (yaml.safe_load(path.read_text()) for path in tmp_path.glob("*.values.yaml"))
+    assert values["podTemplate"]["merge"]["spec"]["terminationGracePeriodSeconds"] > 300
+    assert values["config"]["nats"]["tls"]["merge"]["timeout"] == 7
+    assert values["config"]["monitor"]["tls"]["enabled"]
+
+
+def test_nack_account_has_tls_and_omitted_settings_are_noted(tmp_path):
+    with Lab.start(mutual=True) as lab:
+        lab.run("stream add S --subjects s", 'republish: {src: ">", dest: "again.>", headers_only: true}')
+        lab.run("stream add $INTERNAL --subjects internal")
+        [note] = generate(lab, "nack", tmp_path).notes
+    account, stream = yaml.safe_load_all((tmp_path / "a.yaml").read_text())
+    assert account["spec"]["tls"].keys() == {"secret", "ca", "cert", "key"}
+    assert stream["spec"]["name"] == "S" and mentions(note, "S", "republish")
+
+
+def test_own_exports_and_tls_settings_are_kept(tmp_path, monkeypatch):
+    with Lab.start(tls=True) as lab:
+        lab.configure("tls {timeout: 7}\naccounts {B {exports: [{service: price, allow_trace: true}]}}")
+        result = lab.run(f"natslab generate conf {tmp_path}")
+    for name, value in result.environment().items():
+        monkeypatch.setenv(name, value)
+    settings = syntax.load(tmp_path / "n1.conf").settings
+    assert settings["accounts"]["B"]["exports"] == [{"service": "price", "allow_trace": True}]
+    assert settings["tls"]["timeout"] == 7 and settings["tls"]["cert_file"]
+
+
+def test_imported_callout_exempts_only_exported_users(tmp_path):
+    issuer = keys.public_key(keys.generate_seed("account"))
+    (tmp_path / "a.conf").write_text(
+        "accounts {AUTH {users: [{user: auth, password: other-secret}]}}\n"
+        f"authorization {{auth_callout {{issuer: {issuer}, account: AUTH, auth_users: [auth]}}}}"
+    )
+    with Lab.start(files=[tmp_path / "a.conf"]) as lab:
+        result = generate(lab, "conf", tmp_path / "out")
+    assert re.search(r'auth_users: \[\s*"?auth\b', result.files[0].read_text())
+
+
+def test_names_that_collide_in_an_export_are_refused(tmp_path):
+    with Lab.leafnodes("hub", ["shop_1", "shop-1"]) as lab, pytest.raises(CommandError, match="shop_1"):
+        lab.run(f"natslab generate helm {tmp_path}")
+    assert not list(tmp_path.iterdir())

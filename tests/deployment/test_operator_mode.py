@@ -141,3 +141,11 @@ def test_account_reaches_only_its_own_part_of_the_system_accounts_export(write, 
     assert json.loads(lab.run("request info.SHOP '{}'").data)["data"]["account_name"] == "SHOP"
     with pytest.raises(NatslabError, match=r"(?i)no responders"):
         lab.run("request info.BANK '{}'")
+
+
+def test_accounts_that_are_not_preloaded_or_have_an_unusable_name_are_reported(write, read):
+    bank = account("BANK", imports=[{"type": "stream", "subject": "news", "account": KEYS["SHOP"]}])
+    reserved = f'{KEYS["OPS"]}: "{claims.sign(claims.new_account("$G", KEYS["OPS"]), OPERATOR)}"'
+    topology = read(write("a.conf", configuration(bank, reserved) + f"system_account: {KEYS['SHOP']}"))
+    assert "preloaded" in effects(topology, "account BANK")
+    assert sum("public key" in change.effect for change in topology.changes) == 1

@@ -392,3 +392,30 @@ def test_sample_of_format_1_is_restored(tmp_path):
     assert sorted(path.name for path in tmp_path.glob("*.ipynb")) == [FIRST, SECOND]
     assert notebook_file.cells_run(notebook_file.read(tmp_path / SECOND))
     assert progress.read_records(tmp_path)[0].id == "copies" and (tmp_path / "lesson-60/checkout.py").exists()
+
+
+def test_file_is_not_restored_over_a_folder(fresh):
+    write(fresh, {"notes.txt/mine.txt": "mine"})
+    result = restore(zipped(MARKER | {"notes.txt": "other"}), fresh)
+    assert "notes.txt" in result.omitted[0] and (fresh / "notes.txt" / "mine.txt").read_text() == "mine"
+
+
+def test_archive_with_a_very_deep_path_is_refused():
+    with pytest.raises(CommandError, match=r"work\.zip"):
+        unpack_work(zipped(MARKER | {"a/" * 101 + "b.txt": ""}), "work.zip", [])
+
+
+def test_saving_lists_a_name_that_zip_cannot_store(fresh, tmp_path, monkeypatch):
+    write(fresh, {"back\\slash.txt": "mine"})
+    monkeypatch.chdir(fresh)
+    result = CliRunner().invoke(main, ["work", "save", str(tmp_path / "work.zip")])
+    assert result.exit_code == 0 and "slash.txt" in result.output
+
+
+def test_progress_is_not_merged_beyond_its_size_limit(fresh, monkeypatch):
+    mine, other = (progress.format_records([Record("00", "task", name, True, "")]) for name in "ab")
+    write(fresh, {progress.FILE: mine})
+    monkeypatch.setattr(progress, "MAX_SIZE", len(mine) + 10)
+    with pytest.raises(CommandError, match="merged"):
+        restore(zipped(MARKER | {progress.FILE: other}), fresh)
+    assert (fresh / progress.FILE).read_text() == mine

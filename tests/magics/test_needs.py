@@ -9,8 +9,9 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.commands import parse
-from natslab.errors import CommandError
-from natslab.peers import catalogue
+from natslab.commands.learning.needs import Section
+from natslab.errors import CommandError, ServerError
+from natslab.peers import catalogue, rabbitmq
 from tests.kit.shell import ipython
 
 pytestmark = pytest.mark.live
@@ -106,3 +107,19 @@ def test_go_module_is_preferred_to_the_system_package(install):
     module = install("go.mod", "module lessons\n\nrequire github.com/nats-io/nats.go v1.37.0\n")
     assert catalogue.find("nats.go") == module
     assert catalogue.environment("nats.go") == {}
+
+
+def test_section_restores_a_variable_that_was_unset(monkeypatch):
+    monkeypatch.setattr(catalogue, "missing", lambda *peers: [])
+    monkeypatch.setattr(catalogue, "environment", lambda *peers: {"PEER_HOME": "here"})
+    with (section := Section(("node",))) as runs:
+        assert runs and os.environ["PEER_HOME"] == "here"
+    assert "PEER_HOME" not in os.environ and "node" in section.text()
+
+
+def test_missing_broker_or_erlang_is_named(monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    for path, fact in ((None, "install"), (str(tmp_path / "rabbitmq-server"), "epmd")):
+        monkeypatch.setattr(catalogue, "find", lambda peer, path=path: path)
+        with pytest.raises(ServerError, match=fact):
+            rabbitmq._find_programs()

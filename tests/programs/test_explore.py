@@ -15,7 +15,9 @@ import pytest
 import natslab
 from natslab import CommandError, LabError
 from natslab.cli import exploring
+from natslab.faults import cluster_faults
 from natslab.faults.consumers import Consumers
+from natslab.faults.result import Exploration
 from natslab.faults.run import Outcome
 from natslab.faults.tracker import Tracker
 from natslab.servers.programs.messages import Fault, Step, Struck
@@ -486,3 +488,22 @@ def test_request_behind_a_dropped_reply_gets_time_for_a_retry(action, may_retry)
     tracker = Tracker()
     tracker.add(Struck(Fault(action, "reply", "place", 1), Step(0, "orders", 1, "reply", "place", 1), "n1"))
     assert tracker.may_retry == may_retry
+
+
+def test_unusable_arguments_are_refused_before_any_run(explore, tmp_path, capsys):
+    with pytest.raises(CommandError, match="timeout"):
+        explore(timeout=0)
+    with pytest.raises(CommandError, match="1 MiB"):
+        explore(more="#" * 2**20)
+    assert exploring.main("explore", ["scenario.py"]) == 2
+    assert "worker.py" in (error := capsys.readouterr().err) and "MiB" not in error
+    with pytest.raises(LabError, match="--only"):
+        Exploration([], []).save(tmp_path)
+
+
+def test_leader_fault_at_a_publish_strikes_the_stream_that_stores_it(nats_lab):
+    for name in ("audit", "jobs"):
+        nats_lab.run(f"stream add {name} --subjects {name}.*")
+    for subject, group in (("jobs.new", ("jobs", None)), ("other", None)):
+        struck = SimpleNamespace(step=Step(0, "worker", 1, "publish", subject=subject))
+        assert nats_lab.run_coroutine(cluster_faults._find_group(nats_lab, struck)) == group

@@ -268,3 +268,15 @@ def test_cell_body_keeps_running_for_a_task_that_starts_later(nats_lab):
     body += "    if n: asyncio.create_task(work(n - 1))\nawait work(2)\n"
     program = nats_lab.program("tasks", source=body, wait=False)
     assert program.wait() == 0 and program.log().split() == ["2", "1", "0"]
+
+
+def test_invalid_command_variable_port_or_name_is_refused(nats_lab):
+    for fact, options in {
+        "null": {"command": ["echo", "\0"]},
+        "'A'": {"command": "true", "env": {"A=B": "1"}},
+        "65536": {"port": 65536},
+    }.items():
+        with pytest.raises(CommandError, match=fact):
+            nats_lab.program("worker", **options)
+    with pytest.raises(CommandError, match="worker"):
+        nats_lab.run("natslab program rm worker")

@@ -4,6 +4,7 @@ import pytest
 
 from natslab.faults.consumers import Consumers
 from natslab.faults.tracker import Tracker
+from natslab.loop import run
 from natslab.servers.programs.messages import Fault, Step, Struck
 from tests.kit.waiting import TIMEOUT
 
@@ -43,3 +44,13 @@ def test_only_messages_that_may_be_pending_get_a_nak(nats_lab, acks, expected, s
         return [numbers[(await naks.next_msg(timeout=TIMEOUT)).subject] for _ in range(naks.pending_msgs)]
 
     assert nats_lab.run_coroutine(collect_naks()) == expected
+
+
+def test_consumer_whose_server_does_not_respond_counts_as_unfinished(nats_lab):
+    tracker = Tracker()
+    tracker.consumers["JOBS", "billing"] = True
+    client = nats_lab.run_coroutine(nats_lab.client("worker"))
+    nats_lab.server("n1").freeze()
+    work = run(Consumers(client, tracker, skip=True, guess=False, handling=0).describe_work())
+    nats_lab.server("n1").thaw()
+    assert "billing" in work

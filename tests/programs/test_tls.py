@@ -1,13 +1,17 @@
 """Programs in a lab with TLS: they speak plain text, and the client proxy does the TLS."""
 
 import socket
+from unittest.mock import Mock
 from urllib.parse import urlsplit
 
+import certifi
 import pytest
 
 from natslab import Lab, events
 from natslab.errors import LabError
 from natslab.loop import run
+from natslab.servers.programs.messages import TlsOptions
+from natslab.servers.programs.tls import TlsLayer
 from tests.kit.waiting import wait_until
 from tests.programs.samples import ECHO, RawClient
 from tests.programs.test_proxy import recorded
@@ -84,3 +88,17 @@ def test_imported_lab_with_tls_on_only_one_server(tmp_path):
             with RawClient(lab.program(f"on-{name}").url) as client:
                 assert client.info["server_name"] == name and client.connect() == b""
             lab.server(name).kill()
+
+
+OFFER, REFUSAL = b'INFO {"tls_required":true}\r\n', b"-ERR 'maximum connections exceeded'\r\n"
+
+
+@pytest.mark.parametrize("split", [0, 9, len(OFFER)])
+def test_refusal_before_the_handshake_reaches_the_program_however_it_is_split(split):
+    program, tcp = Mock(), Mock()
+    layer = TlsLayer(program, TlsOptions(certifi.where(), first=False), pytest.fail)
+    layer.connection_made(tcp)
+    layer.data_received(OFFER[:split])
+    layer.data_received(OFFER[split:] + REFUSAL)
+    program.data_received.assert_called_once_with(OFFER + REFUSAL)
+    tcp.close.assert_called_once()

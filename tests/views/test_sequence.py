@@ -156,3 +156,25 @@ def test_error_reply_of_a_service_shows_its_code():
     run = Run().add(Pub(id="c/1/1", client="worker", subject="_INBOX.1", headers=headers))
     run.add(Recv(id="c/1/1", client="shop", sid=1, subject="_INBOX.1"))
     assert all("404" in step.detail for step in run.state.steps[-2:])
+
+
+def test_rare_steps_have_their_own_labels():
+    run = Run().add(Pub(id="1", client="worker", subject="price", reply="_INBOX.1"))
+    run.add(Recv(id="", client="worker", sid=1, subject="_INBOX.1", status="503"))
+    run.add(Store(stream="JOBS", client="worker", subject="jobs", seq=1, count=40))
+    run.add(Ack(stream="JOBS", consumer="w", seq=1, verb="exhausted")).fault("lose", "read", "$KV.B.k")
+    labels = " ".join(step.label for step in run.state.steps)
+    assert all(word in labels for word in ("no responders", "×40", "max_deliver", "value"))
+
+
+def test_one_changed_payload_among_equal_ones_is_a_change():
+    run, other = (Run().store(1, b"tea").store(2, payload) for payload in (b"milk", b"rice"))
+    difference = run.compare(other)
+    assert (difference.kind, difference.step.detail, difference.other.detail) == ("changed", "milk", "rice")
+
+
+def test_run_that_lost_its_first_steps_is_not_compared():
+    run = clean()
+    run.state.forgotten = 1
+    run.compare(clean())
+    assert str(MAX_STEPS) in sequence.describe(run.state)[0]
