@@ -357,6 +357,7 @@ def test_logins_of_an_imported_lab_survive(
     for name, value in result.environment().items():
         monkeypatch.setenv(name, value)
     original, exported = (syntax.load(path).settings for path in (hub, result.files[0]))
+    assert exported.get("authorization") != {}
     if "accounts" in original:
         for user in (*original["accounts"]["APP"]["users"], *exported["accounts"]["APP"]["users"]):
             user.pop("password")

@@ -343,3 +343,12 @@ def test_closing_during_a_second_reconnect_leaves_no_failed_task():
         assert task.cancelled() or task.exception() is None
 
     in_lab(scenario)
+
+
+def test_registry_returns_from_close_only_when_its_clients_are_closed():
+    async def go(it):
+        client = await it.connect("a")
+        await it.hub.close()
+        assert client.is_closed
+
+    in_lab(go)

@@ -118,3 +118,11 @@ def test_a_report_without_pages_is_left_out_if_it_may_not_fit(survey, monkeypatc
     monkeypatch.setattr(paging, "ASSET_WITH_CONFIG", 2000)
     replies, omitted = request(survey, report, EDGE | body)
     assert len(replies) == fits and mentions(omitted, report) != fits
+
+
+def test_subscriptions_that_the_pages_miss_are_reported(survey):
+    (data,), omitted = request(survey, "SUBSZ", EDGE | {"subscriptions": True, "account": "SHOP"})
+    subjects = [row["subject"] for row in data["subscriptions_list"] if row["subject"].startswith("many.")]
+    # The server's order changes from page to page, so the list is complete only by chance.
+    assert len(set(subjects)) == len(subjects)
+    assert len(subjects) == 40 or mentions(omitted, "edge", "subscriptions")
