@@ -593,7 +593,7 @@ def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
 
 @pytest.mark.live
 def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
-    monkeypatch.setattr("natslab.servers.proxy.process._REPLY_TIMEOUT", 600)
+    monkeypatch.setattr("natslab.servers.proxy.process.PROCESS_TIMEOUT", 600)
 
     async def test() -> None:
         async with pair() as p:

@@ -13,14 +13,13 @@ from pathlib import Path
 
 import natslab
 from natslab.errors import ServerError
-from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.process.supervisor import PROCESS_TIMEOUT, Supervisor
 
 _CODE = """\
 import importlib, json, sys
 sys.path += json.loads(sys.argv[1])  # after the standard library, which the user's modules must not hide
 importlib.import_module(sys.argv[2]).main(*sys.argv[3:])
 """
-_START_TIMEOUT = 10.0  # seconds; starting takes 0.1 s
 
 
 def _last_line(log: Path) -> str:
@@ -75,7 +74,7 @@ class HelperProcess:
         exiting = asyncio.ensure_future(self._exited.wait())
         try:
             await asyncio.wait(
-                {accepting, exiting}, timeout=_START_TIMEOUT, return_when=asyncio.FIRST_COMPLETED
+                {accepting, exiting}, timeout=PROCESS_TIMEOUT, return_when=asyncio.FIRST_COMPLETED
             )
             if not accepting.done():
                 raise ServerError(

@@ -30,7 +30,7 @@ from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import LinkType
 from natslab.servers.process import config_check, disk
 from natslab.servers.process.ports import free_port
-from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.process.supervisor import PROCESS_TIMEOUT, Supervisor
 from natslab.servers.process.uninterrupted import uninterrupted
 
 State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "removed"]
@@ -38,7 +38,6 @@ State: TypeAlias = Literal["starting", "up", "down", "frozen", "lame duck", "rem
 _START_TIMEOUT = 30.0  # seconds; measured 0.02, and 0.2 with 100 streams of 10 consumers
 _STOP_TIMEOUT = 2.0  # seconds; a graceful stop takes up to 10 ms per consumer, and SIGKILL lost nothing acked
 _LAME_DUCK_TIMEOUT = 45.0  # seconds; the lab's lame_duck_duration is 30
-_SIGNAL_TIMEOUT = 5.0  # seconds for a signal to take effect
 PORT_IN_USE = "another process uses port"  # part of the error of a server that cannot bind its port
 _POLL_INTERVAL = 0.001  # seconds
 
@@ -175,7 +174,7 @@ class Server:
             self._reject_states("down", hint=self._start_hint)
             self._reject_states("frozen", hint=f"Resume it with `%natslab thaw {self.name}`.")
             await self._signal(signal.SIGSTOP)
-            await self._wait_for_state("frozen", "down", timeout=_SIGNAL_TIMEOUT)
+            await self._wait_for_state("frozen", "down", timeout=PROCESS_TIMEOUT)
 
     async def thaw(self) -> None:
         """Resume a frozen server with SIGCONT. Raises ServerError if it is not frozen."""
@@ -188,7 +187,7 @@ class Server:
                 hint=f"Only a frozen server can be thawed. To freeze it, run `%natslab freeze {self.name}`.",
             )
             await self._signal(signal.SIGCONT)
-            await self._wait_for_state("up", "lame duck", "down", timeout=_SIGNAL_TIMEOUT)
+            await self._wait_for_state("up", "lame duck", "down", timeout=PROCESS_TIMEOUT)
 
     async def lame_duck(self) -> None:
         """Enter lame duck mode (SIGUSR2): the server notifies its clients, closes them gradually and exits.
@@ -518,7 +517,7 @@ class Server:
         """Send SIGKILL and wait for the exit. `reason` goes into the StateChange."""
         self._stop_reason = reason
         await self._signal(signal.SIGKILL)
-        await self._wait_for_state("down", timeout=_SIGNAL_TIMEOUT)
+        await self._wait_for_state("down", timeout=PROCESS_TIMEOUT)
 
     async def _signal(self, number: signal.Signals) -> None:
         """Send a signal to the server's process, if it has one."""

@@ -30,7 +30,9 @@ sys.path.append(sys.argv[1])
 import supervisor_child
 supervisor_child.main(int(sys.argv[2]))
 """
-_REPLY_TIMEOUT = 5.0  # seconds; a reply takes 0.1 ms, or 30 ms while the child is starting
+#: Seconds for one of natslab's processes to start or to reply. That takes 0.1 s at most, but many seconds
+#: when programs compete for the CPU. A process that has died is noticed at once.
+PROCESS_TIMEOUT = 60.0
 
 ProcessListener = Callable[[str, int], None]  # event ("exited", "stopped", "continued", "lost"), exit code
 
@@ -174,7 +176,7 @@ class Supervisor:
         """Send the request `op` to the supervisor and return its reply. Raises ServerError.
 
         `on_event` is registered for the events of the process that the request starts. The first request
-        attaches the pipe's reader to the running loop. Waits at most 5 s.
+        attaches the pipe's reader to the running loop.
         """
         loop = asyncio.get_running_loop()
         if self._loop is None:
@@ -189,7 +191,7 @@ class Supervisor:
         self._pending[request_id] = future, on_event
         try:
             self._stdin.write(json.dumps({"id": request_id, "op": op, **body}).encode() + b"\n")
-            async with asyncio.timeout(_REPLY_TIMEOUT):  # not wait_for: it can swallow a cancellation (3.11)
+            async with asyncio.timeout(PROCESS_TIMEOUT):  # wait_for can swallow a cancellation (3.11)
                 reply = await future
         except TimeoutError:
             raise ServerError(

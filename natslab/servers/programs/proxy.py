@@ -22,6 +22,7 @@ from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.user_accounts import find_user_accounts
 from natslab.servers.process.helper import HelperProcess
+from natslab.servers.process.supervisor import PROCESS_TIMEOUT
 from natslab.servers.programs.messages import (
     Decoder,
     Notification,
@@ -37,7 +38,6 @@ from natslab.servers.programs.messages import (
 T = TypeVar("T")
 
 _CHILD_MODULE = "natslab.servers.programs.child"
-_TIMEOUT = 10.0  # seconds; a reply takes 0.2 ms
 _READ_SIZE = 256 * 1024  # bytes
 _NUMBERS_PER_START = 1_000_000  # client numbers; the lab's own clients count from 1
 
@@ -110,7 +110,7 @@ class ClientProxy:
         try:
             if not self.post(op, request_id, **arguments):
                 raise _lost_error()
-            async with asyncio.timeout(_TIMEOUT):
+            async with asyncio.timeout(PROCESS_TIMEOUT):
                 reply: Reply = await future
         except TimeoutError:
             raise _lost_error() from None

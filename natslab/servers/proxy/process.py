@@ -19,7 +19,7 @@ from typing import TYPE_CHECKING, Any, TypeAlias, cast
 from natslab.errors import LabError, ServerError
 from natslab.servers.config.topology import LinkType
 from natslab.servers.process.helper import HelperProcess
-from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.process.supervisor import PROCESS_TIMEOUT, Supervisor
 from natslab.servers.proxy.ipc import AB, CONTROL, FrameDecoder, encode_control
 from natslab.servers.proxy.relay import Counts, State
 
@@ -29,7 +29,6 @@ if TYPE_CHECKING:
 PortFinder: TypeAlias = Callable[[str, LinkType], Awaitable[int | None]]
 
 _CHILD_MODULE = "natslab.servers.proxy.child"
-_REPLY_TIMEOUT = 5.0  # seconds; a reply takes 0.2 ms
 _RESTART_DELAY = 0.5  # seconds
 _READ_SIZE = 256 * 1024  # bytes
 
@@ -138,7 +137,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
     async def _request(self, op: str, link: Link | None = None, **body: object) -> dict[str, Any]:
         """Send a request to the proxy, starting it if necessary, and return the reply.
 
-        Raises LabError if the link or the proxy is closed, and ServerError after 5 s without a reply.
+        Raises LabError if the link or the proxy is closed, and ServerError if it does not reply.
         """
         async with self._start_lock:
             if self._closed or (link is not None and link not in self._link_ids):
@@ -157,7 +156,7 @@ class ProxyProcess(asyncio.BufferedProtocol):
         self._pending[request_id] = reply
         try:
             self._send(request_id, op, 0 if link is None else self._link_ids[link], **body)
-            async with asyncio.timeout(_REPLY_TIMEOUT):
+            async with asyncio.timeout(PROCESS_TIMEOUT):
                 return await reply
         except TimeoutError:
             raise ServerError(
