@@ -94,7 +94,7 @@ def workbench(browser: Browser, target: Path) -> None:
         for i in range(len(WORKBENCH)):
             notebook.run(i)
         view = notebook.page.locator(".natslab-docked")
-        view.locator("[data-key='sentence']", has_text="Two servers claim").wait_for(timeout=30_000)
+        view.locator("[data-key='sentence']", has_text="Two servers claim").wait_for()
         notebook.page.keyboard.press("l")  # go live, to skip the slow-motion replay
         notebook.page.wait_for_timeout(2500)  # let the animation finish
         target.parent.mkdir(exist_ok=True)

@@ -28,14 +28,14 @@ def test_browser_chats_directly_or_through_the_kernel(notebook: Callable[..., No
     for cell, way in ((0, "directly over WebSocket"), (2, "through the kernel")):
         one.run(cell)
         chat = one.cell(cell).locator(".nl-chat")
-        expect(chat).to_contain_text(way, timeout=20_000)
+        expect(chat).to_contain_text(way)
         chat.get_by_role("textbox").press_sequentially("<b>add thé</b>\n")
         expect(chat).to_contain_text("<b>add thé</b>")
         one.run(cell + 1)
         expect(chat).to_contain_text("<B>ADD THÉ</B>")
         expect(one.cell(cell + 1)).to_contain_text("('websocket', False)")
     one.run(4)
-    expect(one.cell(4).locator(".nl-chat")).to_contain_text("403 Forbidden", timeout=20_000)
+    expect(one.cell(4).locator(".nl-chat")).to_contain_text("403 Forbidden")
     chat.get_by_role("button", name="Connect").click()
     expect(chat).to_contain_text(re.compile(r"\blab\b.*\bno longer running\b"))
     assert one.faults == []

@@ -55,8 +55,8 @@ def routing(notebook: Callable[..., Any]) -> Any:
     )
     nb.run(0)
     nb.run(1)
-    expect(nb.page.locator(STAGE)).to_be_visible(timeout=30_000)
-    expect(nb.page.locator(f"{STAGE} [data-key='sentence']")).to_be_visible(timeout=30_000)
+    expect(nb.page.locator(STAGE)).to_be_visible()
+    expect(nb.page.locator(f"{STAGE} [data-key='sentence']")).to_be_visible()
     return nb
 
 
@@ -116,7 +116,7 @@ def test_all_views_of_a_lab_rewind_together(notebook: Callable[..., Any]) -> Non
     for i in range(4):
         nb.run(i)
     stages = nb.page.locator(STAGE)
-    expect(stages).to_have_count(2, timeout=30_000)
+    expect(stages).to_have_count(2)
     stages.nth(0).focus()
     nb.page.keyboard.press("Space")
     for i in range(2):
@@ -181,7 +181,7 @@ def test_view_stays_live_after_a_page_reload(routing: Any) -> None:
     page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.session?.kernel")
     page.evaluate(READY)
     routing.run(4)
-    expect(sentence(page)).to_contain_text("nobody.here", timeout=30_000)
+    expect(sentence(page)).to_contain_text("nobody.here")
 
 
 def test_view_shows_ended_after_the_lab_stops(routing: Any) -> None:
@@ -215,9 +215,7 @@ def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
     for i in range(11):
         nb.run(i)
     page = nb.page
-    expect(page.locator(f"{STAGE}[data-view='routing'] [data-key='sentence']")).to_contain_text(
-        "<img", timeout=30_000
-    )
+    expect(page.locator(f"{STAGE}[data-view='routing'] [data-key='sentence']")).to_contain_text("<img")
     for stage in page.locator(STAGE).all():
         stage.focus()
         page.keyboard.press("t")
@@ -276,5 +274,5 @@ def test_dollar_signs_in_a_table_are_not_typeset_as_math(notebook: Callable[...,
     nb = notebook("dollars.ipynb", [table, "%%html\n<p>$x$</p>"])
     nb.run(0)
     nb.run(1)
-    expect(nb.cell(1).locator("mjx-container")).to_be_visible(timeout=30_000)  # MathJax has run
+    expect(nb.cell(1).locator("mjx-container")).to_be_visible()  # MathJax has run
     expect(nb.cell(0).locator("td")).to_have_text(subjects)

@@ -78,7 +78,7 @@ def test_views_in_marimo(browser: Browser, tmp_path: Path) -> None:
         page.goto(f"http://127.0.0.1:{port}/")
         routing = page.locator(".natslab.nl[data-view='routing']")
         topology = page.locator(".natslab.nl[data-view='topology']")
-        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new", timeout=30_000)
+        expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new")
         for view in (routing, topology):
             expect(view).to_have_class(re.compile(r"\bdark\b"))
         five = page.locator(".nl-card").get_by_role("button", name="5", exact=True)

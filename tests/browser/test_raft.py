@@ -31,7 +31,7 @@ def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., 
     page = nb.page
     stage = page.locator(STAGE)
     sentence = stage.locator("[data-key='sentence']")
-    expect(sentence).to_contain_text(re.compile(r"^n1 is .*leader of .*ORDERS"), timeout=30_000)
+    expect(sentence).to_contain_text(re.compile(r"^n1 is .*leader of .*ORDERS"))
     expect(stage.locator(".nl-band")).not_to_have_count(0)
     page.evaluate(
         """() => {
@@ -50,7 +50,7 @@ def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., 
     stage.locator("[data-key='srv/n1']").click()
     expect(stage.locator(".nl-menu")).to_be_visible()
     page.keyboard.press("k")
-    expect(sentence).to_have_text(re.compile("leader, n1, is down"), timeout=15_000)
+    expect(sentence).to_have_text(re.compile("leader, n1, is down"))
     expect(stage).to_have_attribute("data-mode", "replay", timeout=40_000)
     expect(stage).to_have_attribute("data-mode", "live", timeout=40_000)
     expect(sentence).to_have_text(re.compile(r"n[23] is .*leader in term \d+; n1 is down\."))
@@ -97,7 +97,7 @@ def test_drag_across_a_servers_links_isolates_it(notebook: Callable[..., Any], v
     nb.run(1)
     page = nb.page
     stage = page.locator(STAGE)
-    expect(stage.locator("[data-key='srv/n3']")).to_be_visible(timeout=30_000)
+    expect(stage.locator("[data-key='srv/n3']")).to_be_visible()
     stage.locator(".nl-picture").scroll_into_view_if_needed()
     begin, end = isolating_drag(stage, view)
     page.mouse.move(*begin)
@@ -107,7 +107,7 @@ def test_drag_across_a_servers_links_isolates_it(notebook: Callable[..., Any], v
     expect(stage.locator(".nl-bubble")).to_have_text(cuts)
     page.mouse.up()
     notice = stage.locator(".nl-notice")
-    expect(notice).to_contain_text("done", timeout=15_000)
+    expect(notice).to_contain_text("done")
     expect(notice.locator("code")).to_have_text(cuts)
     nb.run(2)
     expect(nb.cell(2).locator(".jp-OutputArea-output").last).to_have_text("routes [] ['n3'] ['n2']\n")

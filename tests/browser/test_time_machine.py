@@ -41,7 +41,7 @@ def lab(notebook: Callable[..., Any]) -> Any:
     for i in range(3):
         nb.run(i)
     for name in ("acks", "stream"):
-        expect(view(nb.page, name).locator("[data-key='sentence']")).to_be_visible(timeout=30_000)
+        expect(view(nb.page, name).locator("[data-key='sentence']")).to_be_visible()
     return nb
 
 
@@ -109,4 +109,4 @@ def test_views_show_ended_after_a_kernel_restart(lab: Any) -> None:
         "async () => { await window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart(); }"
     )
     for name in ("acks", "stream"):
-        expect(view(page, name).locator(".nl-pill")).to_have_text("ENDED", timeout=30_000)
+        expect(view(page, name).locator(".nl-pill")).to_have_text("ENDED")

@@ -49,6 +49,7 @@ export class KernelLink {
   private disposed = false;
   private tries = 0; // comms that were opened but not answered
   private unsupported: 'foreign' | 'mute' | null = null; // why this kernel cannot be used; survives a restart
+  private hellos = 0; // how often the kernel has announced natslab
   private justLoaded = false; // natslab was loaded, but has not sent its first snapshot
   private _changed = new Signal<this, void>(this);
   private _docked = new Signal<this, DockRequest>(this);
@@ -126,6 +127,7 @@ export class KernelLink {
   /** Connect when the kernel announces that natslab was loaded, unless the link is already live. */
   private onIopubMessage(_: unknown, { header, content }: KernelMessage.IIOPubMessage): void {
     if (header.msg_type === 'comm_msg' && (content as { comm_id?: string }).comm_id === HELLO_COMM_ID && this.phase !== 'live') {
+      this.hellos++;
       this.justLoaded = true;
       this.unsupported = null;
       this.tries = 0;
@@ -159,6 +161,7 @@ export class KernelLink {
   private async open(): Promise<void> {
     const { kernel } = this;
     const comm = (this.comm = kernel.createComm(COMM_TARGET));
+    const hellos = this.hellos;
     comm.onMsg = message => {
       if (this.comm === comm) {
         this.handleMessage(message.content.data as unknown as FromKernel);
@@ -171,6 +174,10 @@ export class KernelLink {
         this.previousCommClosed = new Promise(resolve => setTimeout(resolve, 0));
         this.rejectPending();
         this.setPhase('absent');
+        // The refusal comes from a subshell's thread, so the hello of a running cell can overtake it.
+        if (this.hellos > hellos) {
+          void this.connect();
+        }
       }
     };
     await openComm(comm, kernel, { version: VERSION, client: this.pageId, probes: true });

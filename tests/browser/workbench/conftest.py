@@ -7,9 +7,7 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import Locator
 
-from tests.browser.jupyter import (
-    Notebook,
-)
+from tests.browser.jupyter import Notebook, next_notebook
 
 START = "%load_ext natslab\n%natslab up"
 
@@ -22,6 +20,13 @@ class Bench:
         self.page = notebook.page
         notebook.command("natslab:open")
         self.panel.wait_for()
+
+    def reload(self) -> None:
+        """Reload the page and open the panel: JupyterLab may not have saved its latest layout yet."""
+        self.page.reload()
+        self.page.wait_for_function("() => window.jupyterapp?.restored.then(() => true)")
+        next_notebook(self.nb, self.nb.name)
+        self.nb.command("natslab:open")
 
     @property
     def panel(self) -> Locator:
@@ -45,11 +50,11 @@ class Bench:
 
     def phase(self, phase: str) -> None:
         """Wait until the panel is in the given phase."""
-        self.panel.locator(f".nlp-root[data-phase='{phase}']").wait_for(timeout=20_000)
+        self.panel.locator(f".nlp-root[data-phase='{phase}']").wait_for()
 
     def up(self) -> None:
         """Wait until the panel shows a running lab."""
-        self.panel.locator(".nlp-root[data-lab='up']").wait_for(timeout=20_000)
+        self.panel.locator(".nlp-root[data-lab='up']").wait_for()
 
 
 @pytest.fixture

@@ -46,13 +46,13 @@ def test_no_serious_axe_violations_in_any_theme(bench: Callable[..., Bench]) -> 
     b = bench("access.ipynb", [START, MANY])
     page = b.page
     page.add_script_tag(path=str(AXE))
-    expect(b.sorry).to_be_visible(timeout=20_000)
+    expect(b.sorry).to_be_visible()
     assert serious_violations(page, ".natslab-panel") == []
     b.nb.run(0)
     b.nb.run(1)
     b.up()
-    expect(page.locator(".natslab-docked .nl-pill")).to_be_visible(timeout=20_000)
-    expect(b.row("consumer-billing")).to_be_visible(timeout=20_000)
+    expect(page.locator(".natslab-docked .nl-pill")).to_be_visible()
+    expect(b.row("consumer-billing")).to_be_visible()
     b.row("stream-ORDERS").get_by_role("button", name="ORDERS", exact=True).click()
     b.button("All views").click()
     b.button("Freeze n1").click()
@@ -80,7 +80,7 @@ def test_panel_is_keyboard_operable_and_scales(bench: Callable[..., Bench]) -> N
     b.up()
     page.keyboard.press("Alt+Shift+N")
     names: list[str] = []
-    expect(b.row("lesson-00")).to_be_visible(timeout=20_000)
+    expect(b.row("lesson-00")).to_be_visible()
     b.panel.get_by_role("button").first.focus()
     for _ in range(60):
         name = page.evaluate(

@@ -47,7 +47,7 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     expect(page.get_by_role("tab", name="Requests · days")).to_be_visible()
     live = b.nb.cell(2).locator(".natslab.nl")
     sentence = live.locator("[data-key='sentence']")
-    expect(sentence).to_contain_text("orders.new", timeout=20_000)
+    expect(sentence).to_contain_text("orders.new")
     expect(live.locator("[data-key='head/lab']")).to_have_text("days · 1 server")
 
     # Saving stores the view's current image.
@@ -73,12 +73,12 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext")
     page.evaluate(READY)
     still = b.nb.cell(2).locator(".natslab-still")
-    expect(still.get_by_role("img")).to_be_visible(timeout=20_000)
+    expect(still.get_by_role("img")).to_be_visible()
     expect(still).to_contain_text(re.compile("Run the cell .* live again"))
-    expect(page.locator(".natslab-docked")).to_have_count(0, timeout=20_000)
+    expect(page.locator(".natslab-docked")).to_have_count(0)
     expect(b.nb.cell(2)).not_to_contain_text("model not found")
     b.nb.run(0)
     b.nb.run(2)
-    expect(live.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)
+    expect(live.locator(".nl-pill")).to_have_text("LIVE")
     expect(still).to_be_hidden()
     assert b.nb.faults == []

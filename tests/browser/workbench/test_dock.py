@@ -51,7 +51,7 @@ def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) 
     # Dock with the view's button; the panel shows the equivalent command.
     inline.get_by_role("button", name="Show beside the notebook").click()
     routing = docked.filter(has=page.locator("[data-view='routing']"))
-    expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new", timeout=20_000)
+    expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new")
     expect(b.done.locator("code")).to_have_text("%natslab view routing --dock right")
     expect(routing.get_by_role("button", name="Show beside the notebook")).to_be_hidden()
 
@@ -59,14 +59,14 @@ def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) 
     b.nb.run(3)
     expect(b.nb.cell(3)).to_contain_text(re.compile(r"\[requests\].* beside"))
     requests = docked.filter(has=page.locator("[data-view='requests']"))
-    expect(requests.locator("[data-key='sentence']")).to_contain_text("No request", timeout=20_000)
+    expect(requests.locator("[data-key='sentence']")).to_contain_text("No request")
     expect(page.get_by_role("tab", name="Routing")).to_be_visible()
 
     # Dock from the command palette.
     b.nb.command("apputils:activate-command-palette")
     page.locator(".lm-CommandPalette-input").fill("queue group beside")
     page.locator(".lm-CommandPalette-item", has_text="Queue group").first.click()
-    expect(docked.filter(has=page.locator("[data-view='queue']"))).to_be_visible(timeout=20_000)
+    expect(docked.filter(has=page.locator("[data-view='queue']"))).to_be_visible()
     expect(docked).to_have_count(3)
 
     # Docked views stay visible when the notebook scrolls, and pause together with the lab's other views.
@@ -95,9 +95,9 @@ def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) 
 
     # When the lab stops, its last scene remains until the next lab replaces it.
     b.nb.run(4)
-    expect(routing.locator(".nl-pill")).to_have_text("ENDED", timeout=20_000)
+    expect(routing.locator(".nl-pill")).to_have_text("ENDED")
     b.nb.run(5)
-    expect(routing.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)
+    expect(routing.locator(".nl-pill")).to_have_text("LIVE")
     expect(routing.locator("[data-key='sentence']")).not_to_contain_text("orders.new")
 
     # The kernel releases a closed view.
@@ -109,16 +109,16 @@ def test_docked_views_survive_reloads_and_restarts(bench: Callable[..., Bench]) 
     # After a kernel restart, the view explains what is missing and offers buttons that bring it back.
     page.evaluate("() => { window.kernel = jupyterapp.shell.currentWidget.sessionContext.session.kernel; }")
     page.evaluate("() => window.kernel.restart()")
-    expect(routing).to_have_count(0, timeout=20_000)
+    expect(routing).to_have_count(0)
     sorry = docked.first.locator(".natslab-docked-sorry")
-    expect(sorry).to_have_attribute("data-offer", "load", timeout=20_000)
+    expect(sorry).to_have_attribute("data-offer", "load")
     sorry.get_by_role("button", name="Load natslab").click()
-    expect(sorry).to_have_attribute("data-offer", "up", timeout=20_000)
+    expect(sorry).to_have_attribute("data-offer", "up")
     # The button outlasts the updates that a running cell causes, so a slow click still counts.
     button = sorry.get_by_role("button", name="Start a lab").element_handle()
     page.evaluate(RUN_IN_KERNEL, "import time; time.sleep(0.3)")
     button.click()
-    expect(docked.locator(".nl-pill").first).to_have_text("LIVE", timeout=20_000)
+    expect(docked.locator(".nl-pill").first).to_have_text("LIVE")
     assert b.nb.faults == []
 
 
@@ -130,7 +130,7 @@ def test_docked_view_survives_notebook_clone_and_rename(
     b.nb.run(0)
     b.nb.run(1)
     pill = page.locator(".natslab-docked .nl-pill")
-    expect(pill).to_have_text("LIVE", timeout=20_000)
+    expect(pill).to_have_text("LIVE")
     # Open the notebook in a second tab and close the first: the view belongs to the notebook, not the tab.
     page.evaluate("() => { window.first = window.jupyterapp.shell.currentWidget.id; }")
     b.nb.command("docmanager:clone")
@@ -148,7 +148,7 @@ def test_docked_view_survives_notebook_clone_and_rename(
     assert "after.ipynb" in (tab.get_attribute("title") or "")
     expect(pill).to_have_text("LIVE")
     b.nb.run(2)
-    expect(pill).to_have_text("ENDED", timeout=20_000)
+    expect(pill).to_have_text("ENDED")
     expect(b.sorry).to_have_attribute("data-offer", "up")
     b.nb.command("docmanager:save")
     page.get_by_role("tab", name="after.ipynb").locator(".lm-TabBar-tabCloseIcon").click()

@@ -31,10 +31,10 @@ def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_p
     finished = tmp_path / "finished"
     busy = f"import os, time\nwhile not os.path.exists({str(finished)!r}): time.sleep(0.05)"
     b = bench("buttons.ipynb", ["1", KEPT, busy])
-    expect(b.sorry).to_have_attribute("data-offer", "load", timeout=20_000)
+    expect(b.sorry).to_have_attribute("data-offer", "load")
     b.button("Load natslab").click()
     expect(b.done.locator("code")).to_have_text("%load_ext natslab")
-    expect(b.sorry).to_have_attribute("data-offer", "up", timeout=20_000)
+    expect(b.sorry).to_have_attribute("data-offer", "up")
     b.button("Start a lab").click()
     b.up()
     expect(b.done.locator("code")).to_have_text("%natslab up")
@@ -73,7 +73,7 @@ def test_buttons_start_control_and_stop_a_lab(bench: Callable[..., Bench], tmp_p
     expect(b.panel.get_by_text("kernel busy")).to_be_visible()
     b.button("Start n1").click()
     finished.touch()
-    expect(stream).to_contain_text("5 messages", timeout=20_000)
+    expect(stream).to_contain_text("5 messages")
 
     # A command can be inserted into the notebook.
     b.button("Insert %natslab restart n1 into the notebook").click()
@@ -92,9 +92,7 @@ def test_panel_recovers_from_reload_and_kernel_restart(bench: Callable[..., Benc
     b.nb.run(0)
     b.up()
     # The lab survives a page reload.
-    b.page.reload()
-    b.page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.session?.kernel")
-    b.page.evaluate(READY)
+    b.reload()
     b.up()
     # A kernel restart ends the lab, and the panel shows that.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.session.kernel.restart()")
@@ -109,8 +107,20 @@ def test_panel_recovers_from_reload_and_kernel_restart(bench: Callable[..., Benc
     b.up()
     # It does not restart a kernel that was shut down.
     b.page.evaluate("() => window.jupyterapp.shell.currentWidget.sessionContext.shutdown()")
-    expect(b.sorry).to_contain_text(re.compile("no kernel|has stopped"), timeout=20_000)
+    expect(b.sorry).to_contain_text(re.compile("no kernel|has stopped"))
     assert b.nb.faults == []
+
+
+def test_panel_connects_if_natslab_is_loaded_while_the_kernel_refuses_its_comm(bench):
+    load_then_refuse = (
+        "def refuse(comm, message):\n    %load_ext natslab\n    comm.close()\n"
+        "get_ipython().kernel.comm_manager.register_target('natslab', refuse)"
+    )
+    b = bench("overtaken.ipynb", [load_then_refuse])
+    b.phase("absent")
+    b.nb.run(0)
+    b.reload()
+    b.phase("live")
 
 
 def test_panel_shows_the_active_notebooks_lab(bench: Callable[..., Bench], jupyter: Jupyter) -> None:
@@ -136,7 +146,7 @@ def test_panel_shows_the_active_notebooks_lab(bench: Callable[..., Bench], jupyt
         "() => window.jupyterapp?.shell?.currentWidget?.sessionContext?.session?.kernel", timeout=60_000
     )
     twin.evaluate("async () => { await window.jupyterapp.commands.execute('natslab:open'); }")
-    expect(twin.locator(".nlp-root[data-lab='up']")).to_be_visible(timeout=20_000)
+    expect(twin.locator(".nlp-root[data-lab='up']")).to_be_visible()
     twin.get_by_role("button", name="Freeze n1").click()
     for page in (twin, b.page):
         expect(page.locator("[data-testid='server-n1']")).to_contain_text("frozen")
@@ -219,9 +229,7 @@ def test_lesson_progress_survives_a_reload(bench: Callable[..., Bench]) -> None:
     expect(lesson).to_contain_text(re.compile(r"1 of \d+ cells"))
     b.nb.command("docmanager:save")
     b.page.wait_for_function("() => !window.jupyterapp.shell.currentWidget.context.model.dirty")
-    b.page.reload()
-    b.page.wait_for_function("() => window.jupyterapp?.shell?.currentWidget?.sessionContext")
-    b.page.evaluate(READY)
+    b.reload()
     expect(b.row("lesson-00")).to_contain_text(re.compile(r"1 of \d+ cells"), timeout=60_000)
     b.row("lesson-01").get_by_role("button").click()
     b.page.wait_for_function(

@@ -78,7 +78,7 @@ def test_updates_and_docked_views_do_not_leak(bench: Callable[..., Bench], updat
             "() => window.jupyterapp.commands.execute('natslab:dock', { view: 'routing' }).then(() => null)"
         )
         docked = page.locator(".natslab-docked")
-        expect(docked.locator(".nl-pill")).to_have_text("LIVE", timeout=20_000)
+        expect(docked.locator(".nl-pill")).to_have_text("LIVE")
         page.evaluate(
             "() => { for (const w of window.jupyterapp.shell.widgets('main'))"
             " if (w.content?.docking) window.dockedPrototype = Object.getPrototypeOf(w.content); }"

@@ -31,7 +31,7 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     # Settings: larger text, and starting a lab as soon as natslab is loaded.
     before = b.panel.evaluate("e => getComputedStyle(e).fontSize")
     b.nb.command("settingeditor:open", query="NATS")
-    page.get_by_label("Start a lab automatically").check(timeout=20_000)
+    page.get_by_label("Start a lab automatically").check()
     scale = page.locator("[id='jp-SettingsEditor-natslab:plugin_fontScale']")
     scale.fill("1.5")
     scale.press("Tab")
@@ -47,11 +47,10 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
     )
     section.get_by_text("Empty lab notebook").click()
     page.wait_for_function(
-        "() => window.jupyterapp.shell.currentWidget?.context?.path?.startsWith('Untitled')", timeout=20_000
+        "() => window.jupyterapp.shell.currentWidget?.context?.path?.startsWith('Untitled')"
     )
     page.wait_for_function(
         "() => window.jupyterapp.shell.currentWidget.sessionContext?.session?.kernel?.status === 'idle'",
-        timeout=30_000,
     )
     source = page.evaluate(
         "() => window.jupyterapp.shell.currentWidget.content.widgets[0].model.sharedModel.source"
