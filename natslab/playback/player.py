@@ -14,7 +14,7 @@ from typing import Any
 
 import msgspec
 
-from natslab.drawing.scene import WIDTH, Scene, read_only
+from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
 from natslab.tape.cursor import BURST_GAP
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
@@ -64,6 +64,11 @@ class Player:
         self._interval = self._due = KEYFRAME_INTERVAL
         self._spent = 0.0  # seconds of folding since the last keyframe
 
+    @property
+    def has_simple_level(self) -> bool:
+        """Whether the view can leave out its details."""
+        return bool(getattr(self.view, "SIMPLE", False))
+
     def at(self, n: int | None = None) -> Any:
         """Return a copy of the view's state right after event `n` (by default the newest)."""
         with self._lock:
@@ -77,13 +82,15 @@ class Player:
         mode: str = "live",
         selection: str = "",
         width: int = WIDTH,
+        detail: bool = True,
     ) -> Scene:
         """Draw and return the scene right after event `n` (by default the newest).
 
         `now` is the time shown in tape seconds, by default that of the last event. `width` is WIDTH or
         NARROW; a view that cannot be narrow ignores it. For an attached NATS only read-only actions remain.
+        Without `detail`, a view that has a simple level draws that.
         """
-        with self._displayed_state(n, now, mode, selection, width) as state:
+        with self._displayed_state(n, now, mode, selection, width, detail) as state:
             scene: Scene = self.view.draw(state)
             scene.view, scene.mode, scene.now = self.name, mode, state.now
             if self.tape.foreign:
@@ -205,22 +212,24 @@ class Player:
 
     @contextlib.contextmanager
     def _displayed_state(
-        self, n: int | None, now: float | None, mode: str, selection: str, width: int = WIDTH
+        self, n: int | None, now: float | None, mode: str, selection: str, width: int, detail: bool = True
     ) -> Iterator[ViewState]:
         """Move the player to event `n`, and yield its own state with a viewer's settings applied.
 
-        These are the time (which `now` never turns back), mode, selection and width. It holds the lock
-        meanwhile, and restores them afterwards.
+        These are the time (which `now` never turns back), mode, selection, width and level. It holds the
+        lock meanwhile, and restores them afterwards.
         """
         with self._lock:
             state = self._seek(n)
             saved = state.now, state.mode, state.selection, state.width
             state.now, state.mode, state.selection = max(state.now, now or 0.0), mode, selection
-            state.width = width
+            state.detail = detail or not self.has_simple_level
+            state.width = width if state.detail else NARROW
             try:
                 yield state
             finally:
                 state.now, state.mode, state.selection, state.width = saved
+                state.detail = True
 
     def approach(self, n: int) -> Iterator[None]:
         """Move forward to within APPROACH_BATCH events of event `n`, and yield after each such batch."""

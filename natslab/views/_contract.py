@@ -11,6 +11,8 @@
     def dot(state) -> str                      optional: the state as a DOT graph
     def moments(state), frame(state)           optional: a filmstrip, see _filmstrip.py
     def stops(state) -> list[tuple[int, bool]] optional: the events at which the arrow keys stop
+    def step(state) -> str                     optional: a few words for the latest visible change
+    SIMPLE = True                              optional: `draw` leaves details out unless `state.detail`
 
 None of them may use a clock, randomness or I/O: `state.now` is the only time. Every number in the
 headline appears in the table. Every table row has a mark with the same key in the scene, or is counted
@@ -20,11 +22,15 @@ By default the arrow keys step one event at a time. A view in which most events 
 `stops`, which returns the most recent events with a visible effect, in order, as (event number, is a
 turning point). A long step ends only at a turning point. In a run of similar events only the last is a stop.
 
+A replay shows the events of an experiment in a few steps. Consecutive events after which `step` returns the
+same words, such as "n2 votes", are one step, and "" is none. Without `step`, the headline decides.
+
 A live view is redrawn when an event changes its state, and otherwise with a later `now`: about twice a
 second, or less often while a cell computes.
 
 `state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
 can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.
+The simple level is always narrow.
 """
 
 from __future__ import annotations
@@ -58,6 +64,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     of: tuple[str, ...] = ()
     selection: str = ""
     width: int = WIDTH  # available width in pixels
+    detail: bool = True  # False: the simple level, which shows one idea
     lab: str = "lab"
     foreign: bool = False  # an attached NATS: only its monitoring reports are known
     servers: dict[str, str] = {}  # name -> state
