@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import contextlib
 import threading
+import weakref
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TypeVar, cast
@@ -40,6 +41,7 @@ class Session:
     recording: the tape that `%natslab open` opened last.
     namespace: returns the notebook's variables, for `{=expr}` in a command; None outside of a notebook.
     cells: returns the source of the cells run so far, as typed; the last one is running now.
+    stopped_labs: for each earlier lab that is still referenced, the slice of `cells()` during which it ran.
 
     Examples
     --------
@@ -55,6 +57,8 @@ class Session:
         self.recording: Recording | None = None
         self.namespace: Callable[[], Mapping[str, Any]] | None = None
         self.cells: Callable[[], list[str]] = list
+        self.stopped_labs: weakref.WeakKeyDictionary[Lab, slice] = weakref.WeakKeyDictionary()
+        self._first_cell = 0  # the index in `cells()` at which `lab` started
         self.start_lock = threading.Lock()  # a cell and the workbench may start a lab at the same time
         self._target_listeners: Listeners[[]] = Listeners()
         self._states: dict[type, object] = {}
@@ -116,6 +120,11 @@ class Session:
 
         Forgetting the lab keeps a selected attached NATS selected.
         """
+        if lab is not self.lab:
+            cell_count = len(self.cells())
+            if self.lab is not None:
+                self.stopped_labs[self.lab] = slice(self._first_cell, cell_count)
+            self._first_cell = max(0, cell_count - 1)
         self.lab = lab
         self.select(self.selected if lab is None else None)
 

@@ -5,6 +5,8 @@ The check is Python; comments supply the success message and the hints:
     assert everything.count == 1, "two subscriptions, but only one of them matches"
     # done: one client heard both subjects, each message once
     # hint: one client can subscribe to several subjects in one line
+
+A `# click:` comment says how to solve the task in a view instead, which leaves the gap empty.
 """
 
 from __future__ import annotations
@@ -23,7 +25,7 @@ State = Literal["done", "not yet", "nothing tried", "no lab"]
 SIGNS: dict[State, str] = {"done": "[x]", "not yet": "[/]", "nothing tried": "[ ]", "no lab": "[!]"}
 TRIES_BEFORE_SOLUTION = 2
 
-_DIRECTIVE = re.compile(r"^#[ \t]*(done|hint):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
+_DIRECTIVE = re.compile(r"^#[ \t]*(done|hint|click):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
 _RELEASED_GAP = "# your lines here"  # in copies made by 0.1.0
 _STREAM_NAME = re.compile(r"\b[A-Z][A-Z0-9_]{2,}\b")  # by convention, in capitals
 
@@ -40,6 +42,7 @@ class Task:
     hints_shown: int = 0  # how many hints the learner has opened
     saw_solution: bool = False  # the learner looked at the solution before solving it
     state: State = "nothing tried"
+    click: str = ""  # how to solve it in a view; "" if it needs code
 
 
 @dataclass
@@ -50,6 +53,7 @@ class Verdict:
     sentence: str
     detail: str = ""
     warning: str = ""  # a possible cause that is not the learner's mistake
+    is_stale: bool = False  # the check reads a stopped lab, so starting another one is not enough
 
 
 def parse_task(name: str, body: str) -> Task:
@@ -68,26 +72,30 @@ def parse_task(name: str, body: str) -> Task:
         )
     directives = _DIRECTIVE.findall(body)
     done = " ".join(text for kind, text in directives if kind == "done")
-    return Task(name, code, done, [text for kind, text in directives if kind == "hint"])
+    hints = [text for kind, text in directives if kind == "hint"]
+    return Task(name, code, done, hints, click=dict(directives).get("click", ""))
 
 
 def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verdict:
     """Run a task's check once on a copy of the learner's variables `names`, and return the verdict.
 
     `ran` is the source of the cells run so far; the last is the check. The task is not changed. An exception
-    in the check becomes a verdict. If the cell above is untouched, the check does not run.
+    in the check becomes a verdict. If the cell above is untouched, the check does not run, unless a click can
+    solve the task: then its first assert tells whether the learner has tried anything.
     """
     namespace = dict(names)
-    if _is_untouched(ran):
+    is_untouched = _is_untouched(ran)
+    first_assert = next((node for node in task.code.body if isinstance(node, ast.Assert)), None)
+    if is_untouched and not task.click:
         return Verdict("nothing tried", "you have not written any code in the cell above yet")
     for node in task.code.body:
         try:
             exec(compile(ast.Module([node], []), f"<check {task.id}>", "exec"), namespace)
         except AssertionError as e:
-            values = _describe_mismatch(node, namespace)
-            return Verdict(
-                "not yet", str(e) or f"{ast.unparse(_assert_condition(node))} does not hold", values
-            )
+            sentence = str(e) or f"{ast.unparse(_assert_condition(node))} does not hold"
+            if is_untouched and node is first_assert:
+                return Verdict("nothing tried", sentence)
+            return Verdict("not yet", sentence, _describe_mismatch(node, namespace))
         except NameError as e:
             return Verdict("nothing tried", f"{e.name} is not defined yet")
         except LabError as e:
@@ -117,9 +125,10 @@ def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
         if streams and checked and streams.isdisjoint(checked):
             continue
         if commands and times > max(1, expected[cell]) and not cell.startswith("%%natslab"):
+            reset = "reset this task, or " if ran[-1].lstrip().startswith("%%natslab check") else ""
             return (
-                f"A cell ran twice: `{commands[0].strip()}`. If that is the cause, reset this task, "
-                "or restart the kernel and run each cell above once."
+                f"A cell ran twice: `{commands[0].strip()}`. If that is the cause, {reset}"
+                "restart the kernel and run each cell above once."
             )
     return ""
 

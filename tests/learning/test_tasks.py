@@ -104,3 +104,16 @@ def test_failing_check_is_repeated_less_and_less_often(lab, monkeypatch):
     verdict = _judge_when_settled(task, {"arrived": lambda: attempts.append(sum(pauses))})
     gaps = [round(later - earlier, 2) for earlier, later in pairwise(sorted(set(attempts)))]
     assert verdict.state == "not yet" and gaps == [0.05, 0.1, 0.2, 0.4, 0.5, 0.5, 0.5, 0.5, 0.25]
+
+
+def test_task_with_a_click_is_judged_although_its_cell_is_empty() -> None:
+    task = tasks.parse_task("floor", "assert acks\nassert acks == [3]\n# click: Click a message")
+    states = [tasks.run_check(task, {"acks": acks}, [GAP, "check"]).state for acks in ([], [5], [3])]
+    assert states == ["nothing tried", "not yet", "done"]
+    assert tasks.run_check(task, {"acks": []}, ["x = 1", "check"]).state == "not yet"
+
+
+def test_only_a_task_is_advised_to_reset() -> None:
+    twice = ["%nats pub a b"] * 2
+    assert "reset" in tasks.rerun_warning([*twice, "%%natslab check a\nassert a"], {})
+    assert "reset" not in tasks.rerun_warning([*twice, "%%natslab proves A.\nassert a"], {})

@@ -151,6 +151,7 @@ class Handle(Result):
         self._client: Client | None = None
         self._subscriptions: list[Any] = []
         self._context = context
+        self._lab = None if context.is_external else context.session.lab
         self._registry: dict[int, Handle] = {}
         self._last_received = time.monotonic()
 

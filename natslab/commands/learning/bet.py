@@ -12,10 +12,12 @@ from natslab._util.files import load_json
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.registry import NATSLAB
+from natslab.commands.common.shell_words import find_expressions
 from natslab.commands.learning import attendance, evidence
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.evidence import Evidence
 from natslab.commands.learning.lessons import current_author_edition
+from natslab.commands.learning.stopped_lab import refuse_stopped_lab
 from natslab.errors import CommandError
 from natslab.learning import bets, editions, progress
 from natslab.learning.bets import Answer, Bet
@@ -272,6 +274,8 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
             f"The actual result for the prediction {name} is missing.",
             f"Pass the observed value as an argument, for example: %%natslab answer {name} {{=count}}",
         )
+    # The previous cell may have computed the result.
+    refuse_stopped_lab(context, *find_expressions(context.raw_text), *context.session.cells()[-2:-1])
     card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     card.has_answer_card = True
     card.again()

@@ -14,6 +14,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result
 from natslab.commands.learning.lessons import current_author_edition
+from natslab.commands.learning.stopped_lab import refuse_stopped_lab
 from natslab.errors import CommandError, NatslabError, NotProved
 from natslab.learning import tasks
 from natslab.session import current_session
@@ -83,4 +84,5 @@ def proves(context: Context, sentence: str) -> Proof:
             "The statement cannot be verified because the cell contains no assertions.",
             "Add at least one `assert` to the cell body.",
         )
+    refuse_stopped_lab(context, context.body or "")
     return Proof(sentence)

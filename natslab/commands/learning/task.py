@@ -18,6 +18,7 @@ from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import Handle
 from natslab.commands.learning.card import Card, command_button, inline_markdown
 from natslab.commands.learning.lessons import current_author_edition
+from natslab.commands.learning.stopped_lab import judge_stopped_lab
 from natslab.errors import CommandError, LabError
 from natslab.learning import editions, progress, tasks
 from natslab.learning.tasks import SIGNS, Task, Verdict
@@ -66,7 +67,7 @@ class TaskCard(Card):
 
     def _current_verdict(self) -> Verdict:
         """Return the verdict, or if it was "no lab" and a lab has started since, one that says to rerun."""
-        if self.verdict.state == "no lab":
+        if self.verdict.state == "no lab" and not self.verdict.is_stale:
             with contextlib.suppress(LabError):
                 self._session.require_lab()
                 return Verdict(
@@ -79,6 +80,8 @@ class TaskCard(Card):
     def _next_step(self) -> str:
         """Return instructions if the learner has tried nothing yet; otherwise ""."""
         if self.verdict.state == "nothing tried":
+            if self.task.click:
+                return f"{self.task.click}, or run a command in the cell above. Then run this cell again."
             return "Write your code in the cell above and run it, then run this cell again."
         return ""
 
@@ -115,7 +118,7 @@ class TaskCard(Card):
         """Return the HTML of each button that applies now: start the lab, hint, solution, reset."""
         task, state = self.task, self.verdict.state
         if state == "no lab":
-            is_down = self._current_verdict() is self.verdict
+            is_down = self._current_verdict() is self.verdict and not self.verdict.is_stale
             return [command_button("Start the lab", "%natslab up"), _RESET] if is_down else [_RESET]
         buttons = []
         if state != "done" and task.hints_shown < len(task.hints):
@@ -138,7 +141,8 @@ def check(context: Context, name: str) -> TaskCard:
 
     The cell body is Python code with assertions, whose messages explain what is missing. The check waits for
     messages in transit, changes nothing, and never stops the notebook. A `# done: …` comment is shown on
-    success, and `# hint: …` comments are revealed one at a time.
+    success, and `# hint: …` comments are revealed one at a time. If the task can be solved in a view, a
+    `# click: …` comment says how.
     """
     if context.body is None:
         raise CommandError(
@@ -154,7 +158,8 @@ def check(context: Context, name: str) -> TaskCard:
         )
     else:
         _restore_attempts(task)
-    verdict = _judge_when_settled(task, context.variables)
+    verdict = judge_stopped_lab(context.session, context.body, _with_jobs(context.variables))
+    verdict = verdict or _judge_when_settled(task, context.variables)
     if verdict.state == "not yet":
         task.tries += 1
         verdict.warning = tasks.rerun_warning(current_session().cells(), current_author_edition())
