@@ -986,7 +986,7 @@ class Lab:
         """
         from natslab.playback.view import View
 
-        if of and name in _JETSTREAM_VIEWS and (name, *of) not in self._views:
+        if of and name in _JETSTREAM_VIEWS:  # again each time: the stream may not have existed before
             of = (self._qualify(of[0]), *of[1:])
         key = (name, *of)
         if key not in self._views:

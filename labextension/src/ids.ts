@@ -4,6 +4,7 @@ export const PLUGIN_ID = 'natslab:plugin'; // also the id of the settings
 
 export const COMMANDS = {
   panel: 'natslab:open',
+  pane: 'natslab:pane',
   lessons: 'natslab:open-lessons',
   resume: 'natslab:resume',
   download: 'natslab:download-work',

@@ -6,6 +6,7 @@ import { Signal, type ISignal } from '@lumino/signaling';
 /** The current values of the settings, clamped to their valid ranges. */
 export class Settings {
   autostart = false;
+  lessonPane = true;
   hz = 2; // snapshots per second, at most
   motion: 'system' | 'reduced' = 'system';
   fontScale = 1;
@@ -20,8 +21,9 @@ export class Settings {
   follow(settings: ISettingRegistry.ISettings): void {
     /** Copy and validate the values, and emit `changed`. */
     const update = (): void => {
-      const { autostart, updateRate, motion, fontScale } = settings.composite;
+      const { autostart, lessonPane, updateRate, motion, fontScale } = settings.composite;
       this.autostart = autostart === true;
+      this.lessonPane = lessonPane !== false;
       this.hz = typeof updateRate === 'number' ? Math.min(2, Math.max(0.1, updateRate)) : 2;
       this.motion = motion === 'reduced' ? 'reduced' : 'system';
       this.fontScale = typeof fontScale === 'number' ? Math.min(2.5, Math.max(0.8, fontScale)) : 1;

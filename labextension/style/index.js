@@ -1,6 +1,7 @@
 import './panel.css';
 import './status.css';
 import './dock.css';
+import './pane.css';
 import './editor.css';
 import './picture.css';
 import './lesson.css';

@@ -104,6 +104,12 @@ class Player:
             summary: tuple[str, str] = self.view.describe(self._seek(n))
             return summary
 
+    def step_words(self, n: int) -> str:
+        """Return the view's words for its latest visible change as of event `n`, or else its headline."""
+        step = getattr(self.view, "step", None)
+        with self._lock:
+            return self.describe(n)[0] if step is None else str(step(self._seek(n)))
+
     def table(self, n: int | None = None, *, selection: str = "", width: int = WIDTH) -> views.Table:
         """Return the view's table right after event `n`, with the rows that a scene of this `width` shows."""
         with self._displayed_state(n, None, "live", selection, width) as state:
@@ -154,7 +160,7 @@ class Player:
             while n != end and time.monotonic() < deadline:
                 first, last = (max(end, n - STOP_WINDOW), n) if by < 0 else (n, min(end, n + STOP_WINDOW))
                 for at in self._state_changes(first, last)[:: 1 if by > 0 else -1]:
-                    if change is not None and abs(self._time_of(at) - self._time_of(change)) > BURST_GAP:
+                    if change is not None and abs(self.time_of(at) - self.time_of(change)) > BURST_GAP:
                         return change if by > 0 else change - 1
                     if self._encoded_scene(at) != self._encoded_scene(at - 1):
                         change = at
@@ -194,9 +200,9 @@ class Player:
         scene = self.scene(n, mode="paused")
         return self._encoder.encode([scene.marks, scene.sentence, scene.note, [f.key for f in scene.flights]])
 
-    def _time_of(self, n: int) -> float:
-        """Return the time of event `n` in tape seconds."""
-        return self.tape.between(n - 1, n)[0].t
+    def time_of(self, n: int) -> float:
+        """Return the time of event `n` in tape seconds; 0 if the tape has dropped it."""
+        return next((event.t for event in self.tape.between(n - 1, n)), 0.0)
 
     def stops(self) -> list[tuple[int, bool]]:
         """Return (event number, is a turning point) for every stop on the tape; [] if the view has none."""

@@ -24,6 +24,7 @@ from natslab.playback.presence import PRESENCE
 from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
 from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
 from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline
 
 PERIOD = 0.1  # seconds between two frames
@@ -92,6 +93,8 @@ class FrameSender:
         self._seq = 0
         self._renderers: dict[str, bool] = {}  # renderer id -> whether it is narrow
         self._tables: set[str] = set()  # ids of the renderers that show the table
+        self._detail = True
+        self._replay: asyncio.Task[None] | None = None  # finds the steps; kept while they are shown
         self._over = False  # the end of the tape has been sent
         self._encoder = SceneEncoder(controls=act is not None)
         # Only these parts of the last scene are kept. Its thousands of marks would reach the garbage
@@ -142,12 +145,13 @@ class FrameSender:
         """Carry out a renderer's message by its "op", and wake the task that sends frames.
 
         A message connects or removes a renderer, moves the cursor or sets its mode, speed or selection, opens
-        or closes the table, or runs an action. "behind" halves the frame rate.
+        or closes the table, starts or ends a replay, or runs an action. "behind" halves the frame rate.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
         if op == "hello":
             self._renderers[renderer] = bool(message.get("narrow"))
+            self._detail = not message.get("simple")
             self._start()
             self._reset()
         elif op == "bye":
@@ -165,6 +169,11 @@ class FrameSender:
             {"live": cursor.live, "paused": cursor.pause, "replay": cursor.replay}.get(
                 str(message.get("mode")), cursor.live
             )()
+        elif op == "replay":
+            self._end_replay()
+            self._replay = loop().spawn(self._start_replay(int(message.get("n", self._player.tape.head))))
+        elif op == "end-replay":
+            self._end_replay()
         elif op == "slow":
             self._start_slow_motion(bool(message.get("auto")))
         elif op == "speed":
@@ -204,6 +213,21 @@ class FrameSender:
     def _step(self, by: int, far: bool) -> None:
         """Pause the cursor at this view's next stop, or the previous one if `by` is negative."""
         self._cursor.seek(self._player.next_stop(self._cursor.n, by, far))
+
+    async def _start_replay(self, last: int) -> None:
+        """Pause before the steps that led to event `last`, and send them; the renderer seeks to each."""
+        player = Player(self._player.tape, self._player.name, self._player.filters)
+        steps = await asyncio.to_thread(find_steps, player, last)
+        if steps:
+            self._cursor.seek(steps[0].n)
+        self._send({"op": "steps", "steps": steps})
+
+    def _end_replay(self) -> None:
+        """Return to the present if this view's replay has left it."""
+        if self._replay is not None:
+            self._replay.cancel()
+            self._replay = None
+            self._cursor.live()
 
     def _start_slow_motion(self, auto: bool) -> None:
         """Play the current scene's burst, if any, in slow motion.
@@ -267,6 +291,7 @@ class FrameSender:
         if self._task is not None:
             self._task.cancel()
             self._task = None
+            self._end_replay()
             self._renderers.clear()
             _open_senders -= 1
             for unsubscribe in self._unsubscribes:
@@ -381,7 +406,10 @@ class FrameSender:
             mode=cursor.mode,
             selection=cursor.selection,
             width=self._width,
+            detail=self._detail,
         )
+        if live and self._replay is not None and self._replay.done():
+            self._replay = None  # a later pause is the user's own
         frame = self._encoder.frame(scene)
         self._actions = {m.key: m.actions for m in walk(scene.marks) if m.actions} | {"": scene.controls}
         self._burst, self._leads = scene.burst, scene.leads
@@ -392,6 +420,7 @@ class FrameSender:
             "mode": cursor.mode, "n": n, "first": tape.first, "head": tape.head, "t": round(cursor.t, 3),
             "now": round(tape.now(), 3), "speed": cursor.speed, "selection": cursor.selection,
             "shows": cursor.shows, "over": tape.over, "recorded": tape.recorded, "foreign": tape.foreign,
+            "levels": self._player.has_simple_level,
         }  # fmt: skip
         self._over = bool(frame["cursor"]["over"])
         self._send(frame)

@@ -13,6 +13,7 @@ from natslab.drawing.svg import to_svg
 from natslab.playback import html_page
 from natslab.playback.filmstrip import build_filmstrip
 from natslab.playback.player import Player
+from natslab.playback.presence import PRESENCE
 from natslab.playback.stage_protocol import FrameSender
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
@@ -124,9 +125,14 @@ class View:
         """
         svg = self.svg(patterns=patterns)
         self._mark_shown()
-        return Picture(
-            self.name, self.text(), svg, html_page.register_output(self.player, self.player.tape.head)
-        )
+        player, text = self.player, self.text()
+        n = player.tape.head
+        player.tape.pictures.append(n)
+        origin = {
+            "view": self.name, "of": list(player.filters), "title": player.view.TITLE,
+            "headline": player.describe(n)[0], "tape": player.tape.started, "n": n,
+        }  # fmt: skip
+        return Picture(self.name, text, svg, html_page.register_output(player, n), origin)
 
     def film(self, *, patterns: bool = True) -> Picture:
         """Return a filmstrip as a static `Picture`: a few moments of the latest episode, side by side.
@@ -243,18 +249,30 @@ class Picture:
     True
     """
 
-    def __init__(self, name: str, text: str, svg: str, more: dict[str, Any] | None = None) -> None:
+    def __init__(
+        self,
+        name: str,
+        text: str,
+        svg: str,
+        more: dict[str, Any] | None = None,
+        origin: dict[str, Any] | None = None,
+    ) -> None:
         self.name = name
         self.text = text
         self.svg = svg
         self._extra_mime = more or {}
+        self._origin = origin
 
     def __repr__(self) -> str:
         return escape_controls(self.text)
 
-    def _repr_mimebundle_(self, **_: Any) -> dict[str, Any]:
-        """Return the MIME bundle: the text, the SVG, and any entry for an exported page."""
-        return {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
+    def _repr_mimebundle_(self, **_: Any) -> Any:
+        """Return the MIME bundle: the text, the SVG, and any entry for an exported page.
+
+        A connected workbench also gets metadata for the replay; see labextension/src/pane/strip.ts.
+        """
+        bundle = {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
+        return (bundle, {"natslab": self._origin}) if self._origin and PRESENCE.workbench else bundle
 
 
 class Graph(str):

@@ -37,6 +37,7 @@ from natslab.tape.masking import mask_event
 RING_SIZE = 50_000  # events kept in memory
 FORMAT = 1
 MAX_VIEWS = 6  # recently shown views that a tape remembers
+MAX_PICTURES = 200
 MAX_SIZE = 512 * MB  # twice the journal's limit
 
 _BAD_LINE = (msgspec.DecodeError, ValueError, RecursionError)
@@ -86,6 +87,7 @@ class Tape:
     retained: whether `close` keeps the journal.
     secrets: what is masked in the events that are appended.
     views: the views shown last, each as its name followed by its filters.
+    pictures: the events at which the latest static pictures were taken; a replay begins at one.
 
     Examples
     --------
@@ -105,6 +107,7 @@ class Tape:
         self.retained = False
         self.secrets = Secrets()
         self.views: tuple[tuple[str, ...], ...] = ()
+        self.pictures: deque[int] = deque(maxlen=MAX_PICTURES)
         self.head = 0
         self.cursor = Cursor(self)
         self._first = 0

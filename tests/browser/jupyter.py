@@ -194,10 +194,10 @@ class Notebook:
 
 
 def open_notebook(
-    browser: Browser, jupyter: Jupyter, name: str, width: int = 1400, scale: float = 1
+    browser: Browser, jupyter: Jupyter, name: str, width: int = 1400, scale: float = 1, height: int = 1000
 ) -> Notebook:
     """Open a notebook from the docs folder in a new page, and wait until its kernel is ready."""
-    page = browser.new_page(viewport={"width": width, "height": 1000}, device_scale_factor=scale)
+    page = browser.new_page(viewport={"width": width, "height": height}, device_scale_factor=scale)
     console: list[str] = []
     page.on("console", lambda m: console.append(f"{m.type}: {m.text}"))
     page.on("pageerror", lambda e: console.append(f"pageerror: {e} {e.stack}"))

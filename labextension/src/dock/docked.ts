@@ -6,7 +6,7 @@ import type { TranslationBundle } from '@jupyterlab/translation';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
-import { closeComm, openComm } from '../compat';
+import { closeComm, enableSubshell, openComm } from '../compat';
 import { h } from '../stage/dom';
 import type { CommandRunner } from '../panel/runner';
 import { UP } from '../panel/commands';
@@ -16,7 +16,7 @@ import { hasTarget } from '../panel/wire';
 import { placeholderFor, type Placeholder } from '../panel/format';
 import { CommModel } from './channel';
 import { importStage } from './stage-module';
-import type { Side } from './placement';
+import { isSameView, type Side } from './placement';
 
 const COMM_TARGET = 'natslab.view';
 
@@ -42,17 +42,30 @@ export interface DockServices {
   reveal(view: DockedView): void;
 }
 
+/** What a lesson's pane says until there is a lab, with a button. */
+export interface Invitation extends Placeholder {
+  label: string;
+  run(): void;
+}
+
 type Message =
   | { op: 'stage'; esm: string; css: string }
   | { op: 'sorry'; what: string; hint: string }
-  | { op: 'fresh' }
+  | { op: 'fresh'; tape: number }
   | { op: string };
 
 /** A widget that shows one view of its notebook's kernel over its own comm, or a placeholder. */
 export class DockedView extends Widget {
   /** The notebook's context, shared by all panels that show it; null while it is not open. */
   notebook: DocumentRegistry.Context | null = null;
+  /** The start time of the lab that it shows; 0 without one. */
+  tape = 0;
+  readonly tapeChanged = new Signal<this, void>(this);
 
+  private detail = false; // whether the lesson asks for the detailed level
+  private requested = ''; // the view and filters that the kernel was last asked for, as JSON
+  private switching = false; // the kernel has not replied to that yet
+  private pendingReplay: number | null = null; // the event up to which the next stage replays
   private kernel: Kernel.IKernelConnection | null = null;
   private comm: Kernel.IComm | null = null;
   private stageLifetime: AbortController | null = null; // aborting it removes the current stage
@@ -65,9 +78,11 @@ export class DockedView extends Widget {
   private style = h('style');
   private _renamed = new Signal<this, void>(this);
 
+  /** With `invite`, it is a lesson's pane: it fills its area, and shows the current target of commands. */
   constructor(
     readonly docking: Docking,
-    private services: DockServices
+    private services: DockServices,
+    private invite?: () => Invitation
   ) {
     super();
     this.addClass('natslab-docked');
@@ -93,6 +108,53 @@ export class DockedView extends Widget {
       this.disconnect();
       link?.undock(this.clientId(link), this.docking.view, this.docking.of);
       super.dispose();
+    }
+  }
+
+  /** Show another view, or the same one at another level. */
+  switchTo({ view, of, detail }: { view: string; of: string[]; detail: boolean }): void {
+    if (!isSameView(this.docking, { ...this.docking, view, of })) {
+      Object.assign(this.docking, { view, of });
+      this.pendingReplay = null;
+      this.requestView();
+    }
+    if (detail !== this.detail) {
+      this.detail = detail;
+      this.model?.deliver({ op: 'level', detail });
+    }
+  }
+
+  /** Replay the events that led to event `n`, as soon as the view is there. */
+  replay(n: number): void {
+    this.pendingReplay = this.model && !this.switching ? null : n;
+    if (this.pendingReplay === null) {
+      this.model?.send({ op: 'replay', n });
+    }
+  }
+
+  /** Return to the present if a replay is being shown. */
+  endReplay(): void {
+    this.pendingReplay = null;
+    if (!this.comm?.isDisposed) {
+      this.model?.send({ op: 'end-replay' });
+    }
+  }
+
+  /** Ask the kernel for the view in `docking` if that has changed, unless its reply to an earlier request is due. */
+  private requestView(): void {
+    const { view, of } = this.docking;
+    const wanted = JSON.stringify([view, of]);
+    if (wanted !== this.requested && !this.switching && this.comm && !this.comm.isDisposed) {
+      [this.requested, this.switching] = [wanted, true];
+      enableSubshell(this.comm);
+      this.comm.send({ op: 'show', view, of });
+    }
+  }
+
+  private setTape(tape: number): void {
+    if (tape !== this.tape) {
+      this.tape = tape;
+      this.tapeChanged.emit();
     }
   }
 
@@ -155,7 +217,8 @@ export class DockedView extends Widget {
         this.updatePlaceholder();
       }
     };
-    runInBackground(openComm(comm, kernel, { view, of: filters, attached, client }));
+    [this.requested, this.switching] = [JSON.stringify([view, filters]), true];
+    runInBackground(openComm(comm, kernel, { view, of: filters, attached, client, pane: !!this.invite }));
   }
 
   /** Handle a kernel message: store the stage's code, show a refusal, start a new stage, or pass it to the stage. */
@@ -164,10 +227,15 @@ export class DockedView extends Widget {
       this.esm = message.esm;
       this.style.textContent = message.css;
     } else if (message.op === 'sorry' && 'what' in message) {
+      this.stageLifetime?.abort();
+      [this.model, this.switching] = [null, false];
       this.failure = { problem: message.what, advice: message.hint };
+      this.requestView();
       this.updatePlaceholder();
     } else if (message.op === 'fresh') {
-      this.failure = null;
+      [this.model, this.failure, this.switching] = [null, null, false];
+      this.setTape('tape' in message ? message.tape : 0);
+      this.requestView();
       runInBackground(this.startStage(comm));
     } else {
       if (message.op === 'look' && !this.isVisible) {
@@ -185,8 +253,11 @@ export class DockedView extends Widget {
       const { default: stage } = await importStage(this.esm);
       if (!lifetime.signal.aborted && this.comm === comm) {
         const { view, of: filters } = this.docking;
-        this.model = new CommModel(comm, { view, of: filters, docked: true, measure: false });
+        this.model = new CommModel(comm, { view, of: filters, docked: true, measure: false, pane: !!this.invite, detail: this.detail });
         stage.render({ model: this.model, el: this.host, signal: lifetime.signal });
+        if (this.pendingReplay !== null) {
+          this.replay(this.pendingReplay);
+        }
       }
     } catch (error) {
       const { trans } = this.services;
@@ -204,7 +275,8 @@ export class DockedView extends Widget {
   private disconnect(): void {
     const { comm, kernel } = this;
     this.stageLifetime?.abort();
-    this.stageLifetime = this.model = this.comm = this.failure = null;
+    this.stageLifetime = this.model = this.comm = this.failure = this.pendingReplay = null;
+    this.setTape(0);
     if (comm && kernel) {
       closeComm(comm, kernel);
     }
@@ -247,16 +319,23 @@ export class DockedView extends Widget {
       };
     }
     const { link } = this;
+    const isStarting = link ? ['connecting', 'absent', 'live'].includes(link.phase) : !this.notebook.sessionContext.isReady;
+    if (this.invite && isStarting && !this.tape && !hasTarget(link?.state)) {
+      return this.invite();
+    }
     return (
-      placeholderFor(link?.phase ?? 'no kernel', !!this.docking.attached || hasTarget(link?.state), !!link && links.isBusy(link), trans) ??
+      placeholderFor(link?.phase ?? 'no kernel', !!this.docking.attached || !!this.tape || hasTarget(link?.state), !!link && links.isBusy(link), trans) ??
       this.failure ?? { problem: trans.__('The view is loading.'), advice: '' }
     );
   }
 
   /** Return the label and the handler of a placeholder's button, or null if it has none. */
-  private remedyButton(placeholder: Placeholder): { label: string; run: () => void } | null {
+  private remedyButton(placeholder: Placeholder | Invitation): { label: string; run: () => void } | null {
     const { trans, runner, execute } = this.services;
     const { notebook, link } = this;
+    if ('run' in placeholder) {
+      return placeholder;
+    }
     switch (placeholder.remedy) {
       case 'notebook':
         return notebook ? null : { label: trans.__('Open the notebook'), run: () => execute('docmanager:open', { path: this.docking.path }) };

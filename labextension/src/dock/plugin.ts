@@ -9,6 +9,7 @@ import { UUID } from '@lumino/coreutils';
 import type { IDisposable } from '@lumino/disposable';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
+import { LessonPane } from '../pane/pane';
 import { natsIcon } from '../panel/icons';
 import { viewCommand } from '../panel/commands';
 import { hasTarget } from '../panel/wire';
@@ -38,6 +39,9 @@ export const dockPlugin: JupyterFrontEndPlugin<void> = {
     const execute = (id: string, args?: Record<string, string>): void => runInBackground(commands.execute(id, args));
 
     const viewTitle = (view: string): string => titles.get(view) ?? view;
+
+    const paneOf = (notebook: NotebookPanel | null): LessonPane | undefined =>
+      [...shell.widgets('main')].find((widget): widget is LessonPane => widget instanceof LessonPane && !!notebook && widget.lesson === notebook);
 
     /** Set a widget's tab label and caption from its view and notebook. */
     const updateTitle = ({ title }: DockWidget, { docking }: DockedView): void => {
@@ -79,6 +83,10 @@ export const dockPlugin: JupyterFrontEndPlugin<void> = {
       if (existingId) {
         shell.activateById(existingId);
         return null;
+      }
+      const pane = paneOf(notebook);
+      if (pane && docking.side === 'right') {
+        dockedIds.unshift(pane.id, pane.id); // it fills that side, so other views become tabs beside it
       }
       const widget = createWidget(docking);
       if (labShell) {
@@ -179,7 +187,11 @@ export const dockPlugin: JupyterFrontEndPlugin<void> = {
       return available.find(({ title }) => title === value)?.name ?? null;
     };
 
-    links.docked.connect((_, { panel, view, of: filters, attached, side }) => void dockBeside(panel, view, filters, attached, isSide(side) ? side : 'right'));
+    links.docked.connect((_, { panel, view, of: filters, attached, side }) => {
+      if (side !== 'right' || !paneOf(panel)?.shows(view, filters)) {
+        dockBeside(panel, view, filters, attached, isSide(side) ? side : 'right');
+      }
+    });
 
     // Views in cells show their dock button only if this attribute is set; the button dispatches `natslab:dock`.
     document.body.dataset.natslabDock = '';

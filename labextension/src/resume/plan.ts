@@ -8,7 +8,7 @@ const NOT_REPEATED = /^%natslab (recall|class|lesson|challenge|explore)\b/m; // 
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */
-function beginsSection(cell: ICell): boolean {
+export function beginsSection(cell: ICell): boolean {
   return cell.cell_type === 'markdown' && /^#{1,2} +\S/m.test(sourceOf(cell).replace(FENCED, ''));
 }
 

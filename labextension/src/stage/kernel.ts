@@ -14,6 +14,8 @@ const LAG_REPORT_INTERVAL = 0.5; // seconds between two such notifications
 export interface KernelListener {
   /** Return whether the stage wants the narrow picture. */
   isNarrow(): boolean;
+  /** Return whether the stage wants the simple level. */
+  isSimple?(): boolean;
   /** Called with a complete scene. */
   onScene(scene: SceneData, cursor?: Cursor): void;
   /** Called with the changes since the previous frame. */
@@ -80,11 +82,11 @@ export class KernelConnection {
     }
   }
 
-  /** Send `hello`, which requests a complete scene in the width that the stage has. */
+  /** Send `hello`, which requests a complete scene in the width and at the level that the stage has. */
   requestScene(): void {
     this.helloSentAt = performance.now();
-    const { stageId } = this;
-    this.send(this.listener.isNarrow() ? { op: 'hello', stage: stageId, narrow: true } : { op: 'hello', stage: stageId });
+    const { stageId, listener } = this;
+    this.send({ op: 'hello', stage: stageId, ...(listener.isNarrow() && { narrow: true }), ...(listener.isSimple?.() && { simple: true }) });
   }
 
   /** Notify the kernel that it can stop drawing for this stage; errors are ignored. */

@@ -32,9 +32,9 @@ export class Sizing {
     }
     const wide = pictureWidth === WIDTH;
     const pictureScale = Math.min(wide || fullscreen ? Infinity : MAX_NARROW_SCALE * Math.max(1, fontScale), width / pictureWidth);
-    // In full screen, limit the size of the bars so that the picture keeps its height.
-    const unit =
-      Math.max(fullscreen ? Math.min(pictureScale, el.clientHeight / BASE_SCREEN_HEIGHT) : pictureScale, 1, fontScale) * Math.min(1, fontScale);
+    // In full screen and in a lesson's pane, limit the size of the bars so that the picture keeps its height.
+    const barScale = fullscreen ? Math.min(pictureScale, el.clientHeight / BASE_SCREEN_HEIGHT) : el.classList.contains('nl-pane') ? 1 : pictureScale;
+    const unit = Math.max(barScale, 1, fontScale) * Math.min(1, fontScale);
     el.style.setProperty('--widest', `${Math.round(MAX_WIDTH * Math.max(1, fontScale))}px`);
     el.style.setProperty('--picture', wide || fullscreen ? 'none' : `${Math.round(MAX_NARROW_SCALE * Math.max(1, fontScale) * pictureWidth)}px`);
     el.style.setProperty('--u', `${unit.toFixed(4)}px`);

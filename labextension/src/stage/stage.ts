@@ -12,10 +12,12 @@ import { handleShortcut, KeyHints, type KeyActions } from './keys';
 import { Legend } from './legend';
 import { hasMenu, isButton, isInteractive, type MarkItem } from './marks';
 import { OutputPopover } from './output';
+import { PaneControls } from './pane-controls';
 import { Picture } from './picture';
 import { Highlighter } from './highlighter';
 import { Sizing, WIDTH } from './sizing';
 import { Scrubber } from './scrubber';
+import { StepBar } from './step-bar';
 import { Table } from './table';
 import { createTextures } from './textures';
 import { followTheme } from './theme';
@@ -23,6 +25,7 @@ import { Preferences } from './preferences';
 import type { Cursor, Delta, FromKernel, Model, SceneData, SceneInfo } from './wire';
 
 const HEADER_HEIGHT = 44;
+const STEP_FLIGHT_SPEED = 0.1;
 const MIN_VISIBLE_SHARE = 0.6; // of the view, or of the window, for slow motion to start automatically
 
 const EMPTY_INFO: SceneInfo = {
@@ -79,6 +82,7 @@ export class Stage {
   private keyHints = new KeyHints();
   private crossGesture: CrossGesture;
   private highlighter: Highlighter;
+  private pane: PaneControls | null = null; // in a lesson's pane
 
   /** Build the stage inside `host` and request the first scene. Aborting `signal` stops it. */
   constructor(
@@ -91,6 +95,7 @@ export class Stage {
       this.id,
       {
         isNarrow: () => this.sizing.narrow,
+        isSimple: () => this.pane?.detail === false,
         onScene: (scene, cursor) => this.showScene(scene, cursor),
         onDelta: delta => this.applyDelta(delta),
         onMessage: message => this.handleMessage(message),
@@ -133,6 +138,9 @@ export class Stage {
     );
     this.picture.svg.prepend(createTextures(this.el, this.id));
     this.focus = new MarkFocus(this.el, this.picture);
+    if (model.get('pane') === true) {
+      this.addPaneControls();
+    }
     host.append(this.el);
 
     this.popovers.setHost({
@@ -140,7 +148,7 @@ export class Stage {
       picture: this.picture,
       focus: this.focus,
       tooltip: this.tooltip,
-      bottomBar: this.scrubber.el,
+      bottomBar: (this.pane?.steps ?? this.scrubber).el,
       send: message => this.kernel.send(message),
       isLive: () => this.isLive,
       selection: () => this.selection,
@@ -159,9 +167,24 @@ export class Stage {
     this.kernel.start();
   }
 
+  /** Make the stage fill a lesson's pane, with More detail in its header and the replay's steps below. */
+  private addPaneControls(): void {
+    const { el, kernel, signal } = this;
+    const steps = new StepBar(message => kernel.send(message), () => this.preferences.reducedMotion, signal);
+    const pane = (this.pane = new PaneControls(steps, signal));
+    pane.requireDetail(this.model.get('detail') === true);
+    pane.onLevelChange = () => {
+      this.picture.skipTransitions = true;
+      kernel.requestScene();
+    };
+    el.classList.add('nl-pane');
+    this.header.legend.before(pane.state, pane.toggle);
+    this.scrubber.el.after(steps.el);
+  }
+
   // --- kernel messages ---
 
-  /** Apply a kernel message other than a frame: a track, a table, a command's result, or a request to scroll here. */
+  /** Apply a kernel message other than a frame, such as a track, a table or a command's result. */
   private handleMessage(message: FromKernel): void {
     if (message?.op === 'track') {
       this.scrubber.setTrack(message);
@@ -171,6 +194,10 @@ export class Stage {
       if (!this.output.finish(message.line, message.output ?? '', message.error)) {
         this.notice.finish(message.line, message.error);
       }
+    } else if (message?.op === 'steps') {
+      this.pane?.steps.start(message.steps);
+    } else if (message?.op === 'level') {
+      this.pane?.requireDetail(message.detail);
     } else if (message?.op === 'look') {
       this.el.scrollIntoView({ block: 'nearest', behavior: this.preferences.reducedMotion ? 'auto' : 'smooth' });
     }
@@ -251,6 +278,9 @@ export class Stage {
     if (this.isLive) {
       return 1;
     }
+    if (this.pane?.steps.isActive) {
+      return STEP_FLIGHT_SPEED;
+    }
     return this.cursor?.mode === 'replay' ? this.cursor.speed : 0;
   }
 
@@ -274,6 +304,7 @@ export class Stage {
     this.announcer.announce(info.said);
     if (cursor) {
       this.scrubber.show(cursor);
+      this.pane?.follow(cursor);
     }
     this.scrubber.offerBurst(info.burst);
     this.autoPlayBurst();
@@ -297,11 +328,11 @@ export class Stage {
 
   /**
    * Request slow motion once for a new `auto` burst, if the view is live and mostly visible, motion is not reduced, and
-   * no popover is open.
+   * no popover is open. A lesson's pane stays live.
    */
   private autoPlayBurst(): void {
     const { burst } = this.info;
-    if (!burst?.auto || this.seenBursts.has(burst.key)) {
+    if (!burst?.auto || this.pane || this.seenBursts.has(burst.key)) {
       return;
     }
     this.seenBursts.add(burst.key);
@@ -313,8 +344,8 @@ export class Stage {
   // --- user input ---
 
   private keyActions: KeyActions = {
-    togglePause: () => this.scrubber.togglePause(),
-    step: (by, burst) => this.kernel.send({ op: 'step', by, burst }),
+    togglePause: () => (this.pane?.steps.isActive ? this.pane.steps.togglePlay() : this.scrubber.togglePause()),
+    step: (by, burst) => (this.pane?.steps.isActive ? this.pane.steps.move(by) : this.kernel.send({ op: 'step', by, burst })),
     changeSpeed: by => this.scrubber.changeSpeed(by),
     playSlowMotion: () => this.scrubber.playSlowMotion(),
     goLive: () => this.scrubber.goLive(),
@@ -391,7 +422,7 @@ export class Stage {
         this.output.start(actions[i].line, item.el);
         this.tooltip.hide();
       } else {
-        this.notice.start([actions[i].line]);
+        this.notice.start([actions[i].line], !!this.pane);
       }
       this.kernel.send({ op: 'act', key, i });
     }

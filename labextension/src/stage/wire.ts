@@ -103,6 +103,7 @@ export interface Cursor {
   speed: number;
   selection: string;
   shows?: string; // description of the slow motion in progress, for all views
+  levels?: boolean; // the view has a simple level
   over?: boolean; // the lab has ended, so no more events will come
   foreign?: boolean; // the tape is of an attached NATS, not of a lab
   recorded?: boolean; // a saved tape, or a part of one, that was never live here
@@ -139,6 +140,13 @@ export interface Track {
   bands?: Band[];
 }
 
+/** A point at which a replay rests: right after event `n`, at `t` tape seconds. */
+export interface Step {
+  n: number;
+  words: string;
+  t: number;
+}
+
 export interface TableData {
   columns: string[];
   rows: string[][];
@@ -168,17 +176,23 @@ export type FromKernel =
   | ({ op: 'table' } & TableData)
   | { op: 'said'; line: string; error: string; output?: string }
   | { op: 'probe' }
+  | { op: 'steps'; steps: Step[] }
+  /** From the workbench: whether the lesson asks for the detailed level. */
+  | { op: 'level'; detail: boolean }
   /** Scroll this view into sight: the user was referred to it from elsewhere on the page. */
   | { op: 'look' };
 
 export type ToKernel =
   /** Requests a complete scene. `stage` tells the stages of one view apart; `narrow` asks for the narrow picture. */
-  | { op: 'hello'; stage: string; narrow?: true }
+  | { op: 'hello'; stage: string; narrow?: true; simple?: true }
   | { op: 'bye'; stage: string }
   | { op: 'alive' }
   | { op: 'seek'; n: number }
   | { op: 'step'; by: 1 | -1; burst: boolean }
   | { op: 'mode'; mode: Mode }
+  /** Requests the steps that led to event `n`, by default the newest. */
+  | { op: 'replay'; n?: number }
+  | { op: 'end-replay' }
   | { op: 'speed'; speed: number }
   | { op: 'slow'; auto: boolean }
   | { op: 'table'; stage: string; open: boolean }

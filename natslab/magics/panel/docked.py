@@ -5,15 +5,16 @@ for the next one of that name. The current target of commands does not affect it
 
     kernel -> browser   stage {esm, css}        this natslab's renderer, sent once
                         sorry {what, hint}      why there is no picture
-                        fresh                   another lab: the renderer starts again
+                        fresh {tape}            another lab or view: the renderer starts again
                         and the frames of playback/stage_protocol.py
-    browser -> kernel   the renderer's messages
+    browser -> kernel   show {view, of}         a lesson's pane needs another view
+                        and the renderer's messages
 """
 
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from typing import Any
 
 from natslab.attached import Attached
@@ -25,6 +26,13 @@ from natslab.magics.panel.comms import comm_data, discard_comm
 from natslab.playback.html_page import stylesheet
 from natslab.playback.stage_protocol import FrameSender
 from natslab.session import DEFAULT_SESSION
+
+
+def requested_view(message: Mapping[str, Any]) -> tuple[str, tuple[str, ...]]:
+    """Return the view and the filters that a page's message names, within limits."""
+    words = message.get("of")
+    filters = tuple(str(word)[:200] for word in words[:8]) if isinstance(words, list) else ()
+    return str(message.get("view", ""))[:100], filters
 
 
 class DockedView:
@@ -40,7 +48,7 @@ class DockedView:
         on_end: Callable[[DockedView], None],
     ) -> None:
         """Store the arguments and handle the comm's messages and closing; `update_target` starts the view."""
-        self.key = (client, view, *filters)
+        self._client = client
         self._comm = comm
         self._view = view
         self._filters = filters
@@ -52,6 +60,11 @@ class DockedView:
         self._last_error = ""
         comm.on_msg(lambda m: self._on_message(comm_data(m)))
         comm.on_close(lambda m: loop().post(self.end))
+
+    @property
+    def key(self) -> tuple[str, ...]:
+        """What identifies it, also after its page was reloaded."""
+        return (self._client, self._view, *self._filters)
 
     def _on_message(self, message: dict[str, Any]) -> None:
         """Pass a renderer's message to the frame sender, if there is one."""
@@ -67,7 +80,7 @@ class DockedView:
         """
         try:
             lab = self._target()
-            if lab is self._lab:
+            if lab is self._lab and self._sender is not None:
                 return
             view = lab.view(self._view, *self._filters)
         except NatslabError as e:
@@ -81,8 +94,8 @@ class DockedView:
             self._renderer_sent = True
             esm = (STATIC / "stage.js").read_text(encoding="utf-8")
             self._send({"op": "stage", "esm": esm, "css": stylesheet()})
-        self._send({"op": "fresh"})
-        self._sender = view.frames(self._send)
+        self._sender = view.frames(self._send)  # first, because the page replies on another thread
+        self._send({"op": "fresh", "tape": lab.tape.started})
 
     def _target(self) -> Lab | Attached:
         """Return the lab or the attached NATS that this view is for. Raises LabError if it is gone."""
@@ -119,3 +132,27 @@ class DockedView:
         """Send a message to the page, ignoring errors."""
         with contextlib.suppress(Exception):  # the page may be gone
             self._comm.send(frame)
+
+
+class LessonPane(DockedView):
+    """The view beside a lesson. It shows the current target of commands, or else the last one."""
+
+    @property
+    def key(self) -> tuple[str, ...]:
+        """What identifies it, whichever view it shows."""
+        return (self._client,)
+
+    def _on_message(self, message: dict[str, Any]) -> None:
+        if message.get("op") == "show":
+            loop().post(self._show, *requested_view(message))
+        else:
+            super()._on_message(message)
+
+    def _show(self, view: str, filters: tuple[str, ...]) -> None:
+        """Switch to another view, and reply with "fresh" or "sorry"."""
+        self._stop_frames()
+        self._view, self._filters, self._last_error = view, filters, ""
+        self.update_target()
+
+    def _target(self) -> Lab | Attached:
+        return DEFAULT_SESSION.selected or DEFAULT_SESSION.lab or self._lab or super()._target()

@@ -38,7 +38,7 @@ from natslab.magics.editor import lines
 from natslab.magics.panel import snapshot
 from natslab.magics.panel.attached import AttachedPanel
 from natslab.magics.panel.comms import comm_data, discard_comm, use_subshell
-from natslab.magics.panel.docked import DockedView
+from natslab.magics.panel.docked import DockedView, LessonPane, requested_view
 from natslab.magics.panel.inspect import inspect_entity
 from natslab.playback.presence import PRESENCE
 from natslab.session import DEFAULT_SESSION
@@ -113,11 +113,11 @@ class PanelSession:
         """
         use_subshell(comm)
         data = comm_data(message)
-        raw_filters = data.get("of")
-        filters = tuple(str(w)[:200] for w in raw_filters[:8]) if isinstance(raw_filters, list) else ()
-        view, client = str(data.get("view", ""))[:100], str(data.get("client", ""))[:300]
+        view, filters = requested_view(data)
+        client = str(data.get("client", ""))[:300]
         attached = str(data.get("attached", ""))[:100]
-        docked = DockedView(comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked)
+        kind = LessonPane if data.get("pane") else DockedView
+        docked = kind(comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked)
         loop().post(self._add_docked, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
@@ -338,7 +338,9 @@ class PanelSession:
         raw_filters = data.get("of")
         filters = [str(value) for value in raw_filters] if isinstance(raw_filters, list) else []
         client = str(data.get("client", "")) or panel.client
-        docked = self._docked.get((client, str(data.get("view", "")), *filters))
+        docked = self._docked.get((client, str(data.get("view", "")), *filters)) or self._docked.get(
+            (client,)
+        )
         if docked is not None:
             docked.end()
 

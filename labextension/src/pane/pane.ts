@@ -1,0 +1,194 @@
+// The pane beside a lesson: one live view, which follows the cells that the learner selects and runs.
+
+import type { Cell } from '@jupyterlab/cells';
+import { PathExt } from '@jupyterlab/coreutils';
+import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { UUID } from '@lumino/coreutils';
+import { Signal } from '@lumino/signaling';
+import { Panel, Widget } from '@lumino/widgets';
+import { runInBackground } from '../background';
+import { DockedView, type DockServices, type Invitation } from '../dock/docked';
+import { isSameView } from '../dock/placement';
+import { natsIcon } from '../panel/icons';
+import { cellsOf } from '../resume/run';
+import { h } from '../stage/dom';
+import { asksForDetail, cueAt, findStart, isExperiment, selectionLeads, type Cue } from './cues';
+import { lastPictureOf, type PictureInfo } from './strip';
+
+/** Shows the view that belongs to the current place in one lesson, unless the learner has picked another. */
+export class LessonPane extends Panel {
+  lesson: NotebookPanel | null = null;
+  /** Emitted when it is shown or hidden, or gets another lesson or lab. */
+  readonly changed = new Signal<this, void>(this);
+  private view: DockedView | null = null;
+  private cue: Cue | null = null;
+  private queue: Cell[] = []; // the cells that are running or waiting, in order
+  private lastRun: Cell | null = null;
+  private followOption = h('option', { value: '' });
+  private picker: HTMLSelectElement;
+
+  constructor(private services: DockServices) {
+    super();
+    this.id = 'natslab-pane';
+    this.addClass('natslab-pane');
+    this.title.icon = natsIcon;
+    this.title.closable = true;
+    this.node.tabIndex = -1;
+    this.picker = h('select', { 'aria-label': services.trans.__('View') }, this.followOption);
+    this.picker.addEventListener('change', () => this.showCue(this.cue));
+    this.addWidget(new Widget({ node: h('div', { class: 'natslab-pane-picker' }, this.picker) }));
+    services.links.kernelsChanged.connect(this.onKernelChanged, this);
+    NotebookActions.executionScheduled.connect((_, { notebook, cell }) => notebook === this.lesson?.content && this.onScheduled(cell), this);
+    NotebookActions.executed.connect((_, { notebook, cell }) => notebook === this.lesson?.content && this.onExecuted(cell), this);
+  }
+
+  /** The start time that identifies the lab in the pane; 0 without one. */
+  get tape(): number {
+    return this.view?.tape ?? 0;
+  }
+
+  /** Return whether this view is on screen in the pane. */
+  shows(view: string, filters: string[]): boolean {
+    return this.isVisible && !!this.view && isSameView(this.view.docking, { view, of: filters, attached: '' });
+  }
+
+  /** Show this lesson from now on. Closing the lesson closes the pane. */
+  follow(lesson: NotebookPanel): void {
+    const cue = cueAt(cellsOf(lesson), lesson.content.activeCellIndex);
+    if (lesson === this.lesson || !cue) {
+      return;
+    }
+    this.lesson?.content.activeCellChanged.disconnect(this.onSelected, this);
+    this.lesson?.disposed.disconnect(this.dispose, this);
+    this.view?.dispose();
+    [this.lesson, this.queue, this.lastRun, this.picker.value] = [lesson, [], null, ''];
+    lesson.content.activeCellChanged.connect(this.onSelected, this);
+    lesson.disposed.connect(this.dispose, this);
+    const { path } = lesson.context;
+    this.title.label = this.services.trans.__('Live \u00b7 %1', PathExt.basename(path, '.ipynb'));
+    const docking = { id: UUID.uuid4(), path, view: cue.view, of: cue.of, attached: '', side: 'right', title: '' } as const;
+    this.view = new DockedView({ ...docking }, this.services, () => this.invite(lesson));
+    this.view.tapeChanged.connect(() => this.changed.emit());
+    this.addWidget(this.view);
+    this.showCue(cue);
+    this.changed.emit();
+  }
+
+  /** Show a picture's view, and replay the events that led to it. */
+  replay({ view, of, n }: PictureInfo): void {
+    this.picker.value = '';
+    this.showCue({ view, of, detail: view === this.cue?.view && this.cue.detail });
+    this.view?.replay(n);
+  }
+
+  protected onAfterShow(): void {
+    this.changed.emit();
+  }
+
+  protected onAfterHide(): void {
+    this.changed.emit();
+  }
+
+  protected onActivateRequest(): void {
+    (this.node.querySelector<HTMLElement>('.nl') ?? this.node).focus();
+  }
+
+  protected onCloseRequest(): void {
+    this.dispose();
+  }
+
+  private showCue(cue: Cue | null): void {
+    this.cue = cue ?? this.cue;
+    if (this.cue) {
+      this.view?.switchTo(this.picker.value ? { view: this.picker.value, of: [], detail: false } : this.cue);
+      this.updatePicker();
+    }
+  }
+
+  private onSelected(): void {
+    // Shift+Enter may select the next cell before it announces the one that it runs.
+    setTimeout(() => {
+      const { lesson } = this;
+      if (lesson?.content.activeCell && !this.isDisposed && !this.queue.length) {
+        const { activeCellIndex, widgets } = lesson.content;
+        const cells = cellsOf(lesson);
+        if (selectionLeads(cells, activeCellIndex, widgets.findIndex(cell => cell === this.lastRun))) {
+          this.showCue(cueAt(cells, activeCellIndex));
+        }
+      }
+    });
+  }
+
+  private onScheduled(cell: Cell): void {
+    if (cell.model.type === 'code' && !this.queue.includes(cell) && this.queue.push(cell) === 1) {
+      this.onStarted(cell);
+    }
+  }
+
+  /** Return to the present, in the view of an experiment that is starting. */
+  private onStarted(cell: Cell): void {
+    const cells = this.lesson ? cellsOf(this.lesson) : [];
+    const index = this.lesson?.content.widgets.indexOf(cell) ?? -1;
+    if (index >= 0 && isExperiment(cells[index])) {
+      this.lastRun = cell;
+      this.view?.endReplay();
+      this.showCue(cueAt(cells, index));
+    }
+  }
+
+  private onExecuted(cell: Cell): void {
+    if (!this.queue.includes(cell)) {
+      return;
+    }
+    this.queue = this.queue.slice(this.queue.indexOf(cell) + 1).filter(({ isDisposed }) => !isDisposed);
+    const picture = cell.isDisposed ? null : lastPictureOf(cell);
+    if (this.queue.length) {
+      this.onStarted(this.queue[0]);
+    } else if (picture) {
+      // The kernel has resolved its expressions and account names.
+      this.showCue({ view: picture.view, of: picture.of, detail: asksForDetail(cell.model.toJSON()) });
+    }
+  }
+
+  private onKernelChanged(): void {
+    const phase = this.lesson && this.services.links.linkFor(this.lesson)?.phase;
+    if (!phase || phase === 'lost' || phase === 'dead') {
+      this.queue = [];
+    }
+    this.updatePicker();
+  }
+
+  /** List the kernel's views once they are known, and name the one that the lesson shows. */
+  private updatePicker(): void {
+    const { picker, followOption, cue, lesson } = this;
+    const views = (lesson && this.services.links.linkFor(lesson)?.state?.views_there) || [];
+    if (picker.length === 1) {
+      picker.append(...views.map(({ name, title }) => h('option', { value: name }, title)));
+    }
+    picker.hidden = !views.length;
+    const name = [views.find(view => view.name === cue?.view)?.title, cue?.of.join(', ')].filter(Boolean).join(' \u00b7 ');
+    const label = picker.value ? this.services.trans.__('Follow the lesson') : name;
+    if (followOption.textContent !== label) {
+      followOption.textContent = label;
+    }
+  }
+
+  /** Return what the pane says until the lesson has a lab. */
+  private invite(lesson: NotebookPanel): Invitation {
+    const { trans } = this.services;
+    const { content } = lesson;
+    const start = () => (lesson.isDisposed ? null : findStart(cellsOf(lesson), content.activeCellIndex));
+    const command = start()?.command;
+    return {
+      problem: trans.__('Watch your NATS server here.'),
+      advice: command ? trans.__('To start it, run the cell with %1: select it and press Shift+Enter.', command) : trans.__('To start it, run the first cells with Shift+Enter.'),
+      label: trans.__('Go to the cell'),
+      run: () => {
+        content.deselectAll();
+        content.activeCellIndex = start()?.index ?? content.widgets.findIndex(({ model }) => model.type === 'code');
+        lesson.activate();
+        runInBackground(content.scrollToItem(content.activeCellIndex, 'center'));
+      }
+    };
+  }
+}

@@ -1,0 +1,150 @@
+// Opens one pane beside the current lesson, and connects the lesson's pictures to it.
+
+import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
+import { ICommandPalette, WidgetTracker } from '@jupyterlab/apputils';
+import { INotebookTracker, INotebookWidgetFactory, type NotebookPanel, type NotebookWidgetFactory } from '@jupyterlab/notebook';
+import { MessageLoop } from '@lumino/messaging';
+import { Signal } from '@lumino/signaling';
+import { DockLayout } from '@lumino/widgets';
+import { runInBackground } from '../background';
+import { CATEGORY, COMMANDS } from '../ids';
+import { isLesson } from '../panel/progress';
+import { cellsOf } from '../resume/run';
+import { IWorkbench } from '../tokens';
+import { cueAt } from './cues';
+import { LessonPane } from './pane';
+import { PictureStrip } from './strip';
+
+const SVG_MIME = 'image/svg+xml';
+const CLOSED_KEY = 'natslab:pane-closed'; // in the storage of this browser tab
+const MIN_WINDOW_WIDTH = 1100; // pixels; in a narrower window, pictures stay in the notebook
+const SIDEBAR_WINDOW_WIDTH = 1700; // from which there is room for the sidebar too
+const PANE_SHARE = 0.43; // of the width that the lesson had
+
+function hasPictures(panel: NotebookPanel | null): panel is NotebookPanel {
+  return !!panel && !panel.isDisposed && isLesson(panel.context.path) && cueAt(cellsOf(panel), 0) !== null;
+}
+
+/** Move the handle between a lesson and its new pane, which JupyterLab has put in the middle. */
+function setWidths(lesson: NotebookPanel, { node, parent }: LessonPane): void {
+  MessageLoop.flush();
+  if (parent?.layout instanceof DockLayout) {
+    const handle = [...parent.layout.handles()].find(({ offsetLeft, offsetWidth }) => Math.abs(offsetLeft + offsetWidth - node.offsetLeft) < 2);
+    const right = node.offsetLeft + node.offsetWidth;
+    if (handle) {
+      parent.layout.moveHandle(handle, right - PANE_SHARE * (right - lesson.node.offsetLeft), 0);
+    }
+  }
+}
+
+export const panePlugin: JupyterFrontEndPlugin<void> = {
+  id: 'natslab:pane',
+  description: 'Shows a live view beside a lesson, and replays its experiments.',
+  autoStart: true,
+  requires: [IWorkbench, INotebookTracker, INotebookWidgetFactory],
+  optional: [ILabShell, ILayoutRestorer, ICommandPalette],
+  activate: (
+    app: JupyterFrontEnd,
+    workbench: IWorkbench,
+    notebooks: INotebookTracker,
+    factory: NotebookWidgetFactory.IFactory,
+    shell: ILabShell | null,
+    restorer: ILayoutRestorer | null,
+    palette: ICommandPalette | null
+  ) => {
+    if (!shell) {
+      return; // Notebook 7 shows one document at a time
+    }
+    const { commands } = app;
+    const { trans, settings } = workbench;
+    const tracker = new WidgetTracker<LessonPane>({ namespace: 'natslab-pane' });
+    const changed = new Signal<unknown, void>(tracker);
+    let pane: LessonPane | null = null;
+
+    /** Add the pane beside `lesson` or, without one, where the saved layout has it. */
+    const createPane = (lesson: NotebookPanel | null): LessonPane => {
+      const created: LessonPane = new LessonPane({
+        ...workbench,
+        execute: (id, args) => runInBackground(commands.execute(id, args)),
+        reveal: () => shell.activateById(created.id)
+      });
+      created.changed.connect(() => changed.emit());
+      created.disposed.connect(() => {
+        pane = null;
+        changed.emit();
+        // "Close All Tabs" closes the lesson too, and is no decision against the pane.
+        setTimeout(() => {
+          if (created.lesson && !created.lesson.isDisposed) {
+            sessionStorage.setItem(CLOSED_KEY, 'true');
+          }
+          runInBackground(followCurrent());
+        });
+      });
+      // After a click in the pane, Shift+Enter returns to the lesson.
+      const onKey = (event: KeyboardEvent): void => {
+        if (event.key === 'Enter' && event.shiftKey && created.lesson) {
+          event.preventDefault();
+          event.stopPropagation();
+          shell.activateById(created.lesson.id);
+        }
+      };
+      created.node.addEventListener('keydown', onKey, { capture: true });
+      shell.add(created, 'main', { mode: 'split-right', ref: lesson?.id, activate: false });
+      if (lesson) {
+        if (innerWidth < SIDEBAR_WINDOW_WIDTH) {
+          shell.collapseLeft();
+        }
+        setWidths(lesson, created);
+      }
+      runInBackground(tracker.add(created));
+      return created;
+    };
+
+    /** Let the pane follow the current notebook if that is a lesson with pictures; open it if it is welcome. */
+    const followCurrent = async (): Promise<void> => {
+      await app.restored;
+      const lesson = notebooks.currentWidget;
+      await lesson?.context.ready;
+      if (lesson !== notebooks.currentWidget) {
+        return;
+      }
+      if (hasPictures(lesson)) {
+        const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
+        pane ??= fits && settings.lessonPane && !sessionStorage.getItem(CLOSED_KEY) ? createPane(lesson) : null;
+        pane?.follow(lesson);
+      } else if (pane && !pane.lesson) {
+        pane.dispose();
+      }
+      commands.notifyCommandChanged(COMMANDS.pane);
+    };
+
+    commands.addCommand(COMMANDS.pane, {
+      label: trans.__('Live pane beside the lesson'),
+      describedBy: { args: { type: 'object', properties: { restore: { type: 'boolean' } } } },
+      isEnabled: () => hasPictures(notebooks.currentWidget),
+      execute: ({ restore }) => {
+        sessionStorage.removeItem(CLOSED_KEY);
+        pane ??= createPane(restore ? null : notebooks.currentWidget);
+        if (!restore) {
+          shell.activateById(pane.id);
+          runInBackground(followCurrent());
+        }
+      }
+    });
+    palette?.addItem({ command: COMMANDS.pane, category: CATEGORY });
+    if (restorer) {
+      runInBackground(restorer.restore(tracker, { command: COMMANDS.pane, args: () => ({ restore: true }), name: () => 'pane' }));
+    }
+    notebooks.currentChanged.connect(() => runInBackground(followCurrent()));
+    runInBackground(followCurrent());
+
+    factory.widgetCreated.connect((_, { content: { rendermime }, context }) => {
+      const svg = rendermime.getFactory(SVG_MIME);
+      if (svg && isLesson(context.path)) {
+        const host = { changed, pane: () => (pane?.isVisible && pane.lesson?.context === context ? pane : null) };
+        const createRenderer: typeof svg.createRenderer = options => new PictureStrip(svg.createRenderer(options), host, trans);
+        rendermime.addFactory({ ...svg, createRenderer }, rendermime.getRank(SVG_MIME));
+      }
+    });
+  }
+};

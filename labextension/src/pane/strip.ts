@@ -1,0 +1,84 @@
+// Renders a static picture in a lesson. Beside the pane it shrinks to its headline; the saved output is unchanged.
+
+import { CodeCell, type Cell } from '@jupyterlab/cells';
+import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
+import type { TranslationBundle } from '@jupyterlab/translation';
+import type { ISignal } from '@lumino/signaling';
+import { Panel, Widget } from '@lumino/widgets';
+import { h } from '../stage/dom';
+
+/** What the kernel stores under `natslab` in the metadata of a picture's output; see natslab/playback/view.py. */
+export interface PictureInfo {
+  view: string;
+  of: string[];
+  title: string;
+  headline: string;
+  tape: number; // the start time of its lab
+  n: number; // the event that it shows
+}
+
+/** What a picture needs from its notebook's pane. */
+export interface StripHost {
+  changed: ISignal<unknown, void>;
+  /** Return the pane if it is visible and follows this notebook. */
+  pane(): { tape: number; replay(picture: PictureInfo): void } | null;
+}
+
+function pictureInfo({ metadata }: IRenderMime.IMimeModel): PictureInfo | null {
+  const info = metadata.natslab as Partial<PictureInfo> | undefined;
+  return typeof info?.headline === 'string' && Array.isArray(info.of) ? (info as PictureInfo) : null;
+}
+
+/** Return the last picture among a cell's outputs, or null. */
+export function lastPictureOf(cell: Cell): PictureInfo | null {
+  const outputs = cell instanceof CodeCell ? Array.from({ length: cell.model.outputs.length }, (_, i) => cell.model.outputs.get(i)) : [];
+  return outputs.map(pictureInfo).filter(Boolean).pop() ?? null;
+}
+
+/** Wraps JupyterLab's SVG renderer, and adds the strip with Show here and Replay to natslab's pictures. */
+export class PictureStrip extends Panel implements IRenderMime.IRenderer {
+  private info: PictureInfo | null = null;
+  private expanded = false;
+  private text = h('p');
+  private toggle = h('button', { type: 'button' });
+  private replay = h('button', { type: 'button', class: 'natslab-strip-replay' });
+  private strip = new Widget({ node: h('div', { class: 'natslab-strip' }, this.text, this.toggle, this.replay) });
+
+  constructor(
+    private image: IRenderMime.IRenderer,
+    private host: StripHost,
+    private trans: TranslationBundle
+  ) {
+    super();
+    this.addWidget(this.strip);
+    this.addWidget(image);
+    this.replay.textContent = trans.__('\u21bb Replay');
+    this.replay.addEventListener('click', () => this.info && host.pane()?.replay(this.info));
+    this.toggle.addEventListener('click', () => {
+      this.expanded = !this.expanded;
+      this.draw();
+    });
+    // JupyterLab would take Enter on a button as the command to edit the cell.
+    this.strip.node.addEventListener('keydown', event => event.key === 'Enter' && !event.shiftKey && event.stopPropagation());
+    host.changed.connect(this.draw, this);
+  }
+
+  async renderModel(model: IRenderMime.IMimeModel): Promise<void> {
+    const info = (this.info = pictureInfo(model));
+    this.text.replaceChildren(...(info ? [h('strong', {}, info.title), ' ', info.headline] : []));
+    this.draw();
+    await this.image.renderModel(model);
+    if (info) {
+      this.image.node.querySelector('img')?.setAttribute('alt', info.headline);
+    }
+  }
+
+  private draw(): void {
+    const pane = this.info && this.host.pane();
+    this.strip.setHidden(!pane);
+    this.image.setHidden(!!pane && !this.expanded);
+    this.toggle.textContent = this.expanded ? this.trans.__('Hide') : this.trans.__('Show here');
+    this.toggle.setAttribute('aria-expanded', String(this.expanded));
+    this.replay.hidden = pane?.tape !== this.info?.tape;
+  }
+}

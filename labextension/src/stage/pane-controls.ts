@@ -1,0 +1,42 @@
+// What a stage adds in a lesson's pane: the choice of level, whether it is live, and the steps of a replay.
+
+import { h, setText } from './dom';
+import type { StepBar } from './step-bar';
+import type { Cursor } from './wire';
+
+const DETAIL_KEY = 'natslab:more-detail'; // in the browser's storage
+
+/** The pane's part of the header. The learner's choice of More detail is remembered for all lessons. */
+export class PaneControls {
+  readonly state = h('span', { class: 'nl-state' });
+  readonly toggle = h('button', { type: 'button', class: 'nl-button nl-detail', hidden: true }, 'More detail');
+  detail = false;
+  onLevelChange: () => void = () => undefined;
+
+  constructor(
+    readonly steps: StepBar,
+    signal: AbortSignal
+  ) {
+    const choose = (): void => {
+      localStorage.setItem(DETAIL_KEY, String(!this.detail));
+      this.requireDetail(false);
+    };
+    this.toggle.addEventListener('click', choose, { signal });
+  }
+
+  /** Show the detailed level if the lesson asks for it, and otherwise the one that the learner chose. */
+  requireDetail(required: boolean): void {
+    this.detail = required || localStorage.getItem(DETAIL_KEY) === 'true';
+    this.toggle.setAttribute('aria-pressed', String(this.detail));
+    this.onLevelChange();
+  }
+
+  /** Say whether the view shows the present, and offer More detail if it has a simple level. */
+  follow(cursor: Cursor): void {
+    this.steps.follow(cursor);
+    this.toggle.hidden = !cursor.levels;
+    const state = this.steps.isActive ? 'replay' : cursor.mode === 'live' && cursor.over ? 'stopped' : cursor.mode;
+    this.state.dataset.state = state;
+    setText(this.state, cursor.foreign ? `${state}, external` : state);
+  }
+}

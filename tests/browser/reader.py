@@ -1,0 +1,52 @@
+"""Go through the learner's edition of a lesson in JupyterLab with Shift+Enter, as a reader does."""
+
+import contextlib
+import json
+
+from playwright.sync_api import expect
+
+from natslab.learning.editions import learner_edition
+from tests.browser.jupyter import LESSONS, close_notebook, open_notebook
+
+LAPTOP, MONITOR = (1366, 768), (1920, 1080)
+PANE = "#natslab-pane"
+CELL_TIMEOUT = 600_000  # ms; some cells explore a program
+
+ACTIVE = """() => {
+  const { activeCell: { model }, activeCellIndex: index } = lesson.content;
+  return { index, id: model.id, type: model.type, source: model.sharedModel.getSource() };
+}"""
+# One key press may run several cells in turn, so the notebook has to be idle twice in a row.
+MOVED_ON = """index => {
+  const { activeCellIndex, widgets } = lesson.content, before = window.wasIdle;
+  const idle = activeCellIndex > index && widgets.every(cell => cell.model.executionState !== 'running');
+  window.wasIdle = idle && !before;
+  return idle && before;
+}"""
+
+
+@contextlib.contextmanager
+def reading(browser, jupyter, name, size=LAPTOP):
+    """Open a learner's copy of the lesson in a window of this size; the page's `lesson` is its panel."""
+    folder = jupyter.docs / "reader"
+    folder.mkdir(exist_ok=True)
+    (folder / name).write_text(json.dumps(learner_edition(json.loads((LESSONS / name).read_text()))))
+    notebook = open_notebook(browser, jupyter, f"reader/{name}", size[0], height=size[1])
+    try:
+        notebook.page.evaluate("() => { window.lesson = jupyterapp.shell.currentWidget }")
+        expect(notebook.page.locator(PANE)).to_be_visible()
+        yield notebook
+    finally:
+        notebook.page.evaluate("() => lesson.sessionContext.shutdown()")
+        close_notebook(notebook)
+
+
+def read(page):
+    """Press Shift+Enter up to the last cell, and yield each code cell on which it was pressed, once it ran."""
+    last = page.evaluate("lesson.content.widgets.length") - 1
+    while (cell := page.evaluate(ACTIVE))["index"] < last:
+        page.evaluate("() => lesson.content.activeCell.node.focus({ preventScroll: true })")
+        page.keyboard.press("Shift+Enter")
+        page.wait_for_function(MOVED_ON, arg=cell["index"], polling=50, timeout=CELL_TIMEOUT)
+        if cell["type"] == "code":
+            yield cell
