@@ -1,6 +1,6 @@
 """The protocol between a player and its renderers in the browser: frames out, user requests in.
 
-At most ten frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
+At most 25 frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
 KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames. Events that leave a
 view's state unchanged cause no frame. While a cell computes, live views are drawn less often. Nothing is
 sent while no browser is present.
@@ -27,15 +27,16 @@ from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline
 
-PERIOD = 0.1  # seconds between two frames
-SCRUB_PERIOD = 0.05  # seconds between two frames while the user scrubs
+PERIOD = 0.04  # seconds between two frames
+SMOOTH_PERIOD = 0.15  # seconds that a single changing view waits for its next frame at most
 CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
 MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
 RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again
 TRACK_PERIOD = 0.5  # seconds between two updates of the timeline
 MAX_TRACK_RATE = 10  # timelines a second for all live views together; each one is sent in full
-LOOP_SHARE = 0.2  # of the loop's time, for all open views together
-BUSY_LOOP_SHARE = 0.02  # the same while a cell computes, because the loop and the cell share the GIL
+LOOP_SHARE = 0.5  # of the loop's time, for all open views together
+BUSY_LOOP_SHARE = 0.02  # the aim while a cell computes, because the loop and the cell share the GIL
+MAX_BUSY_LOOP_SHARE = 0.2  # and the limit
 BUSY_CHECK_PERIOD = 0.25  # seconds between two checks for the end of that cell, or for a request
 BUSY_CLOCK_RATE = 10  # frames a second in which only time passes, for all views while a cell computes
 CATCH_UP_ROUNDS = 3  # events arrive while a view catches up, and may never stop
@@ -58,9 +59,19 @@ def _format_output(result: object) -> str:
     )
 
 
-def _clock_period() -> float:
-    """Return the seconds between two frames of a live view in which only time passes."""
-    return max(CLOCK_PERIOD, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else CLOCK_PERIOD
+def _clock_period(moving: bool) -> float:
+    """Return the seconds between two frames of a live view in which only time passes.
+
+    `moving` is whether its last frame changed a mark, such as a timer.
+    """
+    period = min(CLOCK_PERIOD, SMOOTH_PERIOD * _open_senders) if moving else CLOCK_PERIOD
+    return max(period, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else period
+
+
+def _busy_period(cost: float) -> float:
+    """Return the seconds between two frames that take `cost` seconds each, while a cell computes."""
+    wanted = min(MAX_PERIOD, _open_senders * min(SMOOTH_PERIOD, cost / BUSY_LOOP_SHARE))
+    return max(wanted, _open_senders * cost / MAX_BUSY_LOOP_SHARE)
 
 
 class FrameSender:
@@ -109,6 +120,7 @@ class FrameSender:
         self._took = {True: 0.0, False: 0.0}  # seconds that the last update took, with and without a frame
         self._drawn_state: bytes | None = None  # of the last live frame; None if a frame is needed anyway
         self._drawn_at = 0.0
+        self._moving = False  # the last frame changed a mark
         self._compares_states = True
         self._requested = False  # a frame was requested since the last one began
         self._awake = asyncio.Event()
@@ -313,7 +325,8 @@ class FrameSender:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
             elif not self._awake.is_set():
-                timeout = self._drawn_at + _clock_period() - time.monotonic() if self._is_ticking else None
+                due = self._drawn_at + _clock_period(self._moving)
+                timeout = due - time.monotonic() if self._is_ticking else None
                 try:
                     # Not wait_for, which in Python 3.11 can swallow a cancellation.
                     async with asyncio.timeout(timeout):
@@ -341,9 +354,8 @@ class FrameSender:
             if self._period > PERIOD and started - self._period_changed_at > RECOVERY_TIME:
                 self._period = max(PERIOD, self._period / 2)
                 self._period_changed_at = started
-            period = self._period if self._cursor.mode == "live" or self._period > PERIOD else SCRUB_PERIOD
-            await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
-            await self._wait_while_busy(started + min(MAX_PERIOD, cost * _open_senders / BUSY_LOOP_SHARE))
+            await asyncio.sleep(max(self._period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            await self._wait_while_busy(started + _busy_period(cost))
 
     async def _catch_up(self) -> float:
         """Fold a live view's backlog in batches; return the seconds that other work took between them.
@@ -390,7 +402,7 @@ class FrameSender:
             return True
         self._drawn_state = self._player.encode_state(self._cursor.n)
         self._compares_states = len(self._drawn_state) <= MAX_COMPARED_STATE
-        return self._drawn_state != before or time.monotonic() - self._drawn_at >= _clock_period()
+        return self._drawn_state != before or time.monotonic() - self._drawn_at >= _clock_period(self._moving)
 
     def _send_frame(self) -> None:
         """Draw the scene at the cursor and send its changes, then the timeline and table if needed.
@@ -411,6 +423,7 @@ class FrameSender:
         if live and self._replay is not None and self._replay.done():
             self._replay = None  # a later pause is the user's own
         frame = self._encoder.frame(scene)
+        self._moving = bool(frame.get("set"))
         self._actions = {m.key: m.actions for m in walk(scene.marks) if m.actions} | {"": scene.controls}
         self._burst, self._leads = scene.burst, scene.leads
         if self._encoder.truncated:

@@ -35,7 +35,10 @@ def find_steps(player: Player, last: int) -> list[Step]:
     starts = sorted({tape.first, *(n for n in tuple(tape.pictures) if tape.first < n < last)}, reverse=True)
     for first in starts:
         if runs := list(_find_runs(player, first, last)):
-            steps = [_to_step(player, words, positions) for words, positions in _condense(runs)]
+            *earlier, final = _condense(runs)
+            if not hasattr(player.view, "step"):  # a headline is about the event that brought it
+                earlier = [(words, positions[:1]) for words, positions in earlier]
+            steps = [_to_step(player, words, positions) for words, positions in (*earlier, final)]
             _, opening = runs[0]
             return [Step(max(first, opening[0] - opening.step), "before", player.time_of(opening[0])), *steps]
         last = first

@@ -26,7 +26,7 @@ A replay shows the events of an experiment in a few steps. Consecutive events af
 same words, such as "n2 votes", are one step, and "" is none. Without `step`, the headline decides.
 
 A live view is redrawn when an event changes its state, and otherwise with a later `now`: about twice a
-second, or less often while a cell computes.
+second, and more often while that moves something.
 
 `state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
 can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.

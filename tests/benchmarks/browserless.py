@@ -54,11 +54,11 @@ def wait(condition: Callable[[], object], timeout: float = 20.0) -> None:
 class Window:
     """A view that behaves as if it were open in a browser."""
 
-    def __init__(self, view: View) -> None:
+    def __init__(self, view: View, simple: bool = False) -> None:
         self.view = view
         self.stage = ViewWidget(view.player, None, view._watched)
         self.comm_id: str = self.stage.comm.comm_id
-        self.stage.frames.receive({"op": "hello"})
+        self.stage.frames.receive({"op": "hello", "simple": simple})
         wait(lambda: self.frames)
 
     @property

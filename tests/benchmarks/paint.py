@@ -18,7 +18,7 @@ from natslab.drawing.svg import STATIC
 from tests.benchmarks.measure import Row, at_most
 
 MESSAGES = 100
-AIM = 200  # ms
+AIM = 100  # ms
 NAMES = ["routing", "queue", "requests", "acks"]
 
 SETUP = """

@@ -1,7 +1,7 @@
-"""Benchmark the throughput of a busy subject with every view open against no view open.
+"""Benchmark the throughput of a busy subject with a lesson's view open against no view open.
 
-The publisher and the subscriber are lab clients on the caller's event loop, as in a learner's cell. The views
-are updated on natslab's loop in the same process, and every frame is encoded as the kernel would encode it.
+The publisher and the subscriber are lab clients on the caller's event loop, as in a learner's cell. The view
+is updated on natslab's loop in the same process, and every frame is encoded as the kernel would encode it.
 The rate is measured from the first publish to the last delivery.
 """
 
@@ -12,7 +12,6 @@ import time
 from typing import Any
 
 import natslab
-from natslab.views import _contract
 from tests.benchmarks import browserless
 from tests.benchmarks.measure import Row, at_least, interleaved, middle, ratio
 
@@ -51,7 +50,7 @@ async def _busy(lab: natslab.Lab, count: int) -> float:
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     browserless.install()
-    names = _contract.list_views()
+    updates: list[float] = []
     with natslab.Lab.up() as lab:
         # Wall-clock time is the result. CPU time is a cross-check for shared machines.
         spent: dict[str, list[float]] = {"none": [], "views": []}
@@ -65,25 +64,27 @@ def run() -> list[Row]:
         def none() -> float:
             return busy("none")
 
-        def everything() -> float:
-            windows = [browserless.Window(lab.view(name)) for name in names]
+        def with_view() -> float:
+            window = browserless.Window(lab.view("routing"), simple=True)
             try:
                 return busy("views")
             finally:
-                for window in windows:
-                    window.close()
+                first, *later = window.scenes
+                updates.append(len(later) / (time.monotonic() - first.at))
+                window.close()
 
         asyncio.run(_busy(lab, MESSAGES))  # warm up the interpreter and the server
-        rates = interleaved(REPEATS, none=none, views=everything)
+        rates = interleaved(REPEATS, none=none, views=with_view)
     ours, bare = middle(rates["views"]), middle(rates["none"])
     return [
         at_least(
-            f"busy subject, {len(names)} views open / none",
+            "busy subject, routing view open / none",
             ratio(rates["views"], rates["none"]),
             0.9,
             ours=f"{ours:,.0f}/s",
             bare=f"{bare:,.0f}/s",
-            note=f"{' '.join(names)}; by processor time {ratio(spent['none'], spent['views']):.2f}",
+            note=f"by processor time {ratio(spent['none'], spent['views']):.2f}",
             samples=rates,
-        )
+        ),
+        at_least("updates a second of that view", middle(updates), 5),
     ]

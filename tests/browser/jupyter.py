@@ -46,7 +46,7 @@ READY = """async () => {
   await within(panel.sessionContext.session.kernel.info, 'The kernel');
 }"""
 RUN = """async (i) => {
-  const panel = window.jupyterapp.shell.currentWidget;
+  const current = window.jupyterapp.shell.currentWidget, panel = current.lesson ?? current;
   panel.content.activeCellIndex = i; panel.content.deselectAll();
   await window.jupyterapp.commands.execute('notebook:run-cell');
 }"""

@@ -42,7 +42,7 @@ def reading(browser, jupyter, name, size=LAPTOP):
 
 
 def read(page):
-    """Press Shift+Enter up to the last cell, and yield each code cell on which it was pressed, once it ran."""
+    """Press Shift+Enter up to the last cell, and yield each code cell that a press has run."""
     last = page.evaluate("lesson.content.widgets.length") - 1
     while (cell := page.evaluate(ACTIVE))["index"] < last:
         page.evaluate("() => lesson.content.activeCell.node.focus({ preventScroll: true })")

@@ -28,6 +28,7 @@ from natslab.magics.panel.comm_targets import CommTargets
 from natslab.magics.panel.session import PanelSession
 from natslab.playback.view import MIME
 from natslab.tape.event import Leader, Quorum, Snap
+from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.magics.panels import Comm, a_hub, opened
 
@@ -595,3 +596,28 @@ def test_slow_consumer_raises_an_alarm(hub: PanelSession, lab: Lab) -> None:
             deaf.sendall(b"PUB flood 1000000\r\n%b\r\n" % bytes(1_000_000) * 30)
         state = panel.wait("state", lambda m: m["alarms"])
     assert state["alarms"] == [{"kind": "slow", "of": "n1"}]
+
+
+@pytest.mark.live
+def test_pane_switches_views_and_replays_after_its_lab_has_stopped(hub):
+    pane = Comm()
+    hub.open_view(pane, {"content": {"data": {"view": "topology", "pane": True, "client": "page"}}})
+    with natslab.Lab.up() as lab:
+        assert pane.wait("fresh")["tape"] == lab.tape.started
+        for command in ("reply price 2", "request price a", "request price b"):
+            lab.run(command)
+        lab.settle()
+    pane.say(op="show", view="absent", of=[])
+    pane.wait("sorry", lambda message: "absent" in message["what"])
+    pane.say(op="show", view="requests", of=["price"])
+    pane.wait("fresh", lambda _: len(pane.of("fresh")) == 2)
+    pane.say(op="hello", simple=True)
+    assert sum("outcome" in mark.get("state", {}) for mark in pane.wait("scene")["scene"]["marks"]) == 1
+
+    pane.say(op="replay")
+    steps, cursor = pane.wait("steps")["steps"], lab.tape.cursor
+    assert (cursor.mode, cursor.n) == ("paused", steps[0]["n"])
+    view = lab.view("requests", "price")
+    assert [view.at(steps[i]["n"]).outcomes for i in (0, -1)] == [{}, {"answered": 2}]
+    opened(hub, "page").say(op="undock", view="other", of=[])
+    wait_until(lambda: cursor.mode == "live" and not view.stages)

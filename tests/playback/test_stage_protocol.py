@@ -146,19 +146,19 @@ def test_long_backlog_does_not_block_the_loop(wait_for: Callable[..., float]) ->
     assert sent[0]["cursor"]["n"] == 5000
 
 
-def test_at_most_ten_frames_a_second(clock: Clock) -> None:
+def test_frame_rate_is_limited(clock: Clock) -> None:
     assert clock.intervals(6) == pytest.approx([PERIOD] * 6)
 
 
 def test_lagging_renderer_gets_fewer_frames_for_a_while(clock: Clock) -> None:
-    intervals = clock.intervals(20, behind=2)
+    intervals = clock.intervals(45, behind=2)
     assert intervals == sorted(intervals, reverse=True)
     assert set(intervals) == {4 * PERIOD, 2 * PERIOD, PERIOD}
     assert intervals.count(4 * PERIOD) * 4 * PERIOD == pytest.approx(RECOVERY_TIME, abs=5 * PERIOD)
 
 
 def test_slow_drawing_lowers_the_frame_rate(clock: Clock) -> None:
-    assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.3
+    assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.12
 
 
 def test_one_slow_frame_does_not_delay_later_ones(clock: Clock) -> None:
@@ -167,9 +167,15 @@ def test_one_slow_frame_does_not_delay_later_ones(clock: Clock) -> None:
 
 @pytest.mark.parametrize(
     ("busy", "paused", "draw_time", "interval"),
-    [(False, False, 0.01, 0.1), (True, False, 0.01, 0.5), (True, False, 0.1, 1.0), (True, True, 0.01, 0.05)],
+    [
+        (False, False, 0.01, 0.04),
+        (True, False, 0.002, 0.1),
+        (True, False, 0.01, 0.15),
+        (True, False, 0.1, 0.5),
+        (True, True, 0.01, 0.04),
+    ],
 )
-def test_busy_kernel_gets_fewer_live_frames_but_at_least_one_a_second(
+def test_busy_kernel_gets_fewer_live_frames_but_five_a_second_unless_they_are_costly(
     clock, busy, paused, draw_time, interval
 ):
     clock.kernel_busy = busy
@@ -181,13 +187,13 @@ def test_busy_kernel_gets_fewer_live_frames_but_at_least_one_a_second(
 @pytest.mark.parametrize("cause", ["request", "end of the cell"])
 def test_wait_in_a_busy_kernel_ends_early(clock, cause):
     def next_event():
-        if clock.now > 0.3 and cause == "request":
+        if clock.now > 0.7 and cause == "request":
             clock.frames._handle({"op": "table", "open": True})
-        clock.kernel_busy = clock.now <= 0.3 or cause == "request"
+        clock.kernel_busy = clock.now <= 0.7 or cause == "request"
         return Pub(id="", client="a", subject="x")
 
     clock.kernel_busy, clock.next_event = True, next_event
-    assert clock.intervals(2, draw_times=[0.02] * 3)[1] == pytest.approx(PERIOD + BUSY_CHECK_PERIOD)
+    assert clock.intervals(2, draw_times=[0.2] * 3)[1] == pytest.approx(0.4 + BUSY_CHECK_PERIOD)
 
 
 def test_only_other_threads_make_the_kernel_busy(monkeypatch):
@@ -224,6 +230,14 @@ def test_many_unchanged_views_are_redrawn_less_often_in_a_busy_kernel(clock, mon
     assert clock.intervals(2) == pytest.approx([period] * 2, abs=1.1 * PERIOD)
     clock.frames.close()  # before the count of open senders is restored
     clock.wait_for(lambda: not clock.frames.is_open)
+
+
+def test_view_with_a_running_timer_is_drawn_five_times_a_second(clock, monkeypatch):
+    clock.tape.append(Pub(id="c/1/1", client="a", subject="x", reply="_INBOX.1", timeout=60))
+    clock.player = clock.frames._player = Player(clock.tape, "requests")
+    monkeypatch.setattr(clock.tape, "now", lambda: clock.now)
+    clock.next_event = lambda: unrelated_event(clock)
+    assert max(clock.intervals(4)[1:]) <= 0.2
 
 
 def test_large_state_is_drawn_without_comparing_it(clock: Clock, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -64,6 +64,8 @@ export class LessonPane extends Panel {
     [this.lesson, this.queue, this.lastRun, this.picker.value] = [lesson, [], null, ''];
     lesson.content.activeCellChanged.connect(this.onSelected, this);
     lesson.disposed.connect(this.dispose, this);
+    const { editorConfig } = lesson.content; // only 80 characters fit beside the pane
+    lesson.content.editorConfig = { ...editorConfig, code: { ...editorConfig.code, lineWrap: true } };
     const { path } = lesson.context;
     this.title.label = this.services.trans.__('Live \u00b7 %1', PathExt.basename(path, '.ipynb'));
     const docking = { id: UUID.uuid4(), path, view: cue.view, of: cue.of, attached: '', side: 'right', title: '' } as const;

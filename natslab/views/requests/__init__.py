@@ -20,11 +20,12 @@ For lessons:
 Only the scene shows times. The headline and the table omit them, so that two runs of a lesson are comparable.
 """
 
-from natslab.views.requests.picture import SOURCES, TITLE, draw
+from natslab.views.requests.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.requests.state import Leg, Reply, Request, State, fold, start
-from natslab.views.requests.summary import describe, table
+from natslab.views.requests.summary import describe, step, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Leg",
@@ -35,5 +36,6 @@ __all__ = [
     "draw",
     "fold",
     "start",
+    "step",
     "table",
 ]

@@ -21,6 +21,7 @@ from natslab.views.requests.summary import describe, describe_outcome, timed_hea
 
 TITLE = "Requests"
 SOURCES = "from the lab's clients and message traces"
+SIMPLE = True  # only the newest request is drawn
 REASON_WIDTH = 188.0  # pixels for the text on the left
 
 
@@ -34,7 +35,7 @@ def draw(state: State) -> Scene:
         canvas = _Canvas(state)
         scene.width = canvas.lines.at.end
         scene.marks, scene.height = canvas.draw(), canvas.bottom
-        scene.flights, scene.legend = canvas.flights(), canvas.legend()
+        scene.flights, scene.legend = canvas.flights(), canvas.legend() if state.detail else []
     return scene
 
 

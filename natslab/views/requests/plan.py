@@ -23,9 +23,9 @@ def split_requests(state: State) -> tuple[list[Request], list[tuple[str, str, in
 
     Beyond MAX_OLDER entries, older requests are counted per outcome under the subject "".
     """
-    requests = state.requests
+    requests, drawn = state.requests, MAX_DRAWN if state.detail else 1
     counts = Counter(state.past)
-    counts.update(f"{r.outcome}\n{r.subject}" for r in requests[:-MAX_DRAWN])
+    counts.update(f"{r.outcome}\n{r.subject}" for r in requests[:-drawn])
     kinds = sorted(counts.items(), key=lambda item: (-item[1], item[0]))
     older: list[tuple[str, str, int]] = []
     rest: Counter[str] = Counter()
@@ -36,7 +36,7 @@ def split_requests(state: State) -> tuple[list[Request], list[tuple[str, str, in
         else:
             rest[outcome] += n
     older += [(outcome, "", n) for outcome, n in sorted(rest.items())]
-    return requests[-MAX_DRAWN:], older
+    return requests[-drawn:], older
 
 
 class Node(msgspec.Struct):

@@ -204,3 +204,15 @@ def describe_outcome(r: Request) -> tuple[str, str]:
     if r.outcome == "abandoned":
         return "abandoned", f"{short_name(r.requester, 14)} closed its connection"
     return "waiting", f"{receiver} {'is' if len(receivers) == 1 else 'are'} handling it" if receivers else ""
+
+
+def step(state: State) -> str:
+    """Return how far the newest request has come; "" without one."""
+    request = next(reversed(state.asked.values()), None)
+    if request is None:
+        return ""
+    if request.late:
+        return "late reply"
+    if request.outcome == "waiting" and not request.replies and not request.refused:
+        return f"request {request.n}"
+    return "no responders" if request.refused else "reply" if request.replies else OUTCOMES[request.outcome]

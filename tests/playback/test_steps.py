@@ -1,0 +1,82 @@
+"""The steps of a replay, from events that are fed to a tape."""
+
+import pytest
+
+from natslab.playback import steps as steps_module
+from natslab.playback.player import Player
+from natslab.playback.steps import MAX_STEPS, find_steps
+from natslab.playback.view import View
+from natslab.tape.event import End, Pub, Server, Snap
+from natslab.tape.tape import Tape
+from natslab.views._contract import list_views
+from tests.kit.replicas import TAPE
+
+
+@pytest.fixture
+def tape():
+    tape = Tape()
+    yield tape
+    tape.close()
+
+
+def add(tape, event):
+    """Append an event followed by reports that change nothing, and return its number."""
+    event.t = tape.head
+    tape.append(event)
+    for _ in range(5):
+        tape.append(Snap(what="varz", data={}, t=tape.head))
+    return event.n
+
+
+def time_out(tape):
+    """Append a request and its timeout, and return their numbers."""
+    id = f"c/1/{tape.head}"
+    request = Pub(id=id, client="web", subject="pay", reply=f"_INBOX.{id}", timeout=1)
+    return [add(tape, request), add(tape, End(id=id, client="web", of="request", outcome="timeout"))]
+
+
+def positions(tape, last=10**9, view="requests"):
+    return [step.n for step in find_steps(Player(tape, view), last)]
+
+
+def test_replay_covers_the_changes_since_the_previous_picture(tape):
+    view = View(tape, "requests")
+    first = time_out(tape)
+    view.picture()
+    second = time_out(tape)
+    view.picture()
+    assert positions(tape, tape.pictures[0]) == [first[0] - 1, *first]
+    assert positions(tape) == [second[0] - 1, *second]
+    assert [step.t for step in find_steps(view.player, tape.head)] == [12, 12, 18]
+
+    add(tape, Snap(what="varz", data={}))
+    assert positions(tape)[1:] == second, "nothing has happened since the picture"
+
+
+def test_no_change_has_no_steps(tape):
+    assert positions(tape) == []
+    add(tape, Snap(what="varz", data={}))
+    assert positions(tape) == []
+
+
+def test_repetitions_are_reduced_to_the_first_and_the_last(tape):
+    rounds = [time_out(tape) for _ in range(20)]
+    assert positions(tape)[1:] == rounds[0] + rounds[-1]
+
+
+def test_long_experiment_is_sampled_and_ends_in_its_final_state(tape, monkeypatch):
+    monkeypatch.setattr(steps_module, "MAX_POSITIONS", 10)
+    rounds = [time_out(tape) for _ in range(20)]
+    before, *_, last = positions(tape)
+    assert before < rounds[0][0] and last >= rounds[-1][1]
+
+
+def test_view_without_words_for_its_steps_follows_its_headline(tape):
+    changes = [add(tape, Server(name="n1", state=state)) for state in ("up", "frozen", "down")]
+    assert positions(tape, view="topology")[1:] == changes
+
+
+@pytest.mark.parametrize("view", list_views())
+def test_every_view_replays_a_recorded_tape_in_a_few_steps(view):
+    found = positions(Tape.open(TAPE.parent / "released" / "5f1054a" / "tape-lab"), view=view)
+    assert found == sorted(set(found)) and len(found) <= MAX_STEPS + 1
