@@ -32,6 +32,7 @@ toc_object_entries_show_parents = "hide"
 html_theme = "furo"
 html_static_path = ["static"]
 html_css_files = ["site.css"]
+html_js_files = ["predictions.js"]
 html_favicon = "static/favicon.svg"
 html_copy_source = html_show_copyright = False
 pygments_style, pygments_dark_style = "default", "github-dark"

@@ -15,7 +15,7 @@ from typing import Any
 import click
 
 from natslab.authoring import nbval_marks
-from natslab.learning import editions, marks
+from natslab.learning import bets, editions, marks
 from natslab.learning.notebook_file import source_of, tags_of
 from website.recordings import Recording
 
@@ -26,7 +26,7 @@ _PYTHON_FILE = re.compile(r"%%writefile .*\.py\b")
 _OTHER_BODY = re.compile(r"%%(writefile|js|natslab conf)\b")
 
 _RECORDED = "This page is a recording of the lesson on real NATS servers."
-_CONTROLS = "To go back in time in a view, drag its timeline, or click the view and press ← or →."
+_CONTROLS = "Click **Replay** in a picture to see what happened, step by step."
 _SKIPPED = "{.lesson-note}\nThis cell takes a long time, so it was not run for this page."
 _UNRECORDED = "This page shows the outputs and static pictures that are stored with the lesson."
 
@@ -94,12 +94,18 @@ class LessonPage:
         """Yield the blocks of a code cell and its outputs, folding whatever gives a result away."""
         recorded = cell if self._recording is None else {"outputs": self._recording.outputs[cell["id"]]}
         outputs = [_raw(self._render_output(output)) for output in _join_streams(recorded["outputs"])]
+        if "more-detail" in tags_of(cell):
+            outputs = [_raw("<div data-more-detail>"), *outputs, _raw("</div>")]
         card = _CARD.match(source)
         kind = card[1] if card else ""
-        if kind in ("predict", "answer") and outputs:  # the output has the text, and folds the answer
-            yield from outputs
+        name = next(iter(card[2].split()), "") if card else ""
+        if kind == "predict":
+            yield _raw(_prediction(bets.parse_bet(name, source.partition("\n")[2])))
+        elif kind == "answer" and outputs:  # the output folds the answer
+            yield from (_raw(f'<div data-answer="{html.escape(name)}">'), *outputs, _raw("</div>"))
         elif card and kind == "proves":
-            yield from _fold(f"Proof: {card[2]}", [_code(source.partition("\n")[2])])
+            proof = _fold(f"Proof: {card[2]}", [_code(source.partition("\n")[2])])
+            yield from (_raw('<div class="lesson-proof">'), *proof, _raw("</div>"))
         elif card or editions.CHECK in tags_of(cell):
             yield from _fold("Check", [_code(source), *outputs])
         elif marks.is_solution(cell):
@@ -151,10 +157,28 @@ def _image(path: str, description: str) -> str:
     return f'<div class="lesson-output"><img src="{path}" alt="{alt}" loading="lazy"></div>'
 
 
+def _prediction(bet: bets.Bet) -> str:
+    """Return a prediction as a form; static/predictions.js hides its results until it is submitted."""
+    how = {"several": "choose all that apply", "order": "click them in order"}.get(bet.kind, "")
+    options = "".join(
+        f'<button type="button" aria-pressed="false">{_inline(o)}</button>' for o in bet.options
+    )
+    controls = options or '<input inputmode="decimal" size="8" aria-label="Your prediction">'
+    return (
+        f'<form class="lesson-prediction" data-id="{html.escape(bet.id)}" data-kind="{bet.kind}">'
+        f"<p><strong>Prediction</strong> {how}</p><p>{_inline(bet.text)}</p>"
+        f'<div>{controls}<button type="submit">Show the result</button></div><output></output></form>'
+    )
+
+
+def _inline(text: str) -> str:
+    """Return text as HTML, in which only `code` spans are markup."""
+    return re.sub(r"`([^`]+)`", r"<code>\1</code>", html.escape(text))
+
+
 def _fold(summary: str, blocks: list[str]) -> list[str]:
     """Return `blocks` inside a closed `<details>` element, whose summary may have `code` spans."""
-    label = re.sub(r"`([^`]+)`", r"<code>\1</code>", html.escape(summary))
-    return [_raw(f"<details><summary>{label}</summary>"), *blocks, _raw("</details>")]
+    return [_raw(f"<details><summary>{_inline(summary)}</summary>"), *blocks, _raw("</details>")]
 
 
 def _code(source: str) -> str:

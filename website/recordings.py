@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import hashlib
 import multiprocessing
+import os
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
@@ -21,6 +22,7 @@ from natslab.authoring import execute, nbval_marks
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
 from natslab.learning.notebook_file import source_of, tags_of
+from natslab.playback.html_page import STEPS_VARIABLE
 
 CELL_TIMEOUT = 300  # seconds
 
@@ -108,6 +110,7 @@ def _record(lesson: Path, target: Path, code: str) -> tuple[bool, str]:
 
     It skips the slow cells that `natslab test` skips. `code` is the `code_digest` to store.
     """
+    os.environ[STEPS_VARIABLE] = "1"  # this process only records
     started = time.monotonic()
     notebook = execute.read_notebook(lesson)
     digest = lesson_digest(notebook)

@@ -22,10 +22,12 @@ import msgspec
 
 from natslab import frontend
 from natslab._util.files import rewriting, write_atomic
+from natslab.drawing.scene import NARROW
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import LabError
 from natslab.playback.player import Player
 from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.steps import find_steps
 from natslab.playback.timeline import Timeline
 from natslab.tape.event import Mark, Server
 from natslab.tape.tape import Tape
@@ -35,6 +37,7 @@ MAX_SAMPLES = 400  # events at which a view is drawn to measure how much changes
 MAX_REEL_SIZE = 3_000_000  # bytes of one view's frames
 
 SCENES_VARIABLE = "NATSLAB_SCENES"  # environment variable: the file to which a kernel writes its scenes
+STEPS_VARIABLE = "NATSLAB_STEPS"  # if it is set too, each picture gets the steps of a replay
 PLACE_MIME = "application/vnd.natslab.place+json"
 
 _PAGE_CSS = """\
@@ -64,6 +67,31 @@ def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MA
     while (size := sum(f.size for f in frames)) > MAX_REEL_SIZE and max_frames > 20:
         max_frames = max(20, int(max_frames * 0.9 * MAX_REEL_SIZE / size))
         frames = _thin_frames(drawn, required, max_frames)
+    reel = _with_tables(player, frames)
+    return {**reel, "stops": stops} if stops else reel
+
+
+def build_steps(player: Player, to: int) -> dict[str, Any]:
+    """Return the "steps" that led to event `to`, with a reel of them at the "simple" level.
+
+    A view that has both levels also gets a detailed reel, under "narrow".
+    """
+    steps = find_steps(player, to)
+
+    def draw(detail: bool) -> dict[str, Any]:
+        deltas, frames = SceneEncoder(controls=False, bounded=False), []
+        for n in sorted({to, *(step.n for step in steps)}):
+            scene = player.scene(n, mode="paused", width=NARROW, detail=detail)
+            frames.append(_Frame(n, scene.now, deltas.frame(scene)))
+        return _with_tables(player, frames)
+
+    return {"steps": steps, "simple": draw(False)} | (
+        {"narrow": draw(True)} if player.has_simple_level else {}
+    )
+
+
+def _with_tables(player: Player, frames: list[_Frame]) -> dict[str, Any]:
+    """Return the reel of these frames, in which each distinct row of their tables is stored once."""
     row_ids: dict[tuple[str, tuple[str, ...]], int] = {}
     columns: list[str] = []
     apart: set[str] = set()
@@ -77,8 +105,7 @@ def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MA
         rows = [row_ids.setdefault((key, tuple(row)), len(row_ids)) for key, row in keyed]
         encoded.append(frame.to_dict() if rows == before and encoded else {**frame.to_dict(), "rows": rows})
         before = rows
-    reel = {"frames": encoded, "columns": columns, "apart": sorted(apart), "rows": list(row_ids)}
-    return {**reel, "stops": stops} if stops else reel
+    return {"frames": encoded, "columns": columns, "apart": sorted(apart), "rows": list(row_ids)}
 
 
 class _Frame:
@@ -249,11 +276,15 @@ class PageData:
             lambda entry: " ".join(["for the pictures of", entry[1].name, *entry[1].filters]),
         ):
             tape, moments = player.tape, self._moments[name]
+            ends = [tape.head if to is None else to for to in moments]
             for to in moments:  # each gets the timeline as it was then
                 track = self._tapes[id(tape)] + ("" if to is None else f"-{to}")
                 if (group := player.scene(to).leads) or track not in elements:
                     elements[track] = Timeline(tape).update(group, to)
-            elements[name] = build_reel(player, [tape.head if to is None else to for to in moments])
+                if to is not None and os.environ.get(STEPS_VARIABLE):
+                    elements[f"{name}-{to}"] = recorded = build_steps(player, to)
+                    ends += [step.n for step in recorded["steps"]]
+            elements[name] = build_reel(player, ends)
         return elements
 
 

@@ -44,9 +44,11 @@ class SceneEncoder:
     def frame(self, scene: Scene) -> dict[str, Any]:
         """Return the message that brings the renderer to `scene`, and remember it as sent.
 
-        Its "op" is "scene" at first and after `reset`, and otherwise "delta". If bounded, marks that do not
-        fit are left for the next frame, and `truncated` is set.
+        Its "op" is "scene" at first, after `reset` and for another width, and otherwise "delta". If bounded,
+        marks that do not fit are left for the next frame, and `truncated` is set.
         """
+        if scene.width != self._chrome.get("width", WIDTH):
+            self.reset()
         marks = [*headline(scene), *scene.marks]
         encoded = {m.key: _json.encode(m) for m in marks}
         flights = {f.key: _json.encode(f) for f in scene.flights}

@@ -27,6 +27,8 @@ pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(3000)]
 
 BASE = "http://localhost/natslab/"  # never contacted: the test answers every request
 LESSON = f"{BASE}notebooks/03-request-reply.html"
+REVEAL = "document.querySelectorAll('.lesson-prediction').forEach(form => form.requestSubmit())"
+CUT_OFF = "[...document.querySelectorAll('.nl-scroll')].some(el => el.scrollWidth > el.clientWidth + 1)"
 
 
 def test_complete_site(browser: Browser, site: Path, visit: tuple[Page, list[str]]) -> None:
@@ -70,7 +72,9 @@ def visit(browser: Browser, site: Path) -> Iterator[tuple[Page, list[str]]]:
 
 def check_lesson(page: Page) -> None:
     page.goto(LESSON)
+    check_prediction_and_replay(page)
     view = page.locator(".natslab.nl").last
+    view.get_by_role("button", name="More detail").click()
     sentence = view.locator("[data-key=sentence]")
     expect(sentence).to_contain_text("30 requests")
     view.locator(".nl-track").hover()  # waits until scrolling has ended
@@ -80,11 +84,10 @@ def check_lesson(page: Page) -> None:
     page.mouse.up()
     expect(sentence).not_to_contain_text("30 requests")
 
-    for summary, hidden in (("Answer", "counted 4"), ("Solution", "--replies 4")):
-        folded = page.locator(f"details:has(> summary:text-is('{summary}'))").first
-        expect(folded).not_to_contain_text(hidden, use_inner_text=True)
-        folded.locator("summary").click()
-        expect(folded).to_contain_text(hidden, use_inner_text=True)
+    folded = page.locator("details:has(> summary:text-is('Solution'))").first
+    expect(folded).not_to_contain_text("--replies 4", use_inner_text=True)
+    folded.locator("summary").click()
+    expect(folded).to_contain_text("--replies 4", use_inner_text=True)
 
     expect(page.locator(".natslab.nl.dark")).to_have_count(0)
     page.locator(".theme-toggle:visible").click()
@@ -95,6 +98,20 @@ def check_lesson(page: Page) -> None:
     page.goto(f"{LESSON}#key-terms")
     expect(page.locator(".natslab-place:empty")).to_have_count(0)
     expect(page.locator("#key-terms h2")).to_be_in_viewport()
+
+
+def check_prediction_and_replay(page: Page) -> None:
+    view, answer = page.locator(".natslab.nl").first, page.get_by_text("counted 4")
+    expect(view).to_be_attached()
+    expect(view).to_be_hidden()
+    expect(answer).to_be_hidden()
+    page.locator(".lesson-prediction").first.get_by_role("button", name="2").click()
+    expect(answer).to_be_visible()
+    view.get_by_role("button", name="Replay").click()
+    expect(view.locator("[data-key=sentence]")).to_contain_text("waiting")
+    page.keyboard.press("ArrowRight")
+    expect(view.locator("[data-key=sentence]")).to_contain_text("succeeded")
+    page.evaluate(REVEAL)
 
 
 def check_search(page: Page) -> None:
@@ -116,7 +133,8 @@ def check_every_page_on_a_phone(page: Page, site: Path) -> None:
         if page.locator(".natslab-place").count():
             with_views.add(f"{path.stem}.ipynb")
         page.evaluate("document.querySelectorAll('article details').forEach(details => details.open = true)")
-        if page.evaluate("document.documentElement.scrollWidth") > 375:
+        page.evaluate(REVEAL)
+        if page.evaluate("document.documentElement.scrollWidth") > 375 or page.evaluate(CUT_OFF):
             too_wide.append(path.name)
     assert too_wide == []
     assert {name for name in catalogue() if "capstone" not in name} <= with_views

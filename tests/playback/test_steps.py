@@ -2,8 +2,11 @@
 
 import pytest
 
+from natslab.drawing.scene import NARROW, WIDTH
+from natslab.playback import html_page
 from natslab.playback import steps as steps_module
 from natslab.playback.player import Player
+from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.steps import MAX_STEPS, find_steps
 from natslab.playback.view import View
 from natslab.tape.event import End, Pub, Server, Snap
@@ -80,3 +83,22 @@ def test_view_without_words_for_its_steps_follows_its_headline(tape):
 def test_every_view_replays_a_recorded_tape_in_a_few_steps(view):
     found = positions(Tape.open(TAPE.parent / "released" / "5f1054a" / "tape-lab"), view=view)
     assert found == sorted(set(found)) and len(found) <= MAX_STEPS + 1
+
+
+def test_web_site_gets_a_narrow_frame_for_each_step(tape, monkeypatch):
+    steps = [0, *time_out(tape)]
+    page = html_page.PageData()
+    name = "{reel}-{to}".format(**page.add(Player(tape, "requests"), tape.head))
+    assert name not in page.build()
+    monkeypatch.setenv(html_page.STEPS_VARIABLE, "1")
+    recorded = page.build()[name]
+    for level in ("simple", "narrow"):
+        frames = recorded[level]["frames"]
+        assert [frame["n"] for frame in frames] == [*steps, tape.head]
+        assert frames[0]["scene"]["width"] == NARROW
+
+
+def test_scene_of_another_width_is_sent_in_full(tape):
+    player, encoder = Player(tape, "requests"), SceneEncoder()
+    sent = [encoder.frame(player.scene(width=width))["op"] for width in (NARROW, NARROW, WIDTH)]
+    assert sent == ["scene", "delta", "scene"]

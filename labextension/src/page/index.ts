@@ -3,6 +3,7 @@
 import { Playback, RecordingModel, type Recording } from '../stage/recording';
 import { Stage } from '../stage/stage';
 import type { Track } from '../stage/wire';
+import { SteppedModel, type RecordedSteps } from './stepped';
 
 /** Return the parsed JSON in the element with this id; null if there is no such element. */
 function readEmbeddedJson<T>(id: string): T {
@@ -21,5 +22,7 @@ for (const placeholder of document.querySelectorAll<HTMLElement>('.natslab-place
   playbacks.set(trackId, playback);
   const recording = recordings.get(recordingId) ?? readEmbeddedJson<Recording>(recordingId);
   recordings.set(recordingId, recording);
-  new Stage(new RecordingModel(recording, playback, signal), placeholder, signal);
+  const steps = readEmbeddedJson<RecordedSteps | null>(`${recordingId}-${to}`);
+  const detail = !!placeholder.closest('[data-more-detail]');
+  new Stage(steps ? new SteppedModel(steps, recording, playback, detail) : new RecordingModel(recording, playback, signal), placeholder, signal);
 }

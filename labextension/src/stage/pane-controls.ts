@@ -34,7 +34,8 @@ export class PaneControls {
   /** Say whether the view shows the present, and offer More detail if it has a simple level. */
   follow(cursor: Cursor): void {
     this.steps.follow(cursor);
-    this.toggle.hidden = !cursor.levels;
+    this.toggle.hidden = !cursor.levels && !cursor.recorded; // a recording's details include its timeline
+    this.state.hidden = !!cursor.recorded;
     const state = this.steps.isActive ? 'replay' : cursor.mode === 'live' && cursor.over ? 'stopped' : cursor.mode;
     this.state.dataset.state = state;
     setText(this.state, cursor.foreign ? `${state}, external` : state);
