@@ -24,12 +24,14 @@ For lessons:
 from natslab.views.raft.filmstrip import frame, moments
 from natslab.views.raft.fold import fold
 from natslab.views.raft.graph import dot
-from natslab.views.raft.picture import SOURCES, TITLE, draw
+from natslab.views.raft.narration import step
+from natslab.views.raft.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.raft.state import Election, Entry, Group, Log, Member, State, Wire, start
 from natslab.views.raft.story import stops
 from natslab.views.raft.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Election",
@@ -46,6 +48,7 @@ __all__ = [
     "frame",
     "moments",
     "start",
+    "step",
     "stops",
     "table",
 ]

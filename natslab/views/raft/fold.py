@@ -75,7 +75,7 @@ def _update_commit(group: Group, event: Event) -> None:
 
 
 def _handle_snapshot(state: State, event: Snap) -> None:
-    """Apply a "group", "raft" or "stream" report to the state; ignore other snapshots.
+    """Apply a "group", "raft", "stream" or "jsz" report to the state; ignore other snapshots.
 
     After a "raft" report, also update the group's committed and overdue entries.
     """
@@ -89,6 +89,8 @@ def _handle_snapshot(state: State, event: Snap) -> None:
             publishes.mark_overdue_entries(group, event)
     elif event.what == "stream":
         reports.apply_stream_report(state, event)
+    elif event.what == "jsz":
+        reports.apply_jetstream_report(state, event)
 
 
 def _handle_leader(state: State, event: Leader) -> None:

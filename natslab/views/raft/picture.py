@@ -7,7 +7,7 @@ from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
 from natslab.views._contract import blank_scene
-from natslab.views.raft import analysis, bars, listing
+from natslab.views.raft import analysis, bars, listing, simple
 from natslab.views.raft.legend import build_legend
 from natslab.views.raft.matrix import LogMatrix
 from natslab.views.raft.placer import LabelPlacer
@@ -17,6 +17,7 @@ from natslab.views.raft.state import Group, State
 from natslab.views.raft.summary import describe, describe_timed
 from natslab.views.raft.wires import Wires
 
+SIMPLE = True
 TITLE = "RAFT"
 SOURCES = "from the links between the servers"
 SOURCE_LABELS = {
@@ -34,6 +35,9 @@ def draw(state: State) -> Scene:
     source = next((g.by for g in ([group] if group else state.groups.values()) if g.by), "wire")
     scene = blank_scene(state, "raft", TITLE, SOURCE_LABELS.get(source, SOURCES), sentence, note)
     scene.width = state.width
+    if not state.detail and simple.can_draw(state, group):
+        simple.fill_scene(scene, state, group)
+        return scene
     if group is None:
         scene.marks, bottom = listing.draw_list(state)
         scene.height = bottom + 6

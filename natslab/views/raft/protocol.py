@@ -300,6 +300,7 @@ def _handle_append(
                 event,
                 f"{receiver.name} learns of term {event.term} and follows {sender.name}",
                 "follow",
+                [receiver.name],
             )
         for election in group.elections:
             if election.who == receiver.name and election.term <= event.term:

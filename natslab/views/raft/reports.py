@@ -15,7 +15,7 @@ from natslab.views.raft.protocol import (
     set_leader,
 )
 from natslab.views.raft.publishes import infer_entries
-from natslab.views.raft.state import MAX_GROUPS, META, REPORT_LAG, Group, State, Stream
+from natslab.views.raft.state import MAX_GROUPS, META, REPORT_LAG, Group, State, Stored, Stream
 
 
 def ensure_group(state: State, name: str) -> Group | None:
@@ -192,3 +192,18 @@ def apply_stream_report(state: State, event: Snap) -> None:
             no_ack=bool(config.get("no_ack")),
             place=event.place,
         )
+
+
+def apply_jetstream_report(state: State, event: Snap) -> None:
+    """Replace the reporting server's entry in `state.stored`, with at most MAX_GROUPS streams."""
+    before = state.stored.get(event.place, {})
+    replicas: dict[str, Stored] = {}
+    for stream in event.data.get("streams") or []:
+        name = str(stream.get("name", ""))
+        if state.of[:1] in ((), (name,)) and len(replicas) < MAX_GROUPS:
+            messages, first, last = (
+                int(stream.get(key) or 0) for key in ("messages", "first_seq", "last_seq")
+            )
+            t = before[name].t if name in before and before[name].last == last else event.t
+            replicas[name] = Stored(messages, first, last, t)
+    state.stored[event.place] = replicas

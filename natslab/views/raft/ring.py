@@ -111,7 +111,7 @@ class Ring:
             pen.circle("asks", x, y, r + 6, "edge ink none", 2, dash="5 4.4")
         pen.add(*self.draw_centre(key, member, status, x, y, "ink2" if dimmed else "ink"))
         return pen.group(
-            self.format_tooltip(member, status),
+            describe_server(state, group, member, status),
             classes="menu",
             state={
                 "term": member.term,
@@ -120,7 +120,7 @@ class Ring:
                 "committed": member.commit,
                 "reaches": reachable_peers(state, group, name),
             },
-            actions=self.build_actions(member, status),
+            actions=build_server_actions(state, group, member, status),
         )
 
     def draw_centre(self, key: str, member: Member, status: str, x: float, y: float, ink: str) -> list[Mark]:
@@ -173,74 +173,6 @@ class Ring:
                 text = self.placer.place(f"{key}/tick{side}/words", caption, "t11 ink2", [spot])
                 pen.add(*([text] if text is not None else []))
         return pen.marks
-
-    def format_tooltip(self, member: Member, status: str) -> str:
-        """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
-        state, group, name = self.state, self.group, member.name
-        if status not in ("up", "lame duck"):
-            log_end = f" Its log ends at index {format_int(member.log.last)}." if member.log.last else ""
-            return f"{name} is {status}.{log_end}"
-        reachable = reachable_peers(state, group, name)
-        activity = {
-            "leader": "is the leader",
-            "candidate": "is requesting votes",
-            "follower": "is a follower",
-        }.get(member.role, "")
-        leader = leader_of(state, group)
-        if member.role == "leader" and member.term < group.term:
-            first = f"{name} still claims to be the leader, but its term ({member.term}) has ended."
-        elif (
-            member.role == "follower"
-            and leader is not None
-            and leader.term == member.term
-            and name != leader.name
-        ):
-            first = f"{name} follows {leader.name} in term {member.term}."
-        elif activity:
-            first = f"{name} {activity} in term {member.term}."
-        else:
-            first = f"Nothing has been observed from {name} yet."
-        log = (
-            f" Its log ends at index {format_int(member.log.last)} and is committed up to "
-            f"{format_int(member.commit)}."
-            if member.log.last
-            else ""
-        )
-        voted = (
-            f" It voted for {member.voted}."
-            if member.voted and member.voted != name and member.role == "follower"
-            else ""
-        )
-        return (
-            f"{first}{log}{voted} It can reach {len(reachable)} of "
-            f"{pluralize(len(group.peers), 'replica')}, including itself."
-        )
-
-    def build_actions(self, member: Member, status: str) -> list[Action]:
-        """Return the menu actions that apply to a server: restart, kill, freeze, cut off, step down, ..."""
-        name = member.name
-        if status in ("down", "starting"):
-            return [Action(command("natslab restart", name), "Restart", "K", "↑")]
-        if status == "removed":
-            return []
-        actions = [Action(command("natslab kill", name), "Kill", "K", "✕")]
-        if status == "frozen":
-            actions.append(Action(command("natslab thaw", name), "Thaw", "Z", "▶"))
-        else:
-            actions.append(Action(command("natslab freeze", name), "Freeze", "Z", "‖"))
-        links = [w for w in self.state.wires.values() if member.name in (w.a, w.b)]
-        if links and all(w.state in ("cut", "held") for w in links):
-            actions.append(Action(command("natslab heal", name), "Heal", "X", "="))
-        elif links:
-            actions.append(Action(command("natslab cut --isolate", name), "Isolate", "X", "┇"))
-        if (
-            member.role == "leader"
-            and status == "up"
-            and member.term >= self.group.term
-            and len(self.group.peers) > 1
-        ):
-            actions.append(Action(step_down_command(self.group), "Step down", "S", "↓"))
-        return actions
 
     # --- name labels -----------------------------------------------------------------------------
 
@@ -395,6 +327,71 @@ class Ring:
     def bottom_y(self) -> float:
         """Return the y below the lowest server's name labels."""
         return max(y for _, y in self.plan.places.values()) + self.plan.r + 44
+
+
+def describe_server(state: State, group: Group, member: Member, status: str) -> str:
+    """Return a member's tooltip: its role, term, log, vote and how many members it reaches."""
+    name = member.name
+    if status not in ("up", "lame duck"):
+        log_end = f" Its log ends at index {format_int(member.log.last)}." if member.log.last else ""
+        return f"{name} is {status}.{log_end}"
+    reachable = reachable_peers(state, group, name)
+    activity = {
+        "leader": "is the leader",
+        "candidate": "is requesting votes",
+        "follower": "is a follower",
+    }.get(member.role, "")
+    leader = leader_of(state, group)
+    if member.role == "leader" and member.term < group.term:
+        first = f"{name} still claims to be the leader, but its term ({member.term}) has ended."
+    elif (
+        member.role == "follower"
+        and leader is not None
+        and leader.term == member.term
+        and name != leader.name
+    ):
+        first = f"{name} follows {leader.name} in term {member.term}."
+    elif activity:
+        first = f"{name} {activity} in term {member.term}."
+    else:
+        first = f"Nothing has been observed from {name} yet."
+    log = (
+        f" Its log ends at index {format_int(member.log.last)} and is committed up to "
+        f"{format_int(member.commit)}."
+        if member.log.last
+        else ""
+    )
+    voted = (
+        f" It voted for {member.voted}."
+        if member.voted and member.voted != name and member.role == "follower"
+        else ""
+    )
+    return (
+        f"{first}{log}{voted} It can reach {len(reachable)} of "
+        f"{pluralize(len(group.peers), 'replica')}, including itself."
+    )
+
+
+def build_server_actions(state: State, group: Group, member: Member, status: str) -> list[Action]:
+    """Return the menu actions that apply to a server: restart, kill, freeze, cut off, step down, ..."""
+    name = member.name
+    if status in ("down", "starting"):
+        return [Action(command("natslab restart", name), "Restart", "K", "↑")]
+    if status == "removed":
+        return []
+    actions = [Action(command("natslab kill", name), "Kill", "K", "✕")]
+    if status == "frozen":
+        actions.append(Action(command("natslab thaw", name), "Thaw", "Z", "▶"))
+    else:
+        actions.append(Action(command("natslab freeze", name), "Freeze", "Z", "‖"))
+    links = [w for w in state.wires.values() if member.name in (w.a, w.b)]
+    if links and all(w.state in ("cut", "held") for w in links):
+        actions.append(Action(command("natslab heal", name), "Heal", "X", "="))
+    elif links:
+        actions.append(Action(command("natslab cut --isolate", name), "Isolate", "X", "┇"))
+    if member.role == "leader" and status == "up" and member.term >= group.term and len(group.peers) > 1:
+        actions.append(Action(step_down_command(group), "Step down", "S", "↓"))
+    return actions
 
 
 def step_down_command(group: Group) -> str:

@@ -283,6 +283,15 @@ class Stream(msgspec.Struct, omit_defaults=True):
     no_ack: bool = False  # it sends no PubAck
 
 
+class Stored(msgspec.Struct, omit_defaults=True):
+    """The messages in one server's replica of a stream."""
+
+    messages: int
+    first: int  # stream sequence numbers
+    last: int
+    t: float  # tape time at which the server first reported this `last`
+
+
 class Ask(msgspec.Struct, omit_defaults=True):
     """A JetStream publish that waits for its ack, or that failed."""
 
@@ -309,6 +318,7 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     places: dict[str, str] = {}  # client -> the server it is connected to
     asks: dict[str, Ask] = {}  # by id
+    stored: dict[str, dict[str, Stored]] = {}  # server -> stream -> its replica, as last reported
 
     def group(self, stream: str = "", consumer: str = "") -> Group:
         """Return the group of a stream or consumer, or by default the meta group; KeyError if missing."""

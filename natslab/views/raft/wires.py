@@ -101,48 +101,16 @@ class Wires:
         else:
             pen.path("0", line_path(p, q), "edge ink3 none")
         return pen.group(
-            self.format_tooltip(a, b, link),
+            describe_link(self.group, a, b, link),
             classes="menu" if link is not None else "",
             state={"state": link.state} if link is not None else {},
-            actions=self.build_actions(a, b, link),
+            actions=build_link_actions(a, b, link),
         )
 
     def carries_votes(self, a: str, b: str) -> bool:
         """Return whether `a` or `b` is the candidate of a running election."""
         election = open_election(self.group)
         return election is not None and election.who in (a, b)
-
-    def format_tooltip(self, a: str, b: str, link: Wire | None) -> str:
-        """Return a link's tooltip: its state and the messages lost in each direction."""
-        if link is None:
-            return f"The lab does not manage the link between {a} and {b}, so its traffic is not visible."
-        status = {
-            "open": "is open",
-            "cut": "is cut: its connection was reset, and new connections are refused",
-            "held": "is held: the connection stays open, but no data passes",
-            "delayed": f"is delayed by {link.delay:g} s in each direction",
-        }[link.state]
-        if link.state == "open" and link.laid and not link.connected:
-            status = "is open but not currently connected"
-        lost = [
-            f" Lost from {x} to {y}: {format_lost(counts)}."
-            for x, y in ((a, b), (b, a))
-            if (counts := self.group.gone.get(f"{x}>{y}")) is not None
-        ]
-        return f"The link between {a} and {b} {status}.{''.join(lost)}"
-
-    def build_actions(self, a: str, b: str, link: Wire | None) -> list[Action]:
-        """Return a link's menu actions (cut, hold, delay, heal) for its state; [] if `link` is None."""
-        if link is None:
-            return []
-        heal = Action(command("natslab heal", a, b), "Heal", "X", "=")
-        cut = Action(command("natslab cut", a, b), "Cut", "X", "┇", cross=True)
-        if link.state in ("cut", "held"):
-            return [heal]
-        actions = [cut, Action(command("natslab hold", a, b), "Hold", "H", "‖")]
-        if link.state == "delayed":
-            return [*actions, Action(command("natslab heal", a, b), "Heal", "D", "=")]
-        return [*actions, Action(command("natslab delay", a, b, "300ms"), "Delay 0.3 s", "D", "…")]
 
     # --- walls -----------------------------------------------------------------------------------
 
@@ -403,6 +371,40 @@ class Wires:
             group=f"rpc/{self.group.name}/{m.to or m.n}",
             exact=slow,
         )
+
+
+def describe_link(group: Group, a: str, b: str, link: Wire | None) -> str:
+    """Return a link's tooltip: its state and the messages lost in each direction."""
+    if link is None:
+        return f"The lab does not manage the link between {a} and {b}, so its traffic is not visible."
+    status = {
+        "open": "is open",
+        "cut": "is cut: its connection was reset, and new connections are refused",
+        "held": "is held: the connection stays open, but no data passes",
+        "delayed": f"is delayed by {link.delay:g} s in each direction",
+    }[link.state]
+    if link.state == "open" and link.laid and not link.connected:
+        status = "is open but not currently connected"
+    lost = [
+        f" Lost from {x} to {y}: {format_lost(counts)}."
+        for x, y in ((a, b), (b, a))
+        if (counts := group.gone.get(f"{x}>{y}")) is not None
+    ]
+    return f"The link between {a} and {b} {status}.{''.join(lost)}"
+
+
+def build_link_actions(a: str, b: str, link: Wire | None) -> list[Action]:
+    """Return a link's menu actions (cut, hold, delay, heal) for its state; [] if `link` is None."""
+    if link is None:
+        return []
+    heal = Action(command("natslab heal", a, b), "Heal", "X", "=")
+    cut = Action(command("natslab cut", a, b), "Cut", "X", "┇", cross=True)
+    if link.state in ("cut", "held"):
+        return [heal]
+    actions = [cut, Action(command("natslab hold", a, b), "Hold", "H", "‖")]
+    if link.state == "delayed":
+        return [*actions, Action(command("natslab heal", a, b), "Heal", "D", "=")]
+    return [*actions, Action(command("natslab delay", a, b, "300ms"), "Delay 0.3 s", "D", "…")]
 
 
 def describe_message(m: Message) -> str:

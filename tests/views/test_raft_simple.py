@@ -1,0 +1,105 @@
+"""The simple level of the raft view, and the steps of its replay."""
+
+import itertools
+
+import pytest
+from msgspec.structs import replace
+
+from natslab.drawing.scene import NARROW
+from natslab.tape.event import Snap
+from natslab.views import raft
+from tests.views.pictures import assert_inside, assert_legible, keyed, keys
+from tests.views.rafts import Rig
+
+
+def draw(state, mode="paused"):
+    scene = raft.draw(replace(state, detail=False, width=NARROW, mode=mode))
+    assert scene.height <= 500 and not scene.legend and max(keys(scene).values()) == 1
+    assert_legible(scene)
+    assert_inside(scene)
+    return scene
+
+
+def replay(rig, after):
+    """Return the scene at the end of each step that begins after event number `after`."""
+    state, frames = raft.start(("ORDERS",)), []
+    for event in rig.events:
+        raft.fold(state, event)
+        if event.n >= after:
+            frames.append((raft.step(state), draw(state)))
+    return [list(run)[-1][1] for _, run in itertools.groupby(frames, lambda frame: frame[0])][1:]
+
+
+def report(rig, last, **fields):
+    stream = {"name": "ORDERS", "messages": last, "first_seq": 1, "last_seq": last, **fields}
+    for name in rig.names:
+        rig.tell(Snap(place=name, what="jsz", data={"streams": [stream]}))
+    return rig
+
+
+def counts(scene):
+    """Return (stored, uncommitted) of n1, n2 and n3."""
+    return [tuple(keyed(scene)[f"messages/n{i}"].state.values()) for i in (1, 2, 3)]
+
+
+@pytest.mark.parametrize("servers", [3, 5])
+def test_failover_has_five_steps_despite_retries_and_heartbeats(servers):
+    rig = report(Rig(servers).healthy(), 5)
+    before = rig.n
+    rig.server("n1", "down", "killed")
+    for _ in range(5):
+        rig.wait(1)
+        rig.refused()
+    rig.elect("n2", 2)
+    rig.beat(2)
+    scenes = replay(rig, before)
+    roles = [keyed(scene)["srv/n2"].state["role"] for scene in scenes]
+    assert roles == ["follower", "follower", "candidate", "candidate", "leader"]
+    assert [len(scene.flights) for scene in scenes] == [0, 0, *[servers - 2] * 3]
+    assert len({scene.sentence[0] for scene in scenes}) == 5
+
+
+def test_publish_is_sent_confirmed_and_stored_and_a_burst_is_one_step():
+    rig = report(Rig().healthy(), 5)
+    before = rig.n
+    for _ in range(4):
+        rig.publish()
+    assert [counts(scene) for scene in replay(rig, before)] == [
+        [(5, 1), (5, 0), (5, 0)],
+        [(5, 1)] * 3,
+        [(6, 0)] * 3,
+        [(9, 0)] * 3,
+    ]
+
+
+def test_isolated_leader_keeps_its_message_uncommitted_until_it_discards_it():
+    rig = report(Rig().healthy(), 5)
+    rig.isolate("n1")
+    rig.publish()
+    rig.wait(5)
+    rig.elect("n2", 2)
+    scene = draw(rig.state)
+    assert counts(scene) == [(5, 1), (5, 0), (5, 0)]
+    assert keyed(scene)["srv/n1"].state != keyed(scene)["srv/n2"].state
+    assert keyed(scene)["link/n1|n2"].actions[0].line == "natslab heal n1 n2"
+    rig.isolate("n1", state="open")
+    rig.catch_up("n1")
+    assert counts(draw(rig.state)) == [(5, 0)] * 3
+
+
+def test_messages_are_numbered_only_if_none_between_them_is_deleted():
+    rig = Rig().healthy()
+    assert "messages/n1/1000000" in keyed(draw(report(rig, 10**6).state))
+    scene = draw(report(rig, 10**6, messages=2).state)
+    assert "messages/n1/1000000" not in keyed(scene) and counts(scene) == [(2, 0)] * 3
+
+
+def test_live_message_is_drawn_although_a_heartbeat_follows_it():
+    rig = Rig().healthy()
+    idle = len(draw(rig.state, "live").flights)
+    rig.publish()
+    assert len(draw(rig.state, "live").flights) == idle + 2
+
+
+def test_servers_are_drawn_before_the_stream_exists():
+    assert {"srv/n1", "srv/n2", "srv/n3"} <= set(keyed(draw(Rig(of=("PAY",)).state)))
