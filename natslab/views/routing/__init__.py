@@ -7,11 +7,13 @@ not trace are counted along their paths and never drawn individually.
 
 from natslab.views.routing.fold import fold
 from natslab.views.routing.graph import dot
-from natslab.views.routing.picture import SOURCES, TITLE, draw
+from natslab.views.routing.narration import step
+from natslab.views.routing.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.routing.state import Message, Publisher, State, Stream, Subscription, start
 from natslab.views.routing.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Message",
@@ -24,5 +26,6 @@ __all__ = [
     "draw",
     "fold",
     "start",
+    "step",
     "table",
 ]

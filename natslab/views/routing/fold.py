@@ -73,6 +73,8 @@ def _on_sub(state: State, event: Sub) -> None:
     """
     key = f"sub/{event.client}/{event.sid}"
     existing = state.subs.get(key)
+    if (existing is not None and existing.open) == (event.state == "closed"):
+        _note_change(state, key, existing.subject if existing and existing.open else event.subject)
     if event.state == "closed":
         if existing is not None:
             _close(existing, event.n)
@@ -107,6 +109,12 @@ def _on_sub(state: State, event: Sub) -> None:
             since=event.t,
         ),
     )
+
+
+def _note_change(state: State, key: str, pattern: str) -> None:
+    """Record in `state.changed` that a subscription opened or closed, if the view shows its pattern."""
+    if not state.hides(pattern) and state.concerns(pattern):
+        state.changed = key
 
 
 def _add_sub(state: State, sub: Subscription) -> None:
@@ -144,6 +152,7 @@ def _on_conn(state: State, event: Conn) -> None:
     for sub in state.subs.values():
         if sub.client != event.client:
             continue
+        was_open = sub.open
         if event.state == "open" and not sub.open and sub.limit < 0:
             sub.limit = -sub.limit - 1
             sub.spans, sub.since = [*sub.spans[-3:], (event.n, 0)], event.t
@@ -154,6 +163,8 @@ def _on_conn(state: State, event: Conn) -> None:
         elif event.state == "closed":
             _close(sub, event.n)
             sub.limit, sub.account = max(0, sub.limit), state.account_of(sub)
+        if sub.open != was_open:
+            _note_change(state, sub.key, sub.subject)
     if event.state == "closed":
         state.accounts.pop(event.client, None)
         state.places.pop(event.client, None)

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from natslab.drawing.dot import Graph
-from natslab.views.routing.picture import active_publishers
 from natslab.views.routing.plan import build_plan, walk
 from natslab.views.routing.state import State
-from natslab.views.routing.verdicts import select_shown
+from natslab.views.routing.verdicts import active_publishers, select_shown
 
 
 def dot(state: State) -> str:

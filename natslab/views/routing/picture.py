@@ -20,12 +20,14 @@ from natslab.views.routing.mapping import CARD_R, draw_card
 from natslab.views.routing.plan import SLIM, TOP, Leaf, Node, Plan, build_plan, trunk_offset, walk
 from natslab.views.routing.rows import Layers, draw_rows, join_runs
 from natslab.views.routing.rules import shown_rules
+from natslab.views.routing.simple import fill_scene
 from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
 from natslab.views.routing.strip import draw_strip
 from natslab.views.routing.summary import build_headline, build_note
 from natslab.views.routing.switches import draw_mappings
-from natslab.views.routing.verdicts import Shown, select_shown
+from natslab.views.routing.verdicts import Shown, active_publishers, select_shown
 
+SIMPLE = True
 TITLE = "Routing"
 UP = ("up", "starting", "lame duck")
 #: The line style of each kind of server link in the trace strip.
@@ -45,6 +47,13 @@ def draw(state: State) -> Scene:
     if state.foreign and not state.messages:
         return build_chart(state).to_scene(state, "routing", TITLE)
     shown = select_shown(state)
+    sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
+    scene = blank_scene(
+        state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients"
+    )
+    if not (state.detail or state.foreign or shown.differs):
+        fill_scene(scene, state, shown, _box_title(state, shown))
+        return scene
     plan = build_plan(state, shown)
     pubs = _place_publishers(state, shown, plan)
     low = max([plan.bottom] + [y + 30 for _, y in pubs])
@@ -81,10 +90,6 @@ def draw(state: State) -> Scene:
     rules = shown_rules(state, shown.message)
     switches, bottom = draw_mappings(state, rules, bottom)
     strip, height = draw_strip(state, shown, bottom, plan.at.right)
-    sources = SOURCES if len(state.servers) < 2 else SOURCES.replace("server's", "servers'")
-    scene = blank_scene(
-        state, "routing", TITLE, sources if shown.burst is None else "counted by the lab's clients"
-    )
     scene.height = round(height, 2)
     scene.width = NARROW if plan.at is SLIM else WIDTH
     scene.sentence, scene.note = build_headline(state, shown), build_note(state, shown)
@@ -266,13 +271,6 @@ def _draw_pill(node: Node, has_message: bool, sub_count: int, linked: list[str])
 
 
 MAX_PUBLISHERS = 5  # publishers drawn individually
-
-
-def active_publishers(shown: Shown) -> list[str]:
-    """Return the publishers of the shown message or burst; [] if nothing is shown."""
-    if shown.message is not None:
-        return [shown.message.publisher]
-    return list(shown.burst.publishers) if shown.burst is not None else []
 
 
 def _publisher_names(state: State, shown: Shown) -> list[str]:

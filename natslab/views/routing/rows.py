@@ -109,9 +109,9 @@ def _fit_reason(v: Verdict, max_width: float) -> list[Run]:
     return [(fit(text, max_width, "t11"), "t11 ink2")] if text and max_width > 30 else []
 
 
-def _fit_pattern(pattern: str, fail: int, max_width: float, ink: str) -> list[Run]:
+def fit_pattern(pattern: str, fail: int, max_width: float, ink: str, font: str = "t12 mono") -> list[Run]:
     """Return a pattern as runs shortened to `max_width`, with token `fail` underlined and kept visible."""
-    size = "t12 mono" if text_width(pattern, "t12 mono") <= max_width else "t11 mono"
+    size = font if text_width(pattern, font) <= max_width else "t11 mono"
     classes = f"{size} {ink}"
     parts = tokens(pattern)
     if fail < 0 or fail >= len(parts):
@@ -155,13 +155,13 @@ def _draw_leaf_heading(leaf: Leaf, at: Coords, name: str, has_message: bool) -> 
         reason = _fit_reason(miss, right - at.text - text_width(text, font) - 14) if miss else []
         runs: list[Run] = [(text, font)]
         pen.label("name", at.text, leaf.top + 22, join_runs(runs, reason))
-        pattern = _fit_pattern(leaf.pattern, first.fail if miss else -1, right - at.text, ink)
+        pattern = fit_pattern(leaf.pattern, first.fail if miss else -1, right - at.text, ink)
         pen.label("subject", at.text, leaf.top + 39, pattern)
     else:
         max_width = right - at.text
         if miss:
             max_width = max(max_width - 14 - text_width("".join(t for t, _ in miss.why), "t11"), 84)
-        pattern = _fit_pattern(leaf.pattern, first.fail if miss else -1, max_width, ink)
+        pattern = fit_pattern(leaf.pattern, first.fail if miss else -1, max_width, ink)
         left = right - at.text - 14 - runs_width(pattern)
         runs = join_runs(pattern, _fit_reason(miss, left) if miss else [])
         pen.label("subject", at.text, leaf.top + 14, runs)
@@ -189,9 +189,15 @@ def _draw_row(leaf: Leaf, at: Coords, v: Verdict, has_message: bool) -> Group:
     count = _format_received(v, has_message)
     pen.label("count", at.right - at.port, 13, count, "t11 num ink3 end")
     max_width = width - text_width(count, "t11") - 10
-    runs = _fit_pattern(v.sub.subject, v.fail, max_width, "ink2" if strong else "ink3")
+    runs = fit_pattern(v.sub.subject, v.fail, max_width, "ink2" if strong else "ink3")
     pen.label("subject", x0, 13, runs)
-    return pen.group(_tooltip(v, has_message), x=at.port, y=leaf.y, state=_details(v), light=leaf.lights)
+    return pen.group(
+        describe_subscription(v, has_message),
+        x=at.port,
+        y=leaf.y,
+        state=inspect_subscription(v),
+        light=leaf.lights,
+    )
 
 
 def _format_received(v: Verdict, has_message: bool) -> str:
@@ -214,7 +220,7 @@ def _draw_line(
         details: dict[str, Any] = {"count": len(leaf.hidden)}
     else:
         got, key, name, count = v.got, v.sub.key, v.sub.client, _format_received(v, has_message)
-        title, details = _tooltip(v, has_message), _details(v)
+        title, details = describe_subscription(v, has_message), inspect_subscription(v)
     strong = got or not has_message
     pen = Pen(key)
     pen.add(
@@ -254,7 +260,7 @@ def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers)
     layers.foreground.append(gate.group(x=at.port, y=leaf.y))
 
 
-def _tooltip(v: Verdict, has_message: bool) -> str:
+def describe_subscription(v: Verdict, has_message: bool) -> str:
     """Return a sentence on a subscription: its pattern, whether it got the message, and its total."""
     lead = f"{sanitize_text(v.sub.client)} subscribed to {sanitize_text(v.sub.subject)}"
     if v.sub.queue:
@@ -270,7 +276,7 @@ def _tooltip(v: Verdict, has_message: bool) -> str:
     return f"{lead} and did not receive this message{why}; {so_far}"
 
 
-def _details(v: Verdict) -> dict[str, Any]:
+def inspect_subscription(v: Verdict) -> dict[str, Any]:
     """Return the inspector fields of a subscription: client, subject, queue, matched and received."""
     return {
         "client": v.sub.client,

@@ -259,6 +259,7 @@ class State(ViewState, kw_only=True):
     strangers: list[str] = []  # external clients
     mqtt: list[str] = []  # external MQTT clients, which traces omit
     sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
+    changed: str = ""  # key of the shown subscription that last opened or closed
 
     @property
     def most_hops(self) -> int:

@@ -151,6 +151,13 @@ def select_shown(state: State) -> Shown:
     return Shown(None, burst, subject, verdicts, hidden)
 
 
+def active_publishers(shown: Shown) -> list[str]:
+    """Return the publishers of the shown message or burst; [] if nothing is shown."""
+    if shown.message is not None:
+        return [shown.message.publisher]
+    return list(shown.burst.publishers) if shown.burst is not None else []
+
+
 def _matching_subs(message: Message, subs: list[Subscription]) -> list[Subscription]:
     """Return the subscriptions that match any subject that the message had along its path."""
     subjects = {message.published_as, *(hop.to for hop in message.hops if hop.to)}

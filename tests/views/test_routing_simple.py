@@ -1,0 +1,72 @@
+"""The simple level of the routing view, and the steps of its replay."""
+
+from msgspec.structs import replace
+
+from natslab.drawing.scene import NARROW
+from natslab.playback.player import Player
+from natslab.tape.event import Conn
+from natslab.views import routing
+from tests.views.pictures import assert_inside, assert_legible, keyed, keys, numbers
+from tests.views.routings import Story, shop
+
+
+def draw(story):
+    scene = routing.draw(replace(story.state, detail=False, width=NARROW))
+    assert scene.height <= 500 and not scene.legend and max(keys(scene).values()) == 1
+    assert_legible(scene)
+    assert_inside(scene)
+    return scene
+
+
+def test_copies_fly_to_the_receivers_and_the_mismatched_token_is_underlined():
+    story = shop()
+    story.pub("till", "orders.eu.new")
+    scene = draw(story)
+    assert sorted(flight.key.split("/")[-2] for flight in scene.flights) == story.state.last.receivers
+    assert [text for text, classes in keyed(scene)["sub/us-desk/1/subject"].runs if "under" in classes] == [
+        "us"
+    ]
+
+
+def test_message_is_dropped_only_if_no_stream_stores_it():
+    story = Story()
+    for stores, end in [((), "lost"), (("ORDERS",), "delivered")]:
+        story.pub("till", "orders.new", stores=stores)
+        assert [flight.end for flight in draw(story).flights] == [end]
+
+
+def test_receivers_keep_their_rows_among_many_subscriptions():
+    story = Story()
+    for i in range(40):
+        story.sub(f"c{i}", "news" if i >= 30 else "other")
+    story.pub("editor", "news")
+    marks = keyed(draw(story))
+    assert "sub/c30/1" in marks and numbers(marks["sub/more"].title) == {"34", "4"}
+
+
+def test_steps_follow_visible_changes_and_merge_bursts():
+    story = Story()
+    assert routing.step(story.state) == ""
+    subscribed = routing.step(story.sub("ann", "a.*").state)
+    assert routing.step(story.sub("ben", "a.*").state) == subscribed != ""
+    steps = []
+    for i in range(20):
+        story.t -= 0.49
+        story.pub("till", f"a.{i}")
+        steps.append(routing.step(story.state))
+    assert len(set(steps)) == 5
+    assert routing.step(story.sub("ann", "_INBOX.1").snap("connz").state) == steps[-1]
+    assert routing.step(story.add(Conn(client="ben", state="closed")).state) == subscribed
+    assert "ben" in draw(story).sentence[0][0]
+
+
+def test_buttons_subscribe_and_publish(lab):
+    player = Player(lab.tape, "routing", ("news.*",))
+    publish, subscribe = player.scene(detail=False).controls
+    lab.run(subscribe.line)
+    lab.run(publish.line)
+    lab.settle()
+    (card,) = [mark for mark in player.scene(detail=False).marks if mark.actions]
+    lab.run(card.actions[0].line)
+    lab.settle()
+    assert [message.receivers for message in player.at().messages] == [[card.state["client"]]] * 2
