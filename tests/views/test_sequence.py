@@ -178,3 +178,14 @@ def test_run_that_lost_its_first_steps_is_not_compared():
     run.state.forgotten = 1
     run.compare(clean())
     assert str(MAX_STEPS) in sequence.describe(run.state)[0]
+
+
+def test_text_diagram_keeps_the_id_that_the_verdict_names():
+    state = sequence.start(())
+    state.steps = [
+        sequence.Step("shop", "sent", "request ledger.transfer", f'{{"id": "{name}", "amount": 5}}')
+        for name in ("transfer-176f", "transfer-9abc")
+    ]
+    state.verdict = "transfer-176f failed."
+    text = sequence.as_text(state)
+    assert "transfer-176f" in text and "transfer-9abc" not in text

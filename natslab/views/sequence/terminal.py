@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import re
+
 from natslab.drawing.text import short_name
 from natslab.views.sequence.rows import OTHERS, Row, format_step, select_lanes, select_rows, server_name
-from natslab.views.sequence.state import State
+from natslab.views.sequence.state import State, Step
 
 _MAX_LABEL = 44  # characters
 _MAX_NAME = 14
+_WORD = re.compile(r"\w[\w-]{3,}")
 
 
 def as_text(state: State) -> str:
@@ -17,15 +20,14 @@ def as_text(state: State) -> str:
         return ""
     left, right = select_lanes(state, rows, 4)
     sides = dict.fromkeys(left, -1) | dict.fromkeys(right, 1)
+    ids = [word for word in _WORD.findall(state.verdict) if not word.isalpha() and not word.isdigit()]
 
     def side_of(client: str) -> int:
         return sides.get(client) or (1 if OTHERS in right else -1)
 
     def span(side: int) -> int:
         arrows = [r.step for r in rows if r.step and r.step.direction != "note"]
-        labels = [
-            short_name(format_step(step), _MAX_LABEL) for step in arrows if side_of(step.client) == side
-        ]
+        labels = [_format_label(step, ids) for step in arrows if side_of(step.client) == side]
         return max([_MAX_NAME, *map(len, labels)]) + 8
 
     pitch = _MAX_NAME + 1
@@ -40,8 +42,20 @@ def as_text(state: State) -> str:
         client = row.step.client if row.step else ""
         side = side_of(client)
         column = columns.get((side, client), columns.get((side, OTHERS), server)) if client else server
-        lines.append(_draw_row(row, [server, *columns.values()], server, column))
+        lines.append(_draw_row(row, [server, *columns.values()], server, column, ids))
     return "\n".join(lines)
+
+
+def _format_label(step: Step, ids: list[str]) -> str:
+    """Return an arrow's shortened label. The first of the verdict's `ids` in its payload stays whole."""
+    text = format_step(step)
+    label = short_name(text, _MAX_LABEL)
+    words = _WORD.findall(step.detail)
+    named = next((word for word in ids if word in words), "")
+    if named in label:
+        return label
+    head = short_name(text.partition(' "')[0], _MAX_LABEL)
+    return f'{head} "…{short_name(named, len(named))}…"'
 
 
 def _put(line: list[str], column: int, text: str) -> None:
@@ -50,7 +64,7 @@ def _put(line: list[str], column: int, text: str) -> None:
     line[column : column + len(text)] = text
 
 
-def _draw_row(row: Row, lifelines: list[int], server: int, column: int) -> str:
+def _draw_row(row: Row, lifelines: list[int], server: int, column: int, ids: list[str]) -> str:
     """Return one line: the lifelines, and the row's arrow, note or gap. `column` is that of its lane."""
     line: list[str] = []
     for x in lifelines:
@@ -62,7 +76,7 @@ def _draw_row(row: Row, lifelines: list[int], server: int, column: int) -> str:
     else:
         low, high = sorted((server, column))
         _put(line, low + 1, ("." if row.difference == "missing" else "-") * (high - low - 1))
-        label = f" {short_name(format_step(step), _MAX_LABEL)} "
+        label = f" {_format_label(step, ids)} "
         _put(line, server + 3 if column > server else server - 2 - len(label), label)
         points_right = (step.direction == "sent") == (column < server)
         _put(line, high - 1 if points_right else low + 1, "x" if step.lost else ">" if points_right else "<")
