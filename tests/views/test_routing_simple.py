@@ -56,8 +56,8 @@ def test_steps_follow_visible_changes_and_merge_bursts():
         steps.append(routing.step(story.state))
     assert len(set(steps)) == 5
     assert routing.step(story.sub("ann", "_INBOX.1").snap("connz").state) == steps[-1]
-    assert routing.step(story.add(Conn(client="ben", state="closed")).state) == subscribed
-    assert "ben" in draw(story).sentence[0][0]
+    assert routing.step(story.add(Conn(client="ann", state="closed")).state) == subscribed
+    assert "ann" in draw(story).sentence[0][0]
 
 
 def test_buttons_subscribe_and_publish(lab):
