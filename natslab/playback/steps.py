@@ -10,10 +10,13 @@ from collections.abc import Iterator
 import msgspec
 
 from natslab.playback.player import Player
+from natslab.tape.event import Link, Server
+from natslab.tape.tape import Tape
 
 MAX_STEPS = 8
 MAX_POSITIONS = 3_000  # of the tape that are examined; a longer experiment is sampled evenly
 
+_Run = tuple[str, range]  # the words for similar changes, and the positions at which they apply
 _NUMBER = re.compile(r"\d[\d,.\s]*")
 
 
@@ -35,17 +38,16 @@ def find_steps(player: Player, last: int) -> list[Step]:
     starts = sorted({tape.first, *(n for n in tuple(tape.pictures) if tape.first < n < last)}, reverse=True)
     for first in starts:
         if runs := list(_find_runs(player, first, last)):
-            *earlier, final = _condense(runs)
+            opening, (*earlier, final) = _condense(tape, runs)
             if not hasattr(player.view, "step"):  # a headline is about the event that brought it
                 earlier = [(words, positions[:1]) for words, positions in earlier]
             steps = [_to_step(player, words, positions) for words, positions in (*earlier, final)]
-            _, opening = runs[0]
             return [Step(max(first, opening[0] - opening.step), "before", player.time_of(opening[0])), *steps]
         last = first
     return []
 
 
-def _find_runs(player: Player, first: int, last: int) -> Iterator[tuple[str, range]]:
+def _find_runs(player: Player, first: int, last: int) -> Iterator[_Run]:
     """Yield the words and the positions of each run of similar changes with first < n <= last."""
     stride = (last - first) // MAX_POSITIONS + 1
     unchanged = player.step_words(first), _content(player, first)
@@ -59,18 +61,28 @@ def _find_runs(player: Player, first: int, last: int) -> Iterator[tuple[str, ran
             yield words, positions
 
 
-def _condense(runs: list[tuple[str, range]]) -> list[tuple[str, range]]:
-    """Return at most MAX_STEPS of the runs, including the last. Repetitions are left out first."""
+def _condense(tape: Tape, runs: list[_Run]) -> tuple[range, list[_Run]]:
+    """Return the positions of the run at which the replay begins, and at most MAX_STEPS runs to show.
+
+    Repetitions are left out. If that is not enough, the last runs remain, from a fault if they have one.
+    """
     if len(runs) <= MAX_STEPS:
-        return runs
+        return runs[0][1], runs
     shapes = [_NUMBER.sub("", words) for words, _ in runs]
     ends = [i for i in range(len(runs)) if shapes[i + 1 : i + 2] != [shapes[i]]]
-    if len(ends) > MAX_STEPS:
-        earliest, latest = {shapes[i]: i for i in reversed(ends)}, {shapes[i]: i for i in ends}
-        ends = sorted({*earliest.values(), *latest.values()})
-    if len(ends) > MAX_STEPS:
-        ends = [ends[k * (len(ends) - 1) // (MAX_STEPS - 1)] for k in range(MAX_STEPS)]
-    return [runs[i] for i in ends]
+    earliest, latest = {shapes[i]: i for i in reversed(ends)}, {shapes[i]: i for i in ends}
+    for kept in (ends, sorted({*earliest.values(), *latest.values()})):
+        if len(kept) <= MAX_STEPS:
+            return runs[0][1], [runs[i] for i in kept]
+
+    def is_fault(n: int) -> bool:
+        return any(isinstance(event, Server | Link) for event in tape.between(n - 1, n))
+
+    last = [runs[i] for i in ends[-MAX_STEPS:]]
+    start = next(
+        (i for i, (_, positions) in enumerate(last[: MAX_STEPS // 2 + 1]) if is_fault(positions[0])), 0
+    )
+    return last[start][1], last[start:]
 
 
 def _to_step(player: Player, words: str, positions: range) -> Step:
@@ -81,5 +93,5 @@ def _to_step(player: Player, words: str, positions: range) -> Step:
 
 
 def _content(player: Player, n: int) -> object:
-    """Return what the view shows after event `n`, without times, for comparisons."""
-    return player.describe(n)[0], player.table(n).rows
+    """Return what the view shows after event `n`, for comparisons."""
+    return player.headline(n), player.table(n).rows

@@ -128,9 +128,9 @@ class View:
         player, text = self.player, self.text()
         n = player.tape.head
         player.tape.pictures.append(n)
-        origin = {
+        origin = None if PRESENCE.workbench is None else {
             "view": self.name, "of": list(player.filters), "title": player.view.TITLE,
-            "headline": player.describe(n)[0], "tape": player.tape.started, "n": n,
+            "headline": player.headline(n), "tape": player.tape.started, "n": n,
         }  # fmt: skip
         return Picture(self.name, text, svg, html_page.register_output(player, n), origin)
 
@@ -272,7 +272,7 @@ class Picture:
         A connected workbench also gets metadata for the replay; see labextension/src/pane/strip.ts.
         """
         bundle = {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
-        return (bundle, {"natslab": self._origin}) if self._origin and PRESENCE.workbench else bundle
+        return (bundle, {"natslab": self._origin}) if self._origin else bundle
 
 
 class Graph(str):

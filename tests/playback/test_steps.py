@@ -13,6 +13,7 @@ from natslab.tape.event import End, Pub, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views._contract import list_views
 from tests.kit.replicas import TAPE
+from tests.views.rafts import Rig
 
 
 @pytest.fixture
@@ -102,3 +103,20 @@ def test_scene_of_another_width_is_sent_in_full(tape):
     player, encoder = Player(tape, "requests"), SceneEncoder()
     sent = [encoder.frame(player.scene(width=width))["op"] for width in (NARROW, NARROW, WIDTH)]
     assert sent == ["scene", "delta", "scene"]
+
+
+def test_long_replay_begins_at_the_fault(tape):
+    rig = Rig().healthy()
+    rig.publish()
+    rig.server("n1", "down", "killed")
+    for _ in range(5):
+        rig.wait(1)
+        rig.refused()
+    rig.elect("n2", 2)
+    rig.publish()
+    for event in rig.events:
+        tape.append(event)
+    player = Player(tape, "raft", ("ORDERS",))
+    before, first, *later = find_steps(player, tape.head)
+    assert [player.at(step.n).servers["n1"] for step in (before, first)] == ["up", "down"]
+    assert len(later) == 5 and later[0].t - first.t > 4, "the silence is shown at its full length"
