@@ -19,11 +19,13 @@ For lessons:
 
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
-from natslab.views.acks.picture import SOURCES, TITLE, draw
+from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.acks.state import Attempt, Cell, Consumer, State, Stream, Totals, start
+from natslab.views.acks.steps import step
 from natslab.views.acks.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Attempt",
@@ -37,5 +39,6 @@ __all__ = [
     "draw",
     "fold",
     "start",
+    "step",
     "table",
 ]

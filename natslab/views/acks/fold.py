@@ -20,6 +20,7 @@ from natslab.views.acks.settle import (
     remove_range,
 )
 from natslab.views.acks.state import MAX_TRACKED, REMOVAL_LAG, State, Stream, is_wanted
+from natslab.views.acks.steps import record_change
 
 #: Removal reasons that imply consumers are done with the message; "" means unknown.
 _SETTLED_REASONS = ("acked", "terminated", "no interest", "consumer deleted", "")
@@ -69,6 +70,8 @@ def _on_store(state: State, event: Store) -> None:
     stream.active = event.t
     if event.duplicate:
         return
+    if event.seq > stream.last:  # several sources report each message
+        record_change(state, "stored", stream.name, event.t, event.seq, event.count)
     stream.last = max(stream.last, event.seq)
     if event.subject and (event.count == 1 or event.client):
         stream.subjects[event.seq] = event.subject
@@ -94,6 +97,8 @@ def _on_drop(state: State, event: Drop) -> None:
     if event.why in _SETTLED_REASONS or not event.seq:
         return
     last = max(event.seq, event.last)
+    if not state.change.is_recent(event.t, "stored", "working") or event.why in ("purged", "deleted"):
+        record_change(state, "removed", stream.name, event.t, last, min(event.count, last - event.seq + 1))
     for consumer in state.of_stream(stream.name):
         few = last - event.seq < len(consumer.cells)
         for seq in range(event.seq, last + 1) if few else list(consumer.cells):
@@ -117,7 +122,12 @@ def _on_deliver(state: State, event: Deliver) -> None:
         stream.subjects.setdefault(event.seq, event.subject)
         if len(stream.subjects) > MAX_TRACKED:
             del stream.subjects[next(iter(stream.subjects))]
-    record_delivery(state, ensure_consumer(state, event.stream, event.consumer), event)
+    consumer = ensure_consumer(state, event.stream, event.consumer)
+    cell = consumer.cells.get(event.seq)
+    if cell is None or cell.last is None or cell.attempt < event.attempt:
+        kind = "redelivered" if event.attempt > 1 else "delivered"
+        record_change(state, kind, consumer.name, event.t, event.seq)
+    record_delivery(state, consumer, event)
 
 
 def _on_ack(state: State, event: Ack) -> None:
@@ -129,4 +139,9 @@ def _on_ack(state: State, event: Ack) -> None:
     consumer.changed = max(consumer.changed, event.t)
     if consumer.ack == "all" and event.verb in ("ack", "term") and not event.removed:
         ack_preceding(consumer, event)
+    cell = consumer.cells.get(event.seq)
+    before = cell and (cell.state, cell.guessed)
     record_ack(state, consumer, event)
+    changed = cell is None or before != (cell.state, cell.guessed) or (event.verb == "wpi" and cell.waits)
+    if changed and not event.removed:
+        record_change(state, event.verb, consumer.name, event.t, event.seq)

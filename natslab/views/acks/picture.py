@@ -12,6 +12,7 @@ from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.card import build_card
 from natslab.views.acks.lanes import Lanes
 from natslab.views.acks.plan import Plan, build_plan
+from natslab.views.acks.simple import draw_simple
 from natslab.views.acks.state import State, compute_totals
 from natslab.views.acks.summary import (
     describe,
@@ -22,12 +23,15 @@ from natslab.views.acks.summary import (
 )
 
 TITLE = "Acks"
+SIMPLE = True
 SOURCES = "from the state file, advisories and acks"
 
 
 @with_render_scope
 def draw(state: State) -> Scene:
     """Return the scene: one stream's consumer lanes, the server's counters and the selected cell's card."""
+    if not state.detail and draw_simple(state, simple := blank_scene(state, "acks", TITLE, SOURCES)):
+        return simple
     sentence, note = describe_timed(state)
     sentence = describe(state)[0]
     plan = build_plan(state)

@@ -410,3 +410,4 @@ def _forget_consumer(state: State, stream: str, name: str) -> None:
     """Remove a consumer from the state, if present, and record its name in `state.deleted`."""
     if state.consumers.pop(f"{stream}/{name}", None) is not None:
         state.deleted[stream] = name
+        state.change.record("deleted", name, state.now)

@@ -32,6 +32,7 @@ def ensure_consumer(state: State, stream: str, name: str) -> Consumer:
         state.streams.setdefault(stream, Stream(name=stream))
         state.consumers[key] = Consumer(stream=stream, name=name, since=state.streams[stream].last)
         state.deleted.pop(stream, None)
+        state.change.record("created", name, state.now)
     return state.consumers[key]
 
 

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from natslab.tape.subject import matches
+from natslab.views._change import Change
 from natslab.views._contract import ViewState
 from natslab.views.acks.cache import per_render
 
@@ -222,6 +223,7 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}  # "ORDERS/billing"
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer
+    change: Change = msgspec.field(default_factory=Change)
 
     def consumer(self, stream: str, name: str) -> Consumer:
         """Return the named consumer of a stream; raise KeyError if it is unknown."""

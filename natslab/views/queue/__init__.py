@@ -20,11 +20,13 @@ For lessons:
 
 from natslab.views.queue.fold import fold
 from natslab.views.queue.graph import dot
-from natslab.views.queue.picture import SOURCES, TITLE, draw
+from natslab.views.queue.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.queue.state import Brick, Due, Group, Lane, Message, Publisher, State, start
+from natslab.views.queue.steps import step
 from natslab.views.queue.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Brick",
@@ -39,5 +41,6 @@ __all__ = [
     "draw",
     "fold",
     "start",
+    "step",
     "table",
 ]

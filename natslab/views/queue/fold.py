@@ -101,6 +101,8 @@ def _on_sub(state: State, event: Sub) -> None:
             _evict_lane(group)
     else:
         return
+    if group is not None or overlaps_group(state, event.client, [event.subject]):
+        state.change.record("joined" if group else "subscribed", lane.label, event.t)
     lane.past += sum(lane.served.pop(sid) for sid in list(lane.served) if sid not in lane.subs)
     lane.subs[event.sid] = event.subject
     if event.subject not in lane.patterns:
@@ -177,6 +179,8 @@ def _on_conn(state: State, event: Conn) -> None:
         if event.state == "open":
             if lane.gone == "lost" and lane.subs:
                 lane.gone, lane.opened, lane.closed = "", event.t, math.inf
+                if group is not None:
+                    state.change.record("joined", lane.label, event.t)
         elif not lane.gone:
             _mark_gone(state, group, lane, event.state, event.t)
         if event.state == "closed":
@@ -191,6 +195,8 @@ def _mark_gone(state: State, group: Group | None, lane: Lane, reason: str, t: fl
     For a group member, also set `lane.went` to the group's message count.
     """
     lane.gone, lane.closed = reason, t
+    if group is not None or lane.count:
+        state.change.record("left", lane.label, t)
     if group is not None:
         lane.went = group.seen
     for brick in lane.bricks:
@@ -236,6 +242,8 @@ def _issue(state: State, event: Pub | Many, count: int) -> list[tuple[Group, lis
     for group in state.groups.values():
         if group.queue not in served and group.account == account and is_for_group(group, event.subject):
             group.missed += count
+            if not reached:
+                state.change.record("missed", group.name, event.t)
     return reached
 
 
@@ -393,6 +401,8 @@ def _record_delivery(
     else:
         group.total += 1
         lane.count += 1
+    named = due.n and group.total == 1 and len(state.groups) == 1
+    state.change.record("chosen" if named else "shared", lane.label, t, due.n)
     key = id or f"{group.name}#{group.total}"
     _insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
 
@@ -431,6 +441,7 @@ def _on_many(state: State, event: Many) -> None:
             lane.bulk += event.count
             target.total += event.count
             target.bulk += event.count
+            state.change.record("shared", lane.label, event.t)
             target.last = max(target.last, event.t)
     else:
         lane = _find_lane(state.copies, event.client, event.sid)
@@ -478,7 +489,10 @@ def _on_connz(state: State, event: Snap) -> None:
                 sid = _find_sid(lane, str(sub.get("sid", "")), str(sub.get("subject", "")))
                 if sid is not None:
                     lane.served[sid] = int(sub.get("msgs", 0))
+                    before = lane.count
                     _recount_external(group, lane)
+                    if group is not None and lane.count > before:
+                        state.change.record("shared", lane.label, event.t)
 
 
 def _find_sid(lane: Lane, sid: str, pattern: str) -> int | None:
@@ -516,6 +530,7 @@ def _on_drop(state: State, event: Drop) -> None:
         return
     lane = max(lanes, key=lambda la: max((b.t for b in la.bricks), default=0.0))
     lane.slow = True
+    state.change.record("lost", lane.label, event.t)
     received = [b for b in lane.bricks if b.state == "here" and (not event.id or b.id == event.id)]
     if received and lane.count == len(lane.bricks):
         _mark_lost(lane, max(received, key=lambda b: b.t))

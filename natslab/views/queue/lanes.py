@@ -80,22 +80,25 @@ class Lanes:
 
         Record their positions in `places` and `gates`. Plain subscribers beyond MAX_PLAIN are only counted.
         """
-        y = TOP
+        detail = self.state.detail
+        y = TOP if detail else TOP - 12
         for lane in self.plain[:MAX_PLAIN]:
             self.places["", lane.label] = y
             self.pen.add(*self.draw_plain_lane(lane, y))
-            y += LANE
+            y += self.plan.step
         if len(self.plain) > MAX_PLAIN:
             rest = self.plain[MAX_PLAIN:]
             text = (
                 f"and {pluralize(len(rest), 'more plain subscriber')}: "
                 f"{pluralize(sum(la.count for la in rest), 'message')}"
             )
-            self.pen.label("more/", self.plan.at.names, y - 8, text, "t12 ink3")
+            self.pen.label("more/", self.plan.at.names, y - 8 if detail else y, text, "t12 ink3")
             y += 24
         top = y + 48.5 - LANE if self.plain else 150.5
+        if not detail:
+            top = y - self.plan.step / 2 + 4 if self.plain else 142.5
         for group in split_groups(self.state)[0]:
-            top = self.draw_group(group, top) + 22
+            top = self.draw_group(group, top) + (22 if detail else 10)
         return top + 2
 
     def draw_heading(self, key: str, lane: Lane, y: float, title: str) -> Marks:
@@ -142,7 +145,8 @@ class Lanes:
                 key, x = self.key(brick, lane, None), x0 + i * pitch
                 pen.rect(key, x, y - 10.5, pitch * 0.775, 20, "flight fill", pitch / 6,
                          **self.brick_attrs(key, lane, brick, None, message=brick.n))  # fmt: skip
-            pen.add(*self.draw_ticks(lane, pitch, y))
+            if self.state.detail:
+                pen.add(*self.draw_ticks(lane, pitch, y))
             end = x0 + n * pitch
         else:
             # A comb rather than a bar, because its scale differs from the members'.
@@ -189,8 +193,11 @@ class Lanes:
         """
         plan, at = self.plan, self.plan.at
         shown, rest = split_lanes(self.state, group)
-        step = TIGHT if plan.tight else LANE
-        first = y = top + (66 if plan.tight else 73.5)
+        step = TIGHT if plan.tight else plan.step
+        above, below = (66, 24) if plan.tight else (73.5, 43.5)
+        if not self.state.detail:
+            above, below = 33 + step / 2, 7 + step / 2
+        first = y = top + above
         for i, lane in enumerate(shown):
             if rest and i == MAX_LANES_DRAWN // 2:
                 text = f"{len(rest)} more in between, {format_spread(rest)}"
@@ -199,7 +206,7 @@ class Lanes:
             self.places[group.name, lane.label] = y
             y += step
         last = y - step
-        bottom = last + (24 if plan.tight else 43.5)
+        bottom = last + below
         self.gates[group.name] = (first + last) / 2
         name, text = short_name(group.name, 30), "queue group: each message goes to one member"
         key = f"hull/{group.name}"
@@ -216,7 +223,8 @@ class Lanes:
         text = f"\u2002{text}"
         name = fit(group.name, at.end + 6 - x - text_width(text, "t12"), "t14 w6")
         self.hulls.label(f"{key}/name", x, top + 24.5, [(name, "t14 w6"), (text, "t12 ink3")])
-        self.hulls.add(*self.draw_bands(group, shown))
+        if self.state.detail:
+            self.hulls.add(*self.draw_bands(group, shown))
         for lane in shown:
             self.pen.add(*self.draw_member(group, lane))
         return bottom
@@ -332,7 +340,10 @@ class Lanes:
         key = self.key(brick, lane, group)
         classes = {"here": "flight fill", "lost": "dead fill", "way": "flight edge base-ground"}[brick.state]
         edge = 1.5 if brick.state == "way" else 0.0  # its stroke stays inside
-        size, height = self.plan.unit - 2 - edge, (22 if self.plan.how == "numbered" else 20) - edge
+        size, height = (
+            self.plan.unit - 2 - edge,
+            (self.plan.brick if self.plan.how == "numbered" else 20) - edge,
+        )
         attrs = self.brick_attrs(key, lane, brick, group, message=brick.n, state=STATE_LABELS[brick.state])
         inset = edge / 2
         if self.plan.how == "slim":
@@ -341,8 +352,11 @@ class Lanes:
         pen.rect("box", inset, inset, size, height, classes, 3, width=edge or 1)
         if brick.n:
             on = "" if edge else f"on {classes.split()[0]} "
-            pen.label("n", inset + size / 2, 15, str(brick.n), f"{on}t11 w5 num middle")
-        return pen.group(x=x, y=y - 11, **attrs)
+            font, base = ("t15", 5.5) if self.plan.brick > 22 else ("t11", 4)
+            pen.label(
+                "n", inset + size / 2, self.plan.brick / 2 + base, str(brick.n), f"{on}{font} w5 num middle"
+            )
+        return pen.group(x=x, y=y - self.plan.brick / 2, **attrs)
 
     def brick_attrs(
         self, key: str, lane: Lane, brick: Brick, group: Group | None, **details: object

@@ -16,15 +16,15 @@ from natslab.views.queue.plan import (
     MAX_PLAIN,
     MAX_PUBLISHERS,
     PUBLISHER_PITCH,
-    TOP,
     Columns,
     split_groups,
     split_lanes,
 )
 from natslab.views.queue.state import Brick, Lane, Message, State, iter_lanes, publishes_to
-from natslab.views.queue.summary import describe
+from natslab.views.queue.summary import describe, describe_simply
 
 TITLE = "Queue group"
+SIMPLE = True
 SOURCES = "from the lab's clients and message traces"
 
 
@@ -35,19 +35,19 @@ def draw(state: State) -> Scene:
     """
     if state.foreign:
         return build_chart(state).to_scene(state, "queue", TITLE)
-    sentence, note = describe(state)
+    sentence, note = describe(state) if state.detail else describe_simply(state)
     scene = blank_scene(state, "queue", TITLE, SOURCES, sentence, note)
     scene.width = state.width
     scene.controls = _controls(state)
     if state.groups:
         canvas = _Canvas(state)
         scene.marks, scene.height = canvas.draw(), canvas.bottom
-        scene.flights, scene.legend = canvas.flights(), canvas.legend()
+        scene.flights, scene.legend = canvas.flights(), canvas.legend() if state.detail else []
     return scene
 
 
 def _controls(state: State) -> list[Action]:
-    """Return buttons that publish 10, 100 or 1000 messages, and one that adds a member to the first group.
+    """Return buttons that publish a few or many messages, and one that adds a member to the first group.
 
     Return [] without a group in the default account, where the buttons act. Publishing needs a subject that
     was published to, or a subscription without wildcards.
@@ -62,7 +62,7 @@ def _controls(state: State) -> list[Action]:
     for subject in (published or literal)[-1:]:
         actions += [
             Action(command("nats pub", subject, flags=f"--count {n}"), f"Publish {n}")
-            for n in (10, 100, 1000)
+            for n in ((10, 100, 1000) if state.detail else (1, 10, 100))
         ]
     for pattern in patterns[:1]:
         flags = f"--queue {quoted(group.queue)}"
@@ -92,11 +92,18 @@ class _Canvas:
         self.at = self.lanes.plan.at
         self.bottom = self.lanes.bottom
         self.publisher_y: dict[str, float] = {}  # publisher -> y of its port
+        self.messages = list(state.messages.values())
+        self.newest = state.messages.get(state.newest)
+        if not state.detail:  # in a replay, a burst is published before its first message arrives
+            self.messages = [m for m in self.messages if any(due.to for due in m.due.values())]
+            self.newest = self.messages[-1] if self.messages else None
 
     def draw(self) -> list[Mark]:
         """Return all marks in drawing order; this also places the publishers and updates `bottom`."""
         lanes = self.lanes
-        publishers = self.draw_publishers(TOP if lanes.plain else next(iter(lanes.gates.values())))
+        publishers = self.draw_publishers(
+            lanes.places["", lanes.plain[0].label] if lanes.plain else next(iter(lanes.gates.values()))
+        )
         pen = Pen()
         pen.label("head/bricks", lanes.plan.x0, 132, self.caption(), "t11 ink3")
         pen.label("head/count", self.at.end, 132, "messages", "t11 ink3 end")
@@ -132,7 +139,7 @@ class _Canvas:
         Their positions are recorded in `publisher_y`, and `bottom` is extended to cover them.
         """
         publishers = list(self.state.publishers.values())
-        newest = self.state.messages.get(self.state.newest)
+        newest = self.newest
         if newest and newest.client not in [p.client for p in publishers[:MAX_PUBLISHERS]]:
             publishers.sort(key=lambda p: p.client != newest.client)
         marks = Pen()
@@ -181,7 +188,7 @@ class _Canvas:
                 points, dash = self.lane_points(group.name, lane), "4 3" if lane.gone else ""
                 thin.append(_draw_path(f"way/{group.name}/{lane.label}", points, "edge line", dash=dash))
         strong: dict[str, Mark] = {}
-        newest = state.messages.get(state.newest)
+        newest = self.newest
         if newest:
             for name, lane, _ in self.find_copies(newest):
                 points = self.lane_points(name, lane)
@@ -208,13 +215,13 @@ class _Canvas:
     def flights(self) -> list[Flight]:
         """Return an animation per drawn copy of up to eight just published messages.
 
-        Those of the newest message are large and numbered, unless the lanes are packed.
+        At the detailed level, those of the newest are large and numbered, unless the lanes are packed.
         """
         flights: list[Flight] = []
-        since, newest = self.state.now - RECENTLY, list(self.state.messages.values())[-8:]
+        since, newest = self.state.now - RECENTLY, self.messages[-8:]
         recent = [m for m in newest if m.t >= since and m.client in self.publisher_y]
         for message in recent:
-            large = message is recent[-1] and not self.lanes.plan.tight
+            large = message is recent[-1] and not self.lanes.plan.tight and self.state.detail
             for name, lane, brick in self.find_copies(message):
                 if lane.gone and brick.state != "lost":
                     continue

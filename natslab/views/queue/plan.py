@@ -33,6 +33,8 @@ COMPACT = Columns(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 74.0, NARROW - 40.0, 
 PITCH, SLIM, MIN_PITCH = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
 COPY_PITCHES = (SLIM, 7.2, 5.9, 4.9, 4.1, MIN_PITCH)
 NARROW_PITCH = 19.0  # pitch of numbered bricks in a narrow scene
+LARGE_PITCHES = (36.0, 28.0)  # of numbered bricks at the simple level, where they fit
+SIMPLE_HEIGHT, SIMPLE_FRAME = 340.0, 50.0  # for all lanes and groups, and what a group needs of that
 LANE, TIGHT = 52.0, 20.0  # lane to lane
 TOP = 168.0  # y of the first lane's centre
 PUBLISHER_PITCH = 46.0  # publisher to publisher
@@ -51,6 +53,8 @@ class Plan(msgspec.Struct):
     how: str  # numbered | slim | bar
     tight: bool
     at: Columns
+    step: float  # lane to lane, unless they are packed
+    brick: float = 22.0  # height of a numbered brick
 
     def x(self, messages: float) -> float:
         """Return the x at which a lane with this many messages ends."""
@@ -100,16 +104,25 @@ def build_plan(state: State) -> Plan:
     max_count = max((lane.count for lane in lanes + plain), default=0)
     right = min(at.right, at.end - text_width(format_int(max_count), "t20 w6") - 14)
     reach = max(
-        [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0] + [la.count for la in lanes] + [1]
+        [lane.mean + 2 * lane.sigma for lane in lanes if lane.var > 0 and state.detail]
+        + [la.count for la in lanes]
+        + [1]
     )
     numbers = max((brick.n for lane in lanes for brick in lane.bricks), default=0)
     pitch = (PITCH if at is WIDE else NARROW_PITCH) if numbers < 1000 else PITCH + 8
     as_bricks = not packed and all(lane.count == len(lane.bricks) for lane in lanes)
+    step = LANE
+    if not state.detail:
+        free = SIMPLE_HEIGHT - SIMPLE_FRAME * len(state.groups)
+        step = min(LANE, max(36 if len(state.clusters) > 1 else 26, free // max(1, len(lanes + plain))))
+        for large in LARGE_PITCHES if as_bricks and numbers < 100 else ():
+            if large < step and (reach + any(lane.lost for lane in lanes)) * large <= right - x0:
+                return Plan(x0, right, large, "numbered", packed, at, step, large - 2)
     if as_bricks and reach * pitch <= right - x0:
-        return Plan(x0, right, pitch, "numbered", packed, at)
+        return Plan(x0, right, pitch, "numbered", packed, at, step)
     if as_bricks and reach * SLIM <= right - x0:
-        return Plan(x0, right, SLIM, "slim", packed, at)
+        return Plan(x0, right, SLIM, "slim", packed, at, step)
     # Round the scale up in steps, so that bars usually grow instead of being rescaled.
     scale = 10 ** math.floor(math.log10(reach))
     top = next(scale * f for f in (1, 1.2, 1.5, 2, 2.5, 3, 4, 5, 6, 8, 10) if scale * f >= reach)
-    return Plan(x0, right, (right - x0) / top, "bar", packed, at)
+    return Plan(x0, right, (right - x0) / top, "bar", packed, at, step)

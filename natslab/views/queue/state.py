@@ -9,6 +9,7 @@ import msgspec
 
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches
+from natslab.views._change import Change
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
 
@@ -190,6 +191,7 @@ class State(ViewState, kw_only=True):
     strangers: dict[str, bool] = {}  # open connections of external clients
     places: dict[str, str] = {}  # client -> the server that it is connected to
     clusters: dict[str, str] = {}  # server -> its cluster
+    change: Change = msgspec.field(default_factory=Change)
 
     @property
     def shares(self) -> dict[str, dict[str, int]]:

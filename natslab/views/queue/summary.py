@@ -19,6 +19,7 @@ from natslab.views.queue.state import (
     member_clusters,
     plain_lanes,
 )
+from natslab.views.queue.steps import describe_step
 
 
 def departure_verb(lane: Lane) -> str:
@@ -72,6 +73,23 @@ def describe(state: State) -> tuple[str, str]:
     sentence = _describe_group(groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
     note = join_note(_notes(state, groups))
     return sentence, note
+
+
+def describe_simply(state: State) -> tuple[str, str]:
+    """Return the headline and note without statistics. In a replay, the headline describes the step."""
+    groups = list(state.groups.values())
+    if not groups:
+        note = "Its members will appear here when they subscribe, with the messages that each receives."
+        name = f" for {short_name(state.of[0], 30)}" if state.of else ""
+        return describe(state) if describe_outage(state) else (f"There is no queue group{name} yet.", note)
+    sentence, group = describe(state)[0], groups[0]
+    if len(groups) == 1 and group.total > 1 and (members := len(_notable_lanes(group))) > 1:
+        sentence = (
+            f"{members} members of {short_name(group.name)} shared {pluralize(group.total, 'message')}."
+        )
+    if state.mode != "live":
+        sentence = describe_step(state) or sentence
+    return sentence, join_note(_notes(state, groups, fairness=False))
 
 
 def _describe_group(group: Group) -> str:
@@ -135,7 +153,7 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
     return first_short(f"{named}: {end}", f"{lead}: {end}", f"{lead} received messages.")
 
 
-def _notes(state: State, groups: list[Group]) -> Iterator[str]:
+def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
     distinct = list({(g.queue, g.account): g for g in groups}.values())
     typos = [
@@ -171,9 +189,9 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     elif external:
         yield "Some members are external clients, so their counts come from the server."
     for group in groups:
-        if len(groups) == 1 and group.fair is False:
+        if fairness and len(groups) == 1 and group.fair is False:
             yield f"χ² is {group.chi2:.0f}: fewer than 1 in 1000 random distributions are this uneven."
-        elif len(groups) == 1 and group.p is not None and group.p < P_UNEVEN:
+        elif fairness and len(groups) == 1 and group.p is not None and group.p < P_UNEVEN:
             yield f"About 1 in {1 / group.p:.0f} random distributions is this uneven."
         if group.missed:
             it = "it" if group.missed == 1 else "them"
@@ -196,7 +214,7 @@ def _notes(state: State, groups: list[Group]) -> Iterator[str]:
     late = [lane for _, lane in lanes if lane.came and lane.alive]
     if len(late) == 1:
         yield f"{short_name(late[0].label)} joined after message {format_int(late[0].came)}."
-    if any(g.bulk for g in groups):
+    if fairness and any(g.bulk for g in groups):
         yield "Messages were counted in bulk, so it is unknown which member received which."
     elif len(groups) == 1 and len(groups[0].alive) > 1 and not departed:
         clusters = member_clusters(state, groups[0])

@@ -21,11 +21,13 @@ For lessons:
 
 from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
-from natslab.views.stream.picture import SOURCES, TITLE, draw, table
+from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, draw, table
 from natslab.views.stream.state import Answer, Gone, Hand, Limits, Range, Reader, Slot, State, Stream, start
+from natslab.views.stream.steps import step
 from natslab.views.stream.summary import describe
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Answer",
@@ -42,5 +44,6 @@ __all__ = [
     "draw",
     "fold",
     "start",
+    "step",
     "table",
 ]

@@ -32,6 +32,7 @@ from natslab.views.stream.state import (
     State,
     Stream,
 )
+from natslab.views.stream.steps import record_change
 
 _BATCH_TAIL = 40  # the newest messages of a batch still get their own slots
 
@@ -49,12 +50,18 @@ def fold(state: State, event: Event) -> None:
         # A removal can be the stream's first event: its files are read before its first report is emitted.
         if _is_wanted(state, event.stream):
             _on_drop(_ensure_stream(state, event.stream), event)
+            last = max(event.seq, event.last)
+            whole = event.seq and event.count == last - event.seq + 1
+            record_change(state, "removed", event.stream, last if whole else 0, event.count)
     elif isinstance(event, Deliver):
         if event.stream in state.streams:
             _on_deliver(state.streams[event.stream], event)
+            record_change(state, "delivered", event.consumer, event.seq)
     elif isinstance(event, Ack):
         if event.stream in state.streams:
             _on_ack(state.streams[event.stream], event)
+            if event.verb in ("ack", "term", "exhausted") and not event.ignored and not event.removed:
+                record_change(state, event.verb, event.consumer, event.seq)
     elif isinstance(event, Snap):
         _on_snapshot(state, event)
     elif isinstance(event, Server) and event.state == "up":
@@ -71,6 +78,7 @@ def _ensure_stream(state: State, name: str) -> Stream:
     """Return the stream `name`, adding it to the state if it is new."""
     if name not in state.streams:
         state.streams[name] = Stream(name=name)
+        record_change(state, "created", name)
     return state.streams[name]
 
 
@@ -91,9 +99,11 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
         _record_answer(stream, event)
     if event.code or event.error:
         stream.refused += 1
+        record_change(state, "refused", stream.name)
         return
     if event.duplicate:
         stream.duplicates += 1
+        record_change(state, "duplicate", stream.name, event.seq)
         stream.ids = True
         if event.seq in stream.slots:
             stream.slots[event.seq].twice += 1
@@ -101,6 +111,8 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
     if event.seq <= 0:
         return
     stream.exists, stream.lost = True, False
+    if event.seq > stream.last_seq or stream.missing > 0:  # several sources report each message
+        record_change(state, "stored", stream.name, event.seq, event.count)
     if event.count > 1:
         _store_batch(stream, event)
     else:
@@ -483,8 +495,11 @@ def _on_snapshot(state: State, event: Snap) -> None:
         stream = state.streams[str(data["stream"])]
         name = str(data.get("name" if event.what == "consumer" else "consumer", ""))
         if data.get("gone"):
-            stream.readers.pop(name, None)
+            if stream.readers.pop(name, None):
+                record_change(state, "consumer deleted", name)
         elif name:
+            if name not in stream.readers:
+                record_change(state, "consumer", name)
             reader = stream.readers.setdefault(name, Reader(name=name))
             (_on_consumer_report if event.what == "consumer" else _on_state_file)(reader, event)
 
@@ -503,8 +518,11 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
             _end_stream(state, name, 0.0)
         return
     stream = _ensure_stream(state, name)
+    limits = parse_limits(data)
+    if not stream.exists or (stream.reported >= 0 and limits != stream.limits):
+        record_change(state, "edited" if stream.exists else "created", name)
     stream.exists, stream.lost = True, False
-    stream.limits, stream.place = parse_limits(data), event.place
+    stream.limits, stream.place = limits, event.place
     for gone in reversed(stream.gone):
         if gone.why.startswith("new ") and not gone.limit:
             gone.limit = _lowered_limit(stream.limits, gone.why)
@@ -522,6 +540,7 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for slot in [s for s in stream.slots.values() if s.seq < stream.first_seq]:
         _infer_removal(stream, slot, guess_reason(stream, slot, event.t), event.t)
+        record_change(state, "removed", name, slot.seq)
     for subject, n in counted.items():
         _count_subject(stream, subject, -n)
     if counted:
@@ -548,6 +567,8 @@ def _end_stream(state: State, name: str, ended: float) -> None:
     `ended` is the tape time of its deletion advisory, or 0 if a report says that it is gone.
     """
     old = state.streams[name]
+    if old.exists:
+        record_change(state, "ended", name)
     lost = old.again and not ended and old.limits.storage == "memory"
     state.streams[name] = Stream(name=name, limits=old.limits, exists=False, lost=lost, ended=ended)
 

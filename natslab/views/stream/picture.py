@@ -8,10 +8,12 @@ from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
 from natslab.views.stream.plan import Column
+from natslab.views.stream.simple import draw_simple
 from natslab.views.stream.state import State, Stream
 from natslab.views.stream.summary import MAX_CARDS, describe, make_table, table_rows, timed_headline
 
 TITLE = "Stream"
+SIMPLE = True
 SOURCES = "from stream state and PubAcks"
 
 
@@ -20,6 +22,10 @@ def draw(state: State) -> Scene:
     scene = blank_scene(state, "stream", TITLE, SOURCES, timed_headline(state), describe(state)[1])
     scene.width, scene.controls = state.width, _controls(state)
     shown = state.shown
+    # Only the detailed level can show that the server counts other messages than this view.
+    if not state.detail and not any(s.missing and state.now > max(s.reported, s.changed) + 1 for s in shown):
+        draw_simple(state, scene)
+        return scene
     if not shown:
         return scene
     if len(shown) == 1 and shown[0].exists:
@@ -70,6 +76,12 @@ def _controls(state: State) -> list[Action]:
     for stream in streams:
         published = [a.subject for a in stream.answers.values()]
         literal = [s for s in stream.limits.subjects if "*" not in s and ">" not in s]
+        if not state.detail:  # a lesson's first click can then publish to a stream with a wildcard
+            literal = literal or [
+                ".".join("new" if t in ("*", ">") else t for t in s.split("."))
+                for s in stream.limits.subjects
+                if not s.startswith("$")
+            ]
         for subject in (published or literal)[-1:]:
             actions += [
                 Action(command("nats pub", subject, "hello", flags=f"-J --count {n}"), f"Publish {n}")

@@ -7,6 +7,7 @@ from collections import Counter
 import msgspec
 
 from natslab.tape.subject import matches
+from natslab.views._change import Change
 from natslab.views._contract import ViewState
 
 # Limits on what is stored individually; counts are unbounded.
@@ -284,6 +285,7 @@ class State(ViewState, kw_only=True):
     """The state of the stream view: all streams of the lab, or those that `of` names."""
 
     streams: dict[str, Stream] = {}
+    change: Change = msgspec.field(default_factory=Change)
 
     @property
     def shown(self) -> list[Stream]:

@@ -219,7 +219,7 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
 
     The first is "" if nothing is stale.
     """
-    yield _describe_stale(state, streams)
+    yield describe_stale(state, streams)
     if (
         len({s.came for s in streams}) == 1
         and len({s.limits.retention for s in streams}) > 1
@@ -236,7 +236,7 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
         )
 
 
-def _describe_stale(state: State, streams: list[Stream]) -> str:
+def describe_stale(state: State, streams: list[Stream]) -> str:
     """Return a sentence that the streams' data is stale because a server or leader is unavailable, or ""."""
     existing = [stream for stream in streams if stream.exists]
     outage = describe_outage(state) or describe_staleness(
@@ -263,7 +263,7 @@ def _origin_notes(stream: Stream) -> Iterator[str]:
 def _notes(state: State, stream: Stream) -> Iterator[str]:
     """Yield note sentences for a single stream, most important first; the first may be empty."""
     limits = stream.limits
-    yield _describe_stale(state, [stream])
+    yield describe_stale(state, [stream])
     yield from _origin_notes(stream)
     displaced = [
         (g, displaced_by(stream, g)) for g in reversed(stream.gone[-20:]) if g.why == "max_msgs_per_subject"

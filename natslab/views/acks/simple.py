@@ -1,0 +1,320 @@
+"""The simple level of the acks view: a few large, labelled messages, and the ack floor."""
+
+from __future__ import annotations
+
+from natslab._util.text import command, format_elapsed, format_int, pluralize
+from natslab.drawing import glyphs
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import NARROW, RECENTLY, Action, Flight, Group, Path, Scene
+from natslab.drawing.shapes import px
+from natslab.drawing.text import fit, runs_width, short_name, text_width
+from natslab.views._captions import Caption, draw_captions
+from natslab.views._contract import describe_outage, describe_staleness
+from natslab.views.acks import analysis
+from natslab.views.acks.lanes import Lanes, ack_actions
+from natslab.views.acks.plan import Plan, build_plan
+from natslab.views.acks.state import Consumer, State, Stream, compute_totals
+from natslab.views.acks.steps import describe_step
+from natslab.views.acks.summary import describe, format_counts, format_messages
+
+LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
+MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
+MAX_HEIGHT = 500
+
+_CAPTIONS = {
+    "": "",
+    "stored": "pending",
+    "flight": "ack\npending",
+    "nak": "nak",
+    "expired": "ack wait\nexpired",
+    "acked": "acked",
+    "settled": "acked",
+    "terminated": "terminated",
+    "removed": "removed",
+    "exhausted": "reached\nmax_deliver",
+}
+#: The glyphs differ in size, which would distract when they are this large.
+_SCALES = {"stored": 1.3, "removed": 1.3, "flight": 1, "acked": 0.95, "settled": 0.95}
+_REPLIES = {"ack": "it is processed", "nak": "deliver it again", "term": "never deliver it again"}
+
+
+def draw_simple(state: State, scene: Scene) -> bool:
+    """Fill an empty scene with the simple level. Return False if that could not be truthful."""
+    stream, plan = state.streams.get(analysis.focused_stream(state)), build_plan(state)
+    scene.width = NARROW
+    if stream is not None:
+        ranked = [*plan.lanes[::-1], *plan.bands[::-1]] if plan else []
+        for count in range(MAX_CONSUMERS, 0, -1):
+            canvas = _Canvas(state, stream, plan, ranked[:count])
+            if not canvas.is_known():
+                return False
+            scene.height = canvas.draw()
+            if scene.height <= MAX_HEIGHT:
+                break
+        scene.marks, scene.flights = canvas.pen.marks, canvas.flights
+        # Commands cannot address NAME@ACCOUNT.
+        if len(ranked) == 1 and not ranked[0].push and "@" not in stream.name:
+            line = command("js consumer next", stream.name, ranked[0].name, flags="--hold --wait 1s")
+            scene.controls = [Action(line, "Fetch a message")]
+    sentence, note = _summarize(state, stream, plan)
+    scene.sentence, scene.note = [(sentence, "")], [(note, "")] if note else []
+    return True
+
+
+def _summarize(state: State, stream: Stream | None, plan: Plan | None) -> tuple[str, str]:
+    """Return the headline and the note. In a replay, the headline is the sentence for the step."""
+    if stream is None:
+        note = "Its messages will appear here, and below them what a consumer has done with each."
+        name = f" {short_name(state.of[0], 30)}" if state.of else ""
+        return describe(state) if describe_outage(state) else (f"There is no stream{name} yet.", note)
+    consumers = state.of_stream(stream.name)
+    if plan is not None:
+        sentence, note = _describe_consumer(state, plan.lanes[-1], named=len(consumers) > 1)
+    elif consumers or describe_outage(state):
+        sentence, note = describe(state)
+    else:
+        sentence = f"Stream {short_name(stream.name)} has {pluralize(stream.messages, 'message')}."
+        name = f"Consumer {short_name(state.of[1])}" if len(state.of) > 1 else "A consumer"
+        note = f"{name} will appear below it, once it is created."
+    if state.mode != "live" and state.change.kind:
+        sentence, note = describe_step(state), sentence
+    names = [stream.name, *(c.key for c in consumers)]
+    return sentence, describe_staleness(state, [c.place for c in consumers], names) or note
+
+
+def _describe_consumer(state: State, consumer: Consumer, *, named: bool) -> tuple[str, str]:
+    """Return the headline and the note on a consumer's ack floor, and on what the consumer waits for."""
+    name, totals = short_name(consumer.name), compute_totals(state, consumer)
+    floor = f"The ack floor{f' of {name}' if named else ''} is {format_int(consumer.floor)}."
+    pending = f"{pluralize(totals.stored, 'message is', 'messages are')} pending: not delivered yet."
+    if not consumer.dseq and totals.stored:
+        return f"{name} has not delivered any message yet.", "A message is pending until it is delivered."
+    if not consumer.pending:
+        return describe(state)[0], f"{floor} {pending}" if totals.stored else floor
+    if analysis.blocking_seqs(consumer) or analysis.stuck_cells(state, consumer):
+        return describe(state)[0], floor
+    if analysis.is_full(consumer):
+        limit = f"{name} has reached max_ack_pending, which is {format_int(consumer.limit)}."
+        return limit, f"New deliveries wait until fewer messages are ack pending. {floor}"
+    waiting = sorted(seq for seq, cell in consumer.cells.items() if cell.waits)
+    retried = [seq for seq in waiting if not consumer.last_chance(consumer.cells[seq])]
+    note = "A message is redelivered if its timer runs out before an ack." if retried else ""
+    if naks := [seq for seq in retried if consumer.cells[seq].state == "nak"]:
+        note = f"{format_messages(naks)} will be delivered again, because of a nak."
+    if waiting and (totals.acked or totals.terminated):
+        return f"{floor} Message {format_int(waiting[0])} holds it back.", note
+    return f"{name} is waiting for the acks of {pluralize(consumer.pending, 'delivered message')}.", note
+
+
+def _format_timer(seconds: float) -> str:
+    """Return a remaining time in at most four characters, such as "1.5s" or "30m"."""
+    if seconds >= 99 * 3600:
+        return f"{seconds / 86_400:.0f}d"
+    return format_elapsed(seconds, hours=True).replace(" min", "m").replace(" ", "")
+
+
+class _Canvas:
+    """Draws a window of a stream's messages, and a row for each consumer; the first has the focus."""
+
+    def __init__(self, state: State, stream: Stream, plan: Plan | None, consumers: list[Consumer]) -> None:
+        self.state, self.stream, self.consumers = state, stream, consumers
+        self.lanes = Lanes(state, plan) if plan else None
+        self.pen = Pen()
+        self.flights: list[Flight] = []
+        self.last = max([stream.last, *(c.delivered for c in consumers)])
+        size = min(MAX_MESSAGES, int((RIGHT - LEFT) / (text_width(str(self.last), "t12") + 11)))
+        # The window begins just before the oldest message that the consumer has not finished.
+        start = stream.first
+        for focus in consumers[:1]:
+            waiting = (seq for seq, cell in focus.cells.items() if cell.waits)
+            start = min(
+                [*waiting, *analysis.blocking_seqs(focus)], default=max(focus.delivered + 1, stream.first)
+            )
+        start = max(1, min(start - size // 3, self.last - size + 1))
+        self.seqs = range(start, min(start + size, self.last + 1))
+        self.pitch = (RIGHT - LEFT) / max(len(self.seqs), min(size, (RIGHT - LEFT) / MAX_PITCH))
+        self.box = min(self.pitch - 6, 54 if len(consumers) < 2 else 32)
+        self.r = self.box / 2 - (2 if self.box > 40 else 0)
+        self.held = [(c, seq) for c in consumers for seq in self.seqs if ack_actions(c, c.cells.get(seq))]
+        self.target = self.find_target()
+
+    def x(self, seq: float) -> float:
+        """Return the x of the centre of a sequence's column."""
+        return round(LEFT + self.pitch * (seq - self.seqs.start + 0.5), 2)
+
+    def is_known(self) -> bool:
+        """Return whether the state of every message in the window is known, and the server agrees."""
+        return not any(
+            analysis.find_mismatches(self.state, c) or (c.beyond and self.seqs[-1] > c.horizon)
+            for c in self.consumers
+        )
+
+    def find_target(self) -> tuple[Consumer, int] | None:
+        """Return the held message to which the buttons apply: the selected one, or else the first."""
+        selection = analysis.parse_selection(self.state)
+        selected = [
+            (c, seq) for c, seq in self.held if selection and selection[1:] in ((seq, c.name), (seq, ""))
+        ]
+        return next(iter(selected or self.held), None) if self.state.mode == "live" else None
+
+    def draw(self) -> float:
+        """Draw everything into `pen` and `flights`, and return the scene's height."""
+        y = self.draw_stream()
+        everyone, drawn = self.state.of_stream(self.stream.name), {c.name for c in self.consumers}
+        for consumer in everyone:  # in a fixed order, so that rows stay put when the focus moves
+            if consumer.name in drawn:
+                y = self.draw_consumer(consumer, y + (36 if len(drawn) == 1 else 18))
+        if self.target:
+            y = self.draw_buttons(*self.target, y + 16)
+        hidden = {
+            "consumer": len(everyone) - len(drawn) if drawn else 0,
+            "stream": len(self.state.streams) - 1,
+        }
+        if parts := [pluralize(n, f"more {noun}") for noun, n in hidden.items() if n]:
+            y += 20
+            self.pen.label("more", LEFT, y, f"Not shown: {', '.join(parts)}", "t12 ink3")
+        return y + 10
+
+    def draw_stream(self) -> float:
+        """Draw the stream's name and a box for each message, and return the y below them."""
+        stream, top, width = self.stream, TOP + 10, self.pitch - 6
+        heading = Pen(f"stream/{stream.name}")
+        heading.label(
+            "name", LEFT, TOP, [("stream ", "t13 ink2"), (fit(stream.name, 140, "t13 w6"), "t13 w6")]
+        )
+        count = pluralize(stream.messages, "message")
+        visible = stream.within(self.seqs.start, self.seqs.stop - 1)
+        text = f"showing {visible} of {count}" if visible < stream.messages else f"{count} stored"
+        heading.label("count", RIGHT, TOP, text, "t12 ink2 end", max_width=236)
+        self.pen.add(heading.group(f"Stream {short_name(stream.name, 60)} stores {count}."))
+        font = next((f for f in ("t20", "t15") if text_width(str(self.last), f) + 10 <= width), "t12")
+        for seq in self.seqs:
+            pen, kept = Pen(f"col/{stream.name}/{seq}"), stream.holds(seq)
+            pen.rect("box", -width / 2, 0, width, self.box, "stored edge base-panel2" if kept else "ghost", 7)
+            ink = "" if kept else " ink3 strike"
+            pen.label("n", 0, self.box / 2 + int(font[1:]) * 0.36, str(seq), f"{font} num middle{ink}")
+            title = f"Message {format_int(seq)} is {'stored' if kept else 'no longer'} in the stream."
+            self.pen.add(pen.group(title, x=self.x(seq), y=top))
+        return top + self.box
+
+    def draw_consumer(self, consumer: Consumer, y: float) -> float:
+        """Draw a consumer's heading at `y`, its messages and its ack floor; return the y below them."""
+        self.draw_heading(consumer, y)
+        cells = [consumer.cells.get(seq) for seq in self.seqs]
+        top = y + (22 if any(cell and cell.attempt > 1 for cell in cells) else 13)
+        states, receivers = [], []
+        for seq, cell in zip(self.seqs, cells, strict=True):
+            status = consumer.shown(cell, self.state.now) if cell else self.state.status(consumer, seq)
+            if status:
+                self.draw_message(consumer, seq, status, top + self.r)
+            done = consumer.ack == "none" and _CAPTIONS[status] == "acked"
+            skipped = "before\nits start" if seq < consumer.first else ""
+            text = "delivered" if done else _CAPTIONS[status] or skipped
+            states.append(Caption(f"state/{seq}", self.x(seq), text))
+            client = cell.last.client if cell and cell.last else ""
+            named = client not in ("", "you", "hold")
+            receivers.append(Caption(f"to/{seq}", self.x(seq), f"to\n{short_name(client, 12)}" * named))
+        pen = Pen(f"captions/{consumer.key}")
+        visible = self.seqs.start - 1 <= consumer.floor < self.seqs.stop
+        line = self.x(consumer.floor + 0.5) if visible else 0
+        low = draw_captions(pen, states, self.pitch, top + 2 * self.r + 5, line)
+        if len(self.consumers) == 1:
+            low = draw_captions(pen, receivers, self.pitch, low + 2, line)
+            low = max(low + 6, top + 2 * self.r + 49)  # the buttons stay put when a caption wraps
+        low = self.draw_floor(consumer, line, top - 4, low)
+        self.pen.add(*pen.marks)
+        return low
+
+    def draw_heading(self, consumer: Consumer, y: float) -> None:
+        """Draw a consumer's name, and its counts over the whole stream."""
+        totals, pen = compute_totals(self.state, consumer), Pen(f"lane/{consumer.key}")
+        counts = {"ack pending": totals.ack_pending, "pending": totals.stored}
+        text = " · ".join(f"{name} {format_int(n)}" for name, n in counts.items())
+        kind = ("paused consumer " if consumer.paused else "consumer ", "t13 ink2")
+        available = RIGHT - LEFT - runs_width([kind, (text, "t12")]) - 10
+        pen.label("name", LEFT, y, [kind, (fit(consumer.name, available, "t13 w6"), "t13 w6")])
+        pen.label("counts", RIGHT, y, text, "t12 ink2 num end")
+        title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
+        self.pen.add(pen.group(title, state={"ack floor": consumer.floor, **counts}))
+
+    def draw_message(self, consumer: Consumer, seq: int, status: str, y: float) -> None:
+        """Draw a message's state at a consumer, with its timer, and its flight if it was just delivered."""
+        assert self.lanes is not None
+        cell, x, now = consumer.cells.get(seq), self.x(seq), self.state.now
+        r = self.r * _SCALES.get(status, 0.85)
+        mark = self.lanes.draw_current(consumer, seq, cell, x, y, r)[0]
+        assert isinstance(mark, Group)
+        pen, side = Pen(mark.key), self.lanes.side_key(consumer, seq)
+        due = consumer.deadline(cell) if cell and status == "flight" else None
+        if due is not None and text_width("30m", "t11") <= 2 * r:
+            pen.circle("o", x, y, r, "flight fill")
+            font = "t13 w6" if r > 21 else "t11"
+            pen.label("left", x, y + 4.5, _format_timer(max(0, due - now)), f"on flight {font} num middle")
+        elif status in ("acked", "settled", "terminated", "removed"):  # full size below the floor too
+            pen.add(*glyphs.message(mark.key, status, x, y, r))
+            for part in pen.marks[1:]:
+                if isinstance(part, Path):
+                    part.width = 3
+        mark.marks = pen.marks or mark.marks
+        mark.classes = "card" if mark.actions and self.target else ""
+        mark.state = {**mark.state, "state": _CAPTIONS[status].replace("\n", " ")}
+        if cell is None and status == "flight":
+            mark.title = f"Message {format_int(seq)} is ack pending."
+        self.pen.add(mark)
+        if cell and cell.attempt > 1:
+            title = f"Message {format_int(seq)} was delivered {format_int(cell.attempt)} times."
+            self.pen.label(
+                f"{side}/times",
+                x,
+                y - self.r - 6,
+                f"×{cell.attempt}",
+                "t11 w6 middle",
+                title=title,
+                max_width=self.pitch,
+            )
+        delivering = self.state.change.kind in ("delivered", "redelivered", "working")
+        if delivering and cell and cell.last and due is not None and now - cell.last.t < RECENTLY:
+            end, t = y - r, cell.last.t
+            d = f"M{px(x)} {px(TOP + 10 + self.box)}V{px(end)}"
+            key = f"fly/{consumer.key}/{seq}/{cell.attempt}"
+            self.flights.append(Flight(key=key, d=d, x=x, y=end, t0=t, t1=t, r=4, title=mark.title))
+        if (
+            self.target
+            and self.target[0] is consumer
+            and self.target[1] == seq
+            and self.state.selection != mark.key
+        ):
+            self.pen.circle("target", x, y, self.r + 3, "edge ink none", 1.5)
+
+    def draw_floor(self, consumer: Consumer, x: float, top: float, y: float) -> float:
+        """Draw the ack floor's line at `x` (0 if outside the window) and its label; return the y below."""
+        pen = Pen(f"floor/{consumer.key}")
+        lines = [(f"ack floor: {format_int(consumer.floor)}", "t14 w6")]
+        if x and len(self.consumers) == 1:
+            blocked = "message 1 is not done yet" if self.state.status(consumer, 1) else ""
+            lines.append(("all done up to here" if consumer.floor else blocked, "t12 ink2"))
+        left = x - 9 - max(text_width(*line) for line in lines) >= 4
+        for i, (text, font) in enumerate(lines):
+            pen.label(
+                str(i), x - 9 if left else x + 9 if x else LEFT, y + 12 + 17 * i, text, font + " end" * left
+            )
+        low = y + 17 * len(lines)
+        if x:
+            pen.rect("line", x - 1.5, top, 3, low - top, "ink fill")
+        title = f"The ack floor: {short_name(consumer.name)} has finished with every message up to this one."
+        self.pen.add(pen.group(title, state={"ack floor": consumer.floor}))
+        return low
+
+    def draw_buttons(self, consumer: Consumer, seq: int, y: float) -> float:
+        """Draw the ack, nak and term buttons for a held message from `y` down; return the y below them."""
+        self.pen.rect("reply/box", LEFT, y, RIGHT - LEFT, 52, "edge line none", 9)
+        self.pen.label("reply/to", LEFT + 12, y + 22, f"Reply to message {seq}", "t13 w6", max_width=215)
+        hint = "Or click another unacked message." if len(self.held) > 1 else "A click runs the command."
+        self.pen.label("reply/hint", LEFT + 12, y + 40, hint, "t12 ink2")
+        for i, (verb, meaning) in enumerate(_REPLIES.items()):
+            pen, x = Pen(f"reply/{verb}"), RIGHT - 196 + 64 * i
+            pen.rect("box", x, y + 10, 58, 32, "edge ink3 base-raised" if i else "ink fill", 6)
+            pen.label("word", x + 29, y + 30.5, verb, "t13 middle" if i else "t13 middle ground")
+            action = Action(command(f"natslab {verb}", consumer.stream, consumer.name, seq), f"{verb} {seq}")
+            self.pen.add(pen.group(f"{verb} message {seq}: {meaning}.", classes="button", actions=[action]))
+        return y + 52

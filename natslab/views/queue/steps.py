@@ -1,0 +1,31 @@
+"""The steps of a replay of the queue view: what changed last, in a few words and as a sentence."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import short_name
+from natslab.views.queue.state import State
+
+#: kind of change -> (its step, its sentence); without a sentence, the usual headline describes it
+_TEXTS = {
+    "joined": ("members join", "{owner} joins the queue group."),
+    "subscribed": ("plain subscriber joins", "{owner} subscribes without a queue group."),
+    "left": ("subscribers leave", "{owner} is no longer subscribed."),
+    "chosen": ("first message", "The server picks {owner} for message {n}."),
+    "shared": ("messages shared", ""),
+    "missed": ("messages missed", "The group has no matching member, so it misses the message."),
+    "lost": ("messages lost", "{owner} is too slow, and drops messages."),
+}
+
+
+def step(state: State) -> str:
+    """Return a few words for the latest visible change, such as "members join"; "" before the first."""
+    change = state.change
+    return _TEXTS[change.kind][0] if change.kind else ""
+
+
+def describe_step(state: State) -> str:
+    """Return the sentence for the latest visible change, or "" if the usual headline describes it."""
+    change = state.change
+    if not change.kind or (change.kind == "joined" and change.count > 1):
+        return ""
+    return _TEXTS[change.kind][1].format(owner=short_name(change.owner), n=change.last)

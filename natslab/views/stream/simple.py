@@ -1,0 +1,292 @@
+"""The simple level of the stream view: large messages, the limit that applies, and what was removed."""
+
+from __future__ import annotations
+
+from natslab._util.text import command, format_int, pluralize
+from natslab.drawing.pen import Pen
+from natslab.drawing.scene import NARROW, RECENTLY, Action, Flight, Group, Scene
+from natslab.drawing.shapes import px
+from natslab.drawing.text import fit, short_name, text_width
+from natslab.views._captions import Caption, draw_captions
+from natslab.views._contract import describe_outage
+from natslab.views.stream import glyphs
+from natslab.views.stream.belt import Row
+from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
+from natslab.views.stream.reasons import LIMITS, SHORT_REASONS
+from natslab.views.stream.state import Reader, Slot, State, Stream
+from natslab.views.stream.steps import describe_step
+from natslab.views.stream.summary import (
+    awaits_ack,
+    describe_end,
+    describe_stale,
+    format_bytes,
+    format_duration,
+    format_limits,
+    format_position,
+    format_storage,
+    is_exhausted,
+    is_unwanted,
+    latest_incidents,
+    refusal_reason,
+)
+
+LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 128.0
+MAX_PITCH, MAX_COLUMNS, MAX_STREAMS, MAX_SHELVES, MAX_READERS = 72.0, 14, 3, 4, 7
+MAX_HEIGHT = 500
+LEAD = 2  # removed messages still drawn on the left
+#: (height of a message, whether subjects get a row each); the first that fits is used
+_LAYOUTS = ((56, True), (42, True), (30, True), (34, False))
+
+
+def draw_simple(state: State, scene: Scene) -> None:
+    """Draw the simple level into a scene that has the detailed level's headline and note."""
+    shown = state.shown
+    if not shown and not describe_outage(state):
+        name = f" {short_name(state.of[0], 30)}" if state.of else ""
+        scene.sentence = [(f"There is no stream{name} yet.", "")]
+        scene.note = [("Once it is created, the messages that it stores will appear here.", "")]
+    elif state.mode != "live" and describe_step(state) and not describe_stale(state, shown):
+        scene.sentence, scene.note = [(describe_step(state), "")], scene.sentence
+    for height, by_subject in _LAYOUTS if len(shown) == 1 else _LAYOUTS[-1:]:
+        pen, y, scene.flights = Pen(), TOP, []
+        for stream in shown[:MAX_STREAMS]:
+            strip = _Strip(state, stream, pen, height, by_subject=by_subject)
+            y = strip.draw(y) + 26
+            scene.flights += strip.flights
+        if rest := shown[MAX_STREAMS:]:
+            pen.label(
+                "more/streams", LEFT, y - 6, f"Not shown: {pluralize(len(rest), 'more stream')}", "t12 ink3"
+            )
+            y += 20
+        scene.marks, scene.height = pen.marks, max(130, y - 18)
+        if scene.height <= MAX_HEIGHT:
+            break
+
+
+def describe_rule(stream: Stream) -> str:
+    """Return the rule that applies: the limit that is reached or last acted, or else the retention policy."""
+    limits = stream.limits
+    discard = "new messages are rejected" if limits.discard == "new" else "the oldest message is removed"
+    each = "further messages are rejected" if limits.per_subject_too else "each subject keeps its newest"
+    rules = {
+        name: f"{name} {text}"
+        for name, value, text in (
+            ("max_msgs", limits.msgs, f"{format_int(limits.msgs)}: when full, {discard}"),
+            ("max_bytes", limits.bytes, f"{format_bytes(limits.bytes)}: when full, {discard}"),
+            ("max_age", limits.age, f"{format_duration(limits.age)}: older messages are removed"),
+            ("max_msgs_per_subject", limits.per_subject, f"{format_int(limits.per_subject)}: {each}"),
+        )
+        if value
+    }
+    if active := rules.get(stream.full or (stream.gone[-1].why.removeprefix("new ") if stream.gone else "")):
+        return active
+    if limits.retention == "workqueue":
+        return "work queue: a message is removed when a worker acks it"
+    if limits.retention == "interest":
+        return "interest: a message is kept until every consumer has acked it"
+    return next(iter(rules.values()), "no limit on the number, total size or age of its messages")
+
+
+def _describe_wait(stream: Stream, slot: Slot) -> str:
+    """Return the caption of a stored message: what it waits for, or what is special about it, or ""."""
+    if stream.limits.retention == "limits":
+        if slot.marker or slot.ttl > 0:
+            return "marker" if slot.marker else f"TTL\n{format_duration(slot.ttl)}"
+        return "bar:\ntime left" if stream.expires(slot) else ""
+    if is_exhausted(stream, slot):
+        return "reached\nmax_deliver"
+    if is_unwanted(stream, slot):
+        return "no\nconsumer"
+    names = [r.name for r in stream.readers.values() if r.wants(slot.subject) and not r.settled(slot.seq)]
+    if not names:
+        return "done"
+    if stream.limits.retention == "workqueue":
+        return "ack\npending" if awaits_ack(stream, slot) else "pending"
+    return f"kept for\n{short_name(names[0], 12) if len(names) == 1 else f'{len(names)} consumers'}"
+
+
+class _Strip:
+    """Draws one stream into `pen`. With `by_subject`, its subjects get a row each if they are few."""
+
+    def __init__(self, state: State, stream: Stream, pen: Pen, height: float, *, by_subject: bool) -> None:
+        self.state, self.stream, self.pen = state, stream, pen
+        self.flights: list[Flight] = []
+        self.alone = len(state.shown) == 1
+        narrowest = text_width(str(stream.last), "t12") + 12
+        for count in range(MAX_COLUMNS, 0, -1):
+            columns = choose_columns(stream, count, LEAD)
+            units = [COLLAPSED_UNITS if c.kind == "rest" else 1 for c in columns]
+            if sum(units) * narrowest <= RIGHT - LEFT:
+                break
+        pitch, x = min(max(MAX_PITCH, narrowest), (RIGHT - LEFT + 6) / (sum(units) or 1)), LEFT
+        for i, size in enumerate(units):
+            columns[i] = columns[i]._replace(x=round(x + size * pitch / 2 - 3, 2), w=size * pitch - 6)
+            x += size * pitch
+        self.belt = Belt(columns, [], LEFT, x - 6, pitch, pitch - 6)
+        self.row = Row(state, stream, self.belt)
+        self.shelves: dict[str, list[Column]] = {}
+        for column in columns:
+            self.shelves.setdefault(self.subject(column), []).append(column)
+        if not by_subject or "" in self.shelves or not 0 < len(self.shelves) <= MAX_SHELVES:
+            self.shelves = {"": columns}
+        self.height = min(height, max(34, pitch))
+
+    def subject(self, column: Column) -> str:
+        """Return the subject of a column's messages, or "" if it is unknown or they may have several."""
+        if column.first != column.last:
+            return next(iter(self.stream.subjects)) if len(self.stream.subjects) == 1 else ""
+        message = self.stream.slots.get(column.first) or self.row.removed.get(column.first)
+        return message.subject if message else ""
+
+    def draw(self, y: float) -> float:
+        """Draw the stream with its name at `y`, and return the y below it."""
+        self.draw_heading(y)
+        y += 22
+        if not self.stream.exists:
+            return y
+        name = self.stream.name
+        for subject, columns in self.shelves.items():
+            if subject:
+                y += 24
+                runs = [("subject ", "t12 ink2"), (fit(subject, 370, "mono t12"), "mono t12")]
+                self.pen.label(f"shelf/{name}/{subject}", LEFT, y - 2, runs)
+            y += 6
+            for column in columns:
+                self.draw_column(column, y + self.height / 2)
+            if not columns:
+                self.pen.rect(f"empty/{name}", LEFT, y, RIGHT - LEFT, self.height, "panel fill", 7)
+                self.pen.label(
+                    f"empty/{name}/words",
+                    NARROW / 2,
+                    y + self.height / 2 + 4,
+                    "no messages yet",
+                    "t12 ink2 middle",
+                )
+            pen = Pen(f"captions/{name}")
+            captions = [
+                Caption(str(c.first), c.x, self.caption(c) * (c in columns)) for c in self.belt.columns
+            ]
+            y = draw_captions(pen, captions, self.belt.pitch, y + self.height + 3)
+            self.pen.add(*pen.marks)
+        y = self.draw_incidents(y)
+        readers = list(self.stream.readers.values()) if self.alone else []
+        for reader in readers[:MAX_READERS]:
+            y += 44 if len(readers) < 4 else 36
+            self.draw_reader(reader, y - 4)
+        if rest := readers[MAX_READERS:]:
+            y += 20
+            self.pen.label(
+                f"reader/{name}", LEFT, y, f"Not shown: {pluralize(len(rest), 'more consumer')}", "t12 ink3"
+            )
+        return y
+
+    def draw_heading(self, y: float) -> None:
+        """Draw the stream's name, its counts, and the rule that applies."""
+        stream, pen = self.stream, Pen(f"stream/{self.stream.name}")
+        counts = f"{format_int(stream.messages)} stored"
+        if stream.came > stream.messages:
+            counts += f" · {format_int(stream.came - stream.messages)} removed"
+        name = fit(stream.name, RIGHT - LEFT - 64 - text_width(counts, "t12"), "t13 w6")
+        pen.label("name", LEFT, y, [("stream ", "t13 ink2"), (name, "t13 w6")])
+        pen.label("total", RIGHT, y, counts, "t12 ink2 num end")
+        rule = describe_rule(stream) if stream.exists else f"It {describe_end(stream)}."
+        pen.label("how", LEFT, y + 18, rule, "t12 ink2", max_width=RIGHT - LEFT)
+        title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
+        purge = Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")
+        self.pen.add(pen.group(title, state={"messages": stream.messages}, actions=[purge] * stream.exists))
+
+    def caption(self, column: Column) -> str:
+        """Return what a column's message waits for, or why it was removed; "" if there is nothing to say."""
+        if column.kind == "rest":
+            return ""
+        if column.kind == "slot":
+            return _describe_wait(self.stream, self.stream.slots[column.first])
+        records = [g for g in self.stream.gone if g.seq <= column.last and column.first <= g.last]
+        why = records[0].why if len({g.why for g in records}) == 1 else ""
+        if why not in SHORT_REASONS:
+            return "removed"
+        reason = "≈ " * any(g.guessed for g in records) + SHORT_REASONS[why]
+        return (
+            reason if why in ("deleted", "purged") else f"removed{' by' if why in LIMITS else ':'}\n{reason}"
+        )
+
+    def draw_column(self, column: Column, y: float) -> None:
+        """Draw one column centred on `y`, with the key, tooltip and actions of the detailed level."""
+        w, h, text = column.w, self.height, str(column.first)
+        font = next((f for f in ("t20", "t15") if text_width(str(self.stream.last), f) + 10 <= w), "t12")
+        if column.kind == "slot":
+            mark = self.row.draw_slot(column, y)
+        elif column.kind == "gone":
+            mark, font = self.row.draw_ghost(column, y), f"{font} ink3 strike"
+        elif column.kind == "gap":
+            mark, text, font = self.row.draw_gap(column, y, y), "…", "t12 ink3"
+        else:
+            text, font = f"{column.first} … {column.last}", "t12 ink2"
+            title = f"Messages {column.first} to {column.last} are not drawn individually."
+            mark = Pen(f"rest/{self.stream.name}/{column.first}").group(title, x=column.x, y=y)
+        assert isinstance(mark, Group)
+        pen = Pen(mark.key)
+        paint = {"slot": "stored edge base-panel2", "rest": "line edge base-panel"}.get(column.kind, "ghost")
+        pen.rect("box", -w / 2, -h / 2, w, h, paint, 7)
+        base = int(font[1:3]) * 0.36
+        if column.kind == "slot":
+            slot = self.stream.slots[column.first]
+            if slot.text and h > 40 and (w > 60 or text_width(slot.text, "t11") <= w - 2):
+                base -= 7
+                pen.label("text", 0, base + 14, slot.text, "t11 ink2 middle", max_width=w - 2)
+            if due := self.stream.expires(slot):
+                left = min(1.0, max(0.0, due - self.state.now) / max(0.001, due - slot.t))
+                pen.rect("life", 5 - w / 2, h / 2 - 5, (w - 10) * left, 3, "ink2 fill level", 1.5)
+            self.add_flight(slot, column.x + w / 2 - 3, y - h / 2 + 3)
+            if delivery := self.row.find_delivery(slot.seq):
+                mark.actions = [*self.row.ack_actions(*delivery, slot.seq, delivery[1].state), *mark.actions]
+            mark.classes = "menu"
+        pen.label("n", 0, base, text, f"{font} num middle", max_width=w)
+        mark.marks = pen.marks
+        self.pen.add(mark)
+
+    def add_flight(self, slot: Slot, x: float, y: float) -> None:
+        """Let the newest message fly in from the right to (x, y), if it was just stored."""
+        arrived = self.state.change.kind in ("stored", "turnover") and self.state.now - slot.t < RECENTLY
+        if arrived and slot.seq == self.stream.last:
+            key, d = f"fly/{self.stream.name}/{slot.seq}", f"M{NARROW - 6} {px(y)}H{px(x)}"
+            title = f"Message {slot.seq} is stored in {short_name(self.stream.name)}."
+            self.flights.append(Flight(key=key, d=d, x=x, y=y, t0=slot.t, t1=slot.t, r=5, title=title))
+
+    def draw_incidents(self, y: float) -> float:
+        """Draw a line each for rejected messages and duplicates below `y`, and return the y below them."""
+        stream, pen = self.stream, Pen(f"answer/{self.stream.name}")
+        _, duplicate, refused = latest_incidents(stream)
+        if stream.refused:
+            y += 26
+            text = f"{pluralize(stream.refused, 'message')} rejected"
+            text += f"{', latest' * (stream.refused > 1)}: {refusal_reason(refused)}" if refused else ""
+            pen.add(*glyphs.draw_cross(pen.key, LEFT + 8, y - 8))
+            pen.label("refused", LEFT + 24, y - 3.5, text, "t13", max_width=RIGHT - LEFT - 24)
+        if stream.duplicates:
+            y += 26
+            text = f"{pluralize(stream.duplicates, 'duplicate')} not stored"
+            text += (
+                f"{', latest' * (stream.duplicates > 1)}: same ID as message {duplicate.seq}"
+                if duplicate
+                else ""
+            )
+            pen.add(glyphs.draw_equals(f"{pen.key}/twice", LEFT + 8, y - 8, 6, 5.2, 2))
+            pen.label("duplicate", LEFT + 24, y - 3.5, text, "t13", max_width=RIGHT - LEFT - 24)
+        self.pen.add(*pen.marks)
+        return y
+
+    def draw_reader(self, reader: Reader, y: float) -> None:
+        """Draw a consumer's name and counts at `y`, below a line that ends at its position."""
+        pen, x = Pen(f"reader/{self.stream.name}/{reader.name}"), max(LEFT, self.belt.after(reader.delivered))
+        pen.rect("track", LEFT, y - 18, max(0, self.belt.right - LEFT), 2, "hair fill")
+        pen.rect("passed", LEFT, y - 18, x - LEFT, 2, "ink2 fill")
+        pen.add(glyphs.draw_caret(f"{pen.key}/caret", x, y - 18, True))
+        counts = (
+            f"ack pending {format_int(reader.out)} · " * bool(reader.out)
+            + f"pending {format_int(reader.due)}"
+        )
+        name = fit(reader.name, RIGHT - LEFT - 80 - text_width(counts, "t12"), "t12 w6")
+        pen.label("name", LEFT, y - 2, [("consumer ", "t12 ink2"), (name, "t12 w6")])
+        pen.label("counts", RIGHT, y - 2, counts, "t12 ink2 num end")
+        self.pen.add(pen.group(f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."))
