@@ -1,6 +1,6 @@
 """The protocol between a player and its renderers in the browser: frames out, user requests in.
 
-At most ten frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
+At most 25 frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
 KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames. Events that leave a
 view's state unchanged cause no frame. While a cell computes, live views are drawn less often. Nothing is
 sent while no browser is present.
@@ -24,17 +24,19 @@ from natslab.playback.presence import PRESENCE
 from natslab.playback.scene_diff import MAX_DELTA_SIZE as MAX_DELTA_SIZE
 from natslab.playback.scene_diff import MAX_SCENE_SIZE as MAX_SCENE_SIZE
 from natslab.playback.scene_diff import SceneEncoder
+from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline
 
-PERIOD = 0.1  # seconds between two frames
-SCRUB_PERIOD = 0.05  # seconds between two frames while the user scrubs
+PERIOD = 0.04  # seconds between two frames
+SMOOTH_PERIOD = 0.15  # seconds that a single changing view waits for its next frame at most
 CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
 MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
 RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again
 TRACK_PERIOD = 0.5  # seconds between two updates of the timeline
 MAX_TRACK_RATE = 10  # timelines a second for all live views together; each one is sent in full
-LOOP_SHARE = 0.2  # of the loop's time, for all open views together
-BUSY_LOOP_SHARE = 0.02  # the same while a cell computes, because the loop and the cell share the GIL
+LOOP_SHARE = 0.5  # of the loop's time, for all open views together
+BUSY_LOOP_SHARE = 0.02  # the aim while a cell computes, because the loop and the cell share the GIL
+MAX_BUSY_LOOP_SHARE = 0.2  # and the limit
 BUSY_CHECK_PERIOD = 0.25  # seconds between two checks for the end of that cell, or for a request
 BUSY_CLOCK_RATE = 10  # frames a second in which only time passes, for all views while a cell computes
 CATCH_UP_ROUNDS = 3  # events arrive while a view catches up, and may never stop
@@ -57,9 +59,19 @@ def _format_output(result: object) -> str:
     )
 
 
-def _clock_period() -> float:
-    """Return the seconds between two frames of a live view in which only time passes."""
-    return max(CLOCK_PERIOD, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else CLOCK_PERIOD
+def _clock_period(moving: bool) -> float:
+    """Return the seconds between two frames of a live view in which only time passes.
+
+    `moving` is whether its last frame changed a mark, such as a timer.
+    """
+    period = min(CLOCK_PERIOD, SMOOTH_PERIOD * _open_senders) if moving else CLOCK_PERIOD
+    return max(period, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else period
+
+
+def _busy_period(cost: float) -> float:
+    """Return the seconds between two frames that take `cost` seconds each, while a cell computes."""
+    wanted = min(MAX_PERIOD, _open_senders * min(SMOOTH_PERIOD, cost / BUSY_LOOP_SHARE))
+    return max(wanted, _open_senders * cost / MAX_BUSY_LOOP_SHARE)
 
 
 class FrameSender:
@@ -92,6 +104,8 @@ class FrameSender:
         self._seq = 0
         self._renderers: dict[str, bool] = {}  # renderer id -> whether it is narrow
         self._tables: set[str] = set()  # ids of the renderers that show the table
+        self._detail = True
+        self._replay: asyncio.Task[None] | None = None  # finds the steps; kept while they are shown
         self._over = False  # the end of the tape has been sent
         self._encoder = SceneEncoder(controls=act is not None)
         # Only these parts of the last scene are kept. Its thousands of marks would reach the garbage
@@ -106,6 +120,7 @@ class FrameSender:
         self._took = {True: 0.0, False: 0.0}  # seconds that the last update took, with and without a frame
         self._drawn_state: bytes | None = None  # of the last live frame; None if a frame is needed anyway
         self._drawn_at = 0.0
+        self._moving = False  # the last frame changed a mark
         self._compares_states = True
         self._requested = False  # a frame was requested since the last one began
         self._awake = asyncio.Event()
@@ -142,12 +157,13 @@ class FrameSender:
         """Carry out a renderer's message by its "op", and wake the task that sends frames.
 
         A message connects or removes a renderer, moves the cursor or sets its mode, speed or selection, opens
-        or closes the table, or runs an action. "behind" halves the frame rate.
+        or closes the table, starts or ends a replay, or runs an action. "behind" halves the frame rate.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
         if op == "hello":
             self._renderers[renderer] = bool(message.get("narrow"))
+            self._detail = not message.get("simple")
             self._start()
             self._reset()
         elif op == "bye":
@@ -165,6 +181,11 @@ class FrameSender:
             {"live": cursor.live, "paused": cursor.pause, "replay": cursor.replay}.get(
                 str(message.get("mode")), cursor.live
             )()
+        elif op == "replay":
+            self._end_replay()
+            self._replay = loop().spawn(self._start_replay(int(message.get("n", self._player.tape.head))))
+        elif op == "end-replay":
+            self._end_replay()
         elif op == "slow":
             self._start_slow_motion(bool(message.get("auto")))
         elif op == "speed":
@@ -204,6 +225,21 @@ class FrameSender:
     def _step(self, by: int, far: bool) -> None:
         """Pause the cursor at this view's next stop, or the previous one if `by` is negative."""
         self._cursor.seek(self._player.next_stop(self._cursor.n, by, far))
+
+    async def _start_replay(self, last: int) -> None:
+        """Pause before the steps that led to event `last`, and send them; the renderer seeks to each."""
+        player = Player(self._player.tape, self._player.name, self._player.filters)
+        steps = await asyncio.to_thread(find_steps, player, last)
+        if steps:
+            self._cursor.seek(steps[0].n)
+        self._send({"op": "steps", "steps": steps})
+
+    def _end_replay(self) -> None:
+        """Return to the present if this view's replay has left it."""
+        if self._replay is not None:
+            self._replay.cancel()
+            self._replay = None
+            self._cursor.live()
 
     def _start_slow_motion(self, auto: bool) -> None:
         """Play the current scene's burst, if any, in slow motion.
@@ -267,6 +303,7 @@ class FrameSender:
         if self._task is not None:
             self._task.cancel()
             self._task = None
+            self._end_replay()
             self._renderers.clear()
             _open_senders -= 1
             for unsubscribe in self._unsubscribes:
@@ -288,7 +325,8 @@ class FrameSender:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
             elif not self._awake.is_set():
-                timeout = self._drawn_at + _clock_period() - time.monotonic() if self._is_ticking else None
+                due = self._drawn_at + _clock_period(self._moving)
+                timeout = due - time.monotonic() if self._is_ticking else None
                 try:
                     # Not wait_for, which in Python 3.11 can swallow a cancellation.
                     async with asyncio.timeout(timeout):
@@ -316,9 +354,8 @@ class FrameSender:
             if self._period > PERIOD and started - self._period_changed_at > RECOVERY_TIME:
                 self._period = max(PERIOD, self._period / 2)
                 self._period_changed_at = started
-            period = self._period if self._cursor.mode == "live" or self._period > PERIOD else SCRUB_PERIOD
-            await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
-            await self._wait_while_busy(started + min(MAX_PERIOD, cost * _open_senders / BUSY_LOOP_SHARE))
+            await asyncio.sleep(max(self._period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            await self._wait_while_busy(started + _busy_period(cost))
 
     async def _catch_up(self) -> float:
         """Fold a live view's backlog in batches; return the seconds that other work took between them.
@@ -365,7 +402,7 @@ class FrameSender:
             return True
         self._drawn_state = self._player.encode_state(self._cursor.n)
         self._compares_states = len(self._drawn_state) <= MAX_COMPARED_STATE
-        return self._drawn_state != before or time.monotonic() - self._drawn_at >= _clock_period()
+        return self._drawn_state != before or time.monotonic() - self._drawn_at >= _clock_period(self._moving)
 
     def _send_frame(self) -> None:
         """Draw the scene at the cursor and send its changes, then the timeline and table if needed.
@@ -381,8 +418,12 @@ class FrameSender:
             mode=cursor.mode,
             selection=cursor.selection,
             width=self._width,
+            detail=self._detail,
         )
+        if live and self._replay is not None and self._replay.done():
+            self._replay = None  # a later pause is the user's own
         frame = self._encoder.frame(scene)
+        self._moving = bool(frame.get("set"))
         self._actions = {m.key: m.actions for m in walk(scene.marks) if m.actions} | {"": scene.controls}
         self._burst, self._leads = scene.burst, scene.leads
         if self._encoder.truncated:
@@ -392,6 +433,7 @@ class FrameSender:
             "mode": cursor.mode, "n": n, "first": tape.first, "head": tape.head, "t": round(cursor.t, 3),
             "now": round(tape.now(), 3), "speed": cursor.speed, "selection": cursor.selection,
             "shows": cursor.shows, "over": tape.over, "recorded": tape.recorded, "foreign": tape.foreign,
+            "levels": self._player.has_simple_level,
         }  # fmt: skip
         self._over = bool(frame["cursor"]["over"])
         self._send(frame)
