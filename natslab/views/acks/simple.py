@@ -54,7 +54,7 @@ def draw_simple(state: State, scene: Scene) -> bool:
         scene.marks, scene.flights = canvas.pen.marks, canvas.flights
         # Commands cannot address NAME@ACCOUNT.
         if len(ranked) == 1 and not ranked[0].push and "@" not in stream.name:
-            line = command("js consumer next", stream.name, ranked[0].name, flags="--hold --wait 1s")
+            line = command("js consumer next", stream.name, ranked[0].name, flags="--hold")
             scene.controls = [Action(line, "Fetch a message")]
     sentence, note = _summarize(state, stream, plan)
     scene.sentence, scene.note = [(sentence, "")], [(note, "")] if note else []
@@ -133,7 +133,7 @@ class _Canvas:
         start = max(1, min(start - size // 3, self.last - size + 1))
         self.seqs = range(start, min(start + size, self.last + 1))
         self.pitch = (RIGHT - LEFT) / max(len(self.seqs), min(size, (RIGHT - LEFT) / MAX_PITCH))
-        self.box = min(self.pitch - 6, 54 if len(consumers) < 2 else 32)
+        self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
         self.r = self.box / 2 - (2 if self.box > 40 else 0)
         self.held = [(c, seq) for c in consumers for seq in self.seqs if ack_actions(c, c.cells.get(seq))]
         self.target = self.find_target()

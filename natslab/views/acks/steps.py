@@ -31,8 +31,10 @@ def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0, m
     change = state.change
     if kind == "expired" and change.is_recent(t, "redelivered") and seq != change.last:
         return  # the messages of a batch expire and are redelivered in turn
+    if kind == "stored" and change.is_recent(t, "working"):
+        return  # a publisher keeps the worker busy
     if (kind == "delivered" and change.is_recent(t, "ack")) or (
-        kind in ("stored", "delivered", "ack") and change.is_recent(t, "working")
+        kind in ("delivered", "ack") and change.is_recent(t, "working")
     ):
         kind = "working"
     change.record(kind, owner, t, seq, messages)

@@ -87,6 +87,8 @@ def describe_simply(state: State) -> tuple[str, str]:
         sentence = (
             f"{members} members of {short_name(group.name)} shared {pluralize(group.total, 'message')}."
         )
+        if only := next((lane for lane in group.lanes.values() if lane.count == group.total), None):
+            sentence = f"All {pluralize(group.total, 'message')} went to {short_name(only.label)}."
     if state.mode != "live":
         sentence = describe_step(state) or sentence
     return sentence, join_note(_notes(state, groups, fairness=False))

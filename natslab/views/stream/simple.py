@@ -129,7 +129,7 @@ class _Strip:
             self.shelves.setdefault(self.subject(column), []).append(column)
         if not by_subject or "" in self.shelves or not 0 < len(self.shelves) <= MAX_SHELVES:
             self.shelves = {"": columns}
-        self.height = min(height, max(34, pitch))
+        self.height = min(height, max(34, int(pitch)))
 
     def subject(self, column: Column) -> str:
         """Return the subject of a column's messages, or "" if it is unknown or they may have several."""

@@ -1,0 +1,124 @@
+"""The simple level and the replay steps of the acks, queue and stream views."""
+
+from itertools import groupby
+
+from msgspec.structs import replace
+
+from natslab.drawing.scene import NARROW, Text, walk
+from natslab.playback.player import Player
+from natslab.views import acks, queue, stream
+from tests.kit.waiting import TIMEOUT, wait_until
+from tests.kit.wording import mentions
+from tests.views import acks_story, queues, test_stream
+from tests.views.pictures import assert_inside, assert_legible, keyed, keys
+
+
+def draw(view, state, **settings):
+    """Return the simple scene, after checking that it is legible and fits the lesson pane."""
+    scene = view.draw(replace(state, detail=False, width=NARROW, **settings))
+    assert scene.width == NARROW and scene.height <= 500 and not scene.legend
+    assert set(keys(scene).values()) <= {1}
+    assert_legible(scene)
+    assert_inside(scene)
+    return scene
+
+
+def text(scene, prefix):
+    """Return the text of all marks whose key starts with `prefix`."""
+    marks = [m for m in walk(scene.marks) if isinstance(m, Text) and m.key.startswith(prefix)]
+    return " ".join(run for mark in marks for run, _ in mark.runs)
+
+
+def test_ack_floor_stands_before_the_message_that_holds_it_back():
+    story = acks_story.Story(8)
+    story.deliver(1, 2, 3, 4, 5, held=True)
+    story.answer("ack", 1, 2)
+    story.answer("term", 4)
+    scene = draw(acks, story.state)
+    marks = keyed(scene)
+    assert marks["col/ORDERS/2"].x < marks["floor/ORDERS/billing/line"].x < marks["col/ORDERS/3"].x
+    assert mentions(scene.sentence[0][0], 2, 3)
+    captions = [text(scene, f"captions/ORDERS/billing/state/{seq}/") for seq in (1, 3, 4, 6)]
+    assert captions == ["acked", "ack pending", "terminated", "pending"]
+    replayed = draw(acks, story.state, mode="paused")
+    assert mentions(replayed.sentence[0][0], 4) and "reply/ack" not in keyed(replayed)
+
+
+def test_acks_window_follows_the_floor_and_counts_the_rest():
+    story = acks_story.Story(9000)
+    story.deliver(*range(1, 301))
+    story.answer("ack", *range(1, 101))
+    scene = draw(acks, story.state)
+    assert "msg/ORDERS/101@billing" in keyed(scene) and len(keys(scene)) < 150
+    assert mentions(text(scene, "lane/"), 200, 8700)
+
+
+def test_disagreement_with_the_server_is_drawn_in_detail():
+    consumer, stored = acks_story.Story(), test_stream.Story()
+    consumer.report(num_pending=3)
+    stored.store(1, 2)
+    stored.report("ORDERS", 5, 1, 5)
+    for view, state in ((acks, consumer.state), (stream, stored.state)):
+        later = replace(state, now=10, width=NARROW)
+        assert view.draw(replace(later, detail=False)).marks == view.draw(later).marks
+
+
+def test_acks_steps_ignore_repeats_and_merge_a_workers_loop():
+    story = acks_story.Story()
+    story.deliver(1, 2)
+    story.answer("ack", 1, 2, 1)
+    story.rest(0.1)
+    assert mentions(acks.step(story.state), 2)
+    steps = set()
+    for seq in range(3, 9):
+        story.deliver(seq)
+        steps.add(acks.step(story.state))
+        story.answer("ack", seq)
+        steps.add(acks.step(story.state))
+    assert len(steps) == 1
+
+
+def test_queue_shows_receivers_without_statistics_in_few_steps():
+    story = queues.died()
+    story.sub("mailer", "mailers")
+    marks = keyed(draw(queue, story.state))
+    assert marks["msg/c/1/23@w3/workers"].state["state"] == "lost"
+    assert not [key for key in marks if key.startswith("band/")]
+    state, steps = queue.start(), []
+    for event in story.log:
+        queue.fold(state, event)
+        steps.append(queue.step(state))
+    joined, first, shared, left, *later = (words for words, _ in groupby(steps) if words)
+    assert len({joined, first, shared, left}) == 4 and later == [shared, joined]
+
+
+def test_stream_names_the_limit_that_applies_and_merges_its_turnover():
+    story = test_stream.Story()
+    story.add_stream(max_msgs=99, max_msgs_per_subject=2)
+    story.store(1, 2)
+    steps = []
+    for seq in range(3, 60):
+        story.store(seq)
+        steps.append(stream.step(story.state))
+        story.drop("max_msgs_per_subject", seq - 2)
+        steps.append(stream.step(story.state))
+    assert len(list(groupby(steps))) == 3
+    scene = draw(stream, story.state)
+    assert mentions(text(scene, "stream/"), "max_msgs_per_subject", 2, 57)
+    assert [keyed(scene)[f"msg/ORDERS/{seq}"].state["state"] for seq in (57, 58)] == ["gone", "kept"]
+
+
+def test_clicks_publish_fetch_and_ack_on_a_real_server(lab):
+    def scene(view, selection=""):
+        lab.settle(TIMEOUT)
+        return Player(lab.tape, view).scene(detail=False, selection=selection)
+
+    lab.run("js stream add ORDERS --subjects 'orders.>' --defaults")
+    lab.run("js consumer add ORDERS billing --pull --wait 30m --defaults")
+    lab.run(scene("stream").controls[-1].line)
+    for _ in range(2):
+        lab.run(scene("acks").controls[0].line)
+    for selection, floor, unacked in (("msg/ORDERS/2@billing", 0, 1), ("", 2, 0)):
+        expected = {"ack floor": floor, "ack pending": unacked, "pending": 8}
+        lab.run(keyed(scene("acks", selection))["reply/ack"].actions[0].line)
+        wait_until(lambda expected=expected: keyed(scene("acks"))["lane/ORDERS/billing"].state == expected)
