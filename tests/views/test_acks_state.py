@@ -541,3 +541,14 @@ def test_stale_counters_and_file_do_not_imply_an_ack(end):
     story.report(1, 1, 0)
     story.file(1, 1)
     assert story.cells == {1: end} and ends(story, 1) == [end]
+
+
+def test_ack_that_stale_reports_doubted_survives_a_purge():
+    story = Story()
+    story.deliver(1, 2)
+    story.answer("ack", 2)
+    story.report(0, 2, 2)
+    story.file(0, 2, [1, 2])
+    story.file(0, 2, [1])
+    story.drop("purged", 1, 9)
+    assert story.cells == {1: "removed", 2: "acked"}

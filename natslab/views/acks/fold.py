@@ -107,6 +107,8 @@ def _on_drop(state: State, event: Drop) -> None:
                 continue
             # A report that the message is no longer pending may have arrived first.
             assumed_acked = cell.guessed and cell.state == "acked" and event.t - cell.t < REMOVAL_LAG
+            if cell.last is not None and cell.last.by and cell.last.wire in ("", "+ACK"):
+                assumed_acked = False  # its ack was seen, although outdated reports then made it look lost
             if assumed_acked or (cell.waits and (event.why != "purged" or seq < stream.first)):
                 mark_removed(consumer, cell, event.t)
         if consumer.file_t < 0:
