@@ -27,6 +27,12 @@ def test_waits_for_a_leader_with_a_quorum_and_for_replicas(lab):
     lab.run("natslab wait replicas ORDERS")
     assert [info["state"]["messages"] for info in lab.do(lab.fleet.streams(old))] == [3]
 
+    lab.isolate(old)
+    lab.heal()  # too soon for the leader to notice
+    lab.run("natslab wait replicas ORDERS")
+    assert lab.server(old).report("routez")["num_routes"] >= 2
+    lab.run("stream add MORE --subjects more --replicas 3 --defaults")
+
     for name in ("n2", "n3"):
         lab.server(name).kill()
     assert_gives_up(lab, "leader ORDERS", "n2", "n3", "%natslab restart")

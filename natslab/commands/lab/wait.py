@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import itertools
 import time
 from collections.abc import Awaitable, Callable
 from typing import Any
@@ -23,7 +24,7 @@ from natslab.errors import LabError, NobodyLeads, ServerError
 from natslab.servers.cluster import leaders
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.reachability import best_connected
-from natslab.servers.cluster.readiness import query_meta_cluster
+from natslab.servers.cluster.readiness import lacks_route, wait_for_servers
 
 WAIT = NATSLAB.group(
     "wait",
@@ -33,6 +34,7 @@ WAIT = NATSLAB.group(
 
 _POLL_INTERVAL = 0.1  # seconds
 _LOADING_TIME = 3.0  # seconds in which a restarted server may not report its streams yet
+_MAX_SILENCE = 1.5e9  # nanoseconds; a follower replies to a heartbeat every second
 _TIMEOUT = flag("--timeout", type=DURATION, default="50s", show_default=True, help="how long to wait at most")
 _STATUS_HINT = "Check the servers and links with %natslab status, or wait longer with --timeout."
 
@@ -61,7 +63,7 @@ async def leader(context: Context, stream: str, consumer: str | None, timeout: f
 async def replicas(context: Context, stream: str, timeout: float) -> Text:
     """Wait until every replica of a stream follows the same leader and has caught up with it.
 
-    Their servers must also agree on the meta leader, so that the JetStream API works again.
+    The servers must also be healthy members of the meta group, so that the JetStream API works again.
     """
 
     async def probe(fleet: Fleet) -> Text:
@@ -75,7 +77,7 @@ async def replicas(context: Context, stream: str, timeout: float) -> Text:
             )
         info = await _fetch_stream(fleet, group.leader, stream)
         peers = (info.get("cluster") or {}).get("replicas") or []
-        behind = {peer["name"] for peer in peers if not peer.get("current")}
+        behind = {peer["name"] for peer in peers if not peer.get("current") or peer["active"] > _MAX_SILENCE}
         for name in group.followers:
             replica = await _fetch_stream(fleet, name, stream)
             follows = (replica.get("cluster") or {}).get("leader") == group.leader
@@ -86,9 +88,7 @@ async def replicas(context: Context, stream: str, timeout: float) -> Text:
         members = [group.leader, *group.followers]
         if len(members) != (wanted := info["config"]["num_replicas"]):
             raise _NotYet(f"{stream} has {len(members)} of {wanted} replicas.", _STATUS_HINT)
-        meta_leaders = {(await query_meta_cluster(fleet, name)).get("leader") for name in members}
-        if group.followers and (len(meta_leaders) > 1 or not all(meta_leaders)):
-            raise _NotYet("The servers have not agreed on a meta leader.", _STATUS_HINT)
+        await _require_ready(fleet, members)
         return Text(f"Every replica of {stream} is up to date.", leader=group.leader, replicas=len(members))
 
     return await _poll(context, probe, timeout)
@@ -180,6 +180,19 @@ async def _find_led_group(fleet: Fleet, stream: str, consumer: str | None = None
             return group
         problem = f"{group.leader} is cut off, and {group.name} has no new leader yet."
     raise _NotYet(*explain_lost_quorum(best_connected(fleet, members)) or (problem, _STATUS_HINT))
+
+
+async def _require_ready(fleet: Fleet, members: list[str]) -> None:
+    """Raise _NotYet unless the servers `members` are connected, and the meta leader can place replicas."""
+    # After a short cut, RAFT groups look healthy before the routes are back.
+    for a, b in itertools.combinations(members, 2):
+        if await lacks_route(fleet, a, b):
+            raise _NotYet(f"{a} and {b} have not reconnected.", _STATUS_HINT)
+    problems: list[str] = []
+    try:
+        await wait_for_servers(fleet, problems.append, timeout=0)
+    except ServerError as e:
+        raise _NotYet(f"{problems[-1]}." if problems else e.what, _STATUS_HINT) from None
 
 
 async def _fetch_stream(fleet: Fleet, server: str, stream: str) -> dict[str, Any]:

@@ -144,11 +144,11 @@ async def _wait_for_routes(fleet: ServerGroup) -> None:
         reachable = _reachable_members(fleet, fleet.topology.system_of(members[0]))
         up = [name for name in members if name in reachable and fleet.servers[name].state == "up"]
         for a, b in itertools.combinations(up, 2):
-            while time.monotonic() < deadline and await _lacks_route(fleet, a, b):
+            while time.monotonic() < deadline and await lacks_route(fleet, a, b):
                 await asyncio.sleep(POLL_INTERVAL)
 
 
-async def _lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
+async def lacks_route(fleet: ServerGroup, a: str, b: str) -> bool:
     """Return whether either server reports no route to the other, although their link has no fault.
 
     False if one of them does not reply.
