@@ -76,8 +76,10 @@ def test_lesson_has_predictions_and_checks(path: Path) -> None:
     assert text.count("<details>") == text.count("</details>")
     assert text.count("Before you run it") + sum("%%natslab predict" in c.source for c in notebook.cells) >= 1
     checks = [c for c in notebook.cells if "check" in c.metadata.get("tags", [])]
-    assert len(checks) >= 4
-    assert all("assert " in c.source for c in checks)
+    assert sum("assert " in c.source for c in checks) >= 4
+    for cell, following in pairwise(notebook.cells):
+        if cell in checks and "assert " not in cell.source:  # it prepares a result
+            assert following in checks or following.source.startswith(("%%natslab answer", "%natslab picture")), cell.id
     for cell in notebook.cells:
         if cell.source.startswith("%%natslab proves "):
             assert cell in checks, f"{cell.id} needs the tag check"
@@ -105,7 +107,7 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
     cells = read(path).cells
     (section,) = (part for part in sections(read(path)) if part.title == "In your application")
     code = "\n".join(cells[i].source for i in section.code if "check" not in editions.tags_of(cells[i]))
-    assert "nats.connect(" in code and not re.search(r"%nats|%js|\blab\.(?!url\b)", code)
+    assert "nats.connect(" in code and not re.search(r"%nats(?!lab picture)|%js|\blab\.(?!url\b)", code)
     assert any("await " in editions.solution_in(cell.source) for cell in cells)
 
 
