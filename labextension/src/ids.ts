@@ -7,6 +7,7 @@ export const COMMANDS = {
   pane: 'natslab:pane',
   lessons: 'natslab:open-lessons',
   resume: 'natslab:resume',
+  step: 'natslab:run-step',
   download: 'natslab:download-work',
   restore: 'natslab:restore-work',
   newLab: 'natslab:new-lab',

@@ -11,7 +11,6 @@ import { Panel, Widget } from '@lumino/widgets';
 import { runInBackground } from './background';
 import { bufferEarlyDigits } from './card/early-digits';
 import { renderSavedCard, serializeCard } from './card/saved';
-import { markSelfDescribingCells } from './card/self-describing';
 import type { KernelLinks } from './panel/links';
 import { h } from './stage/dom';
 import { isDarkTheme } from './stage/theme';
@@ -184,7 +183,6 @@ export const stillPlugin: JupyterFrontEndPlugin<void> = {
     themes: IThemeManager | null
   ) => {
     bufferEarlyDigits();
-    markSelfDescribingCells(notebooks);
     const patchedContexts = new WeakSet<NotebookPanel['context']>();
     notebooks.widgetCreated.connect((_, panel) => {
       const { content, context } = panel;

@@ -41,6 +41,12 @@ class Bet:
         """The setting and the question together, understandable without the lesson."""
         return f"{self.setting} {self.question}".strip()
 
+    def replace_guess(self, choices: list[str]) -> None:
+        """Discard the guess, then choose each of `choices` in turn."""
+        self.guess = []
+        for choice in choices:
+            self.choose(choice)
+
     def choose(self, choice: str) -> None:
         """Add an option to the guess, or remove it if already chosen; an unknown option is ignored.
 

@@ -23,6 +23,7 @@ RECALL = "%natslab recall  # review questions that you got wrong in other lesson
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
 AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
+PREDICTION_KEY = "natslab-prediction"  # where the workbench keeps the guess in a `predict` cell's metadata
 KIND_NAMES = {"bet": "prediction", "task": "task"}  # as users read them
 
 _AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
@@ -30,7 +31,7 @@ _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)
 _STAGE = re.compile(r"%natslab challenge check \S+ --stage ([\w-]+)")
 
 # cells whose source repeats or reveals what their output shows
-_COLLAPSED = re.compile(r"%%natslab (predict|answer|check|proves)\b")
+_COLLAPSED = re.compile(r"%%natslab (predict|answer|check|proves)\b|(%natslab (picture|recall)\b.*(\n\s*|\Z))+\Z")
 
 
 @dataclass(frozen=True)
@@ -69,6 +70,7 @@ def learner_edition(
             cell.pop("outputs", None)  # left by a tool that changed the cell's type
             continue
         cell["outputs"], cell["execution_count"] = [], None
+        cell["metadata"].pop(PREDICTION_KEY, None)
         cell["source"] = _wrap_question(source_of(cell))
         if CHECK in tags_of(cell) or _COLLAPSED.match(cell["source"]):
             cell["metadata"]["jupyter"] = {**cell["metadata"].get("jupyter", {}), "source_hidden": True}

@@ -8,6 +8,7 @@ from typing import Any
 
 import anywidget
 import traitlets
+from IPython.core.getipython import get_ipython
 
 from natslab.drawing.svg import STATIC
 from natslab.playback.presence import PRESENCE
@@ -17,6 +18,12 @@ from natslab.playback.presence import PRESENCE
 def stylesheets() -> str:
     """Return the CSS of a card."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "card.css"))
+
+
+def running_cell_metadata() -> dict[str, Any]:
+    """Return the metadata of the running cell, which JupyterLab sends with its code; {} elsewhere."""
+    request = getattr(get_ipython(), "parent_header", None) or {}
+    return dict(request.get("metadata") or {})
 
 
 #: The MIME type under which a saved notebook keeps a card's HTML; see labextension/src/still.ts.

@@ -2,6 +2,7 @@
 // would treat them as shortcuts, and turn the next cell into a heading.
 
 import { NotebookActions } from '@jupyterlab/notebook';
+import { LESSON_CARD } from './controls';
 
 const BET_CELL = /^%%natslab predict\b/;
 const CARD_TIMEOUT_MS = 3000; // how long to wait for the card after its cell has run
@@ -18,7 +19,7 @@ export function bufferEarlyDigits(): void {
     digits = [];
   };
   NotebookActions.executionScheduled.connect((_, { cell: { model, node } }) => {
-    if (BET_CELL.test(model.sharedModel.getSource())) {
+    if (BET_CELL.test(model.sharedModel.getSource()) && !node.querySelector(LESSON_CARD)) {
       reset();
       cell = node;
     }

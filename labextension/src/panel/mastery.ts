@@ -2,6 +2,7 @@
 // them.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
+import { parseQuestion } from '../lesson/question';
 import { sourceOf } from './progress';
 
 export const PROGRESS_FILE = 'natslab-progress.jsonl';
@@ -19,12 +20,6 @@ export interface Exercise {
 const EXERCISE_CELL = /^%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)/;
 const STAGE_CELL = /^%natslab challenge (check) \S+ --stage ([\w-]+)/;
 
-/** Return the question of a `predict` cell: the last sentence before its options. A dot within a subject ends no sentence. */
-function questionOf(source: string): string {
-  const [text] = source.slice(source.indexOf('\n') + 1).split(/^\s*(?:[-*]|\d+[.)])\s+\S/m);
-  return text.trim().replace(/\s+/g, ' ').split(/(?<=[.?!:]) /).pop() ?? '';
-}
-
 /** Return the bets and tasks of a lesson, in order. */
 export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exercise[] {
   const exercises: Exercise[] = [];
@@ -36,7 +31,7 @@ export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exerc
       heading = [...source.matchAll(/^#+ (.+)$/gm)].pop()?.[1] ?? heading;
     } else if (match) {
       const isBet = match[1] === 'predict';
-      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], about: ((isBet && questionOf(source)) || heading).replace(/`/g, '') });
+      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], about: ((isBet && parseQuestion(source)?.question) || heading).replace(/`/g, '') });
     }
   }
   return exercises;

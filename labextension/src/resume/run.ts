@@ -1,18 +1,19 @@
 // Brings a lesson's kernel into the state that a cell needs.
 
+import type { Cell } from '@jupyterlab/cells';
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { idPrefixOf, positionOf, ranAsExpected, type Position } from '../panel/progress';
 import { isSolution, neededCells } from './plan';
 
-/** Return a notebook's cells without their outputs, which may be large. */
+/** Return a cell without its outputs, which may be large. */
+export function describeCell({ model }: Cell): ICell {
+  return { id: model.id, cell_type: model.type, source: model.sharedModel.getSource(), metadata: model.metadata } as ICell;
+}
+
+/** Return a notebook's cells without their outputs. */
 export function cellsOf({ content }: NotebookPanel): ICell[] {
-  return content.widgets.map(({ model }) => ({
-    id: model.id,
-    cell_type: model.type,
-    source: model.sharedModel.getSource(),
-    metadata: model.metadata
-  })) as ICell[];
+  return content.widgets.map(describeCell);
 }
 
 /** Return how far the learner has come in an open lesson. */

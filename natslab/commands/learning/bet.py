@@ -25,6 +25,7 @@ if TYPE_CHECKING:
     from natslab.commands.learning.class_cards import Poll
 
 _PICTURE_ACTION = "\tpicture"  # no option begins with a tab
+_GUESS_ACTION = "\tguess"  # followed by the whole guess, one choice per line
 
 _INSTRUCTIONS = {
     "one": "Choose one answer, then run the next cell.",
@@ -63,9 +64,11 @@ class BetCard(Card):
     def say(self, what: str) -> None:
         """Toggle the learner's choice, unless the bet is already answered, and notify the class's poll.
 
-        An action, which begins with a tab, only goes to the poll.
+        The workbench's own card replaces the whole guess. Any other action only goes to the poll.
         """
-        if self.answer is None and not what.startswith("\t"):
+        if self.answer is None and what.startswith(_GUESS_ACTION):
+            self.bet.replace_guess(what.split("\n")[1:])
+        elif self.answer is None and not what.startswith("\t"):
             self.bet.choose(what)
         if poll := self.poll():
             poll.on_choice(what)
@@ -96,7 +99,7 @@ class BetCard(Card):
             return f'{self._title_html()}<p class="nl-soft">{text}</p>{votes}'
         return self.without_votes(live) + votes
 
-    def without_votes(self, live: bool) -> str:
+    def without_votes(self, live: bool, heading: str = "") -> str:
         """Return the HTML of the question and options; a live, answered card adds verdict and reasons."""
         bet, answer, mark = self.bet, self.answer, ""
         if answer is not None and live:
@@ -110,7 +113,7 @@ class BetCard(Card):
             footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
         intro_html = f'<p class="nl-soft">{inline_markdown(intro)}</p>' if intro else ""
         question = f'<p class="nl-main">{mark}{inline_markdown(headline)}</p>'
-        return f"{self._title_html()}{intro_html}{question}{self._options_html(live)}{footer}"
+        return f"{heading or self._title_html()}{intro_html}{question}{self._options_html(live)}{footer}"
 
     def _title_html(self) -> str:
         """Return the HTML of the card's heading: "Prediction" and its position in the lesson."""
@@ -191,7 +194,7 @@ class AnswerCard(Card):
     def html(self, live: bool) -> str:
         """Return the card's HTML. Without a kernel the answer is collapsed, so a reader can still guess."""
         if live:
-            return self.bet_card.without_votes(True) + self._picture_html()
+            return self.bet_card.without_votes(True, heading_html("Result")) + self._picture_html()
         paragraphs = "".join(
             f"<p>{inline_markdown(line)}</p>"
             for line in (self.answer.describe_result(), *self.answer.explanations())
@@ -229,9 +232,19 @@ def predict(context: Context, name: str) -> BetCard:
     bet, previous = bets.parse_bet(name, context.body), cards.get(name)
     if previous is not None and previous.answer is None:
         bet.carry_over(previous.bet)
+    _adopt_stored_guess(bet)
     card = cards[name] = BetCard(bet, _describe_position(name))
     card.poll()
     return card
+
+
+def _adopt_stored_guess(bet: Bet) -> None:
+    """Set the guess that the learner made in the workbench before the cell ran, if there is one."""
+    from natslab.playback.card import running_cell_metadata
+
+    match running_cell_metadata().get(editions.PREDICTION_KEY):
+        case {"guess": [*choices]}:
+            bet.replace_guess([str(choice) for choice in choices])
 
 
 def _describe_position(name: str) -> str:

@@ -1,0 +1,112 @@
+// The plugin that presents a notebook as a lesson: labels, prediction cards, and one Shift+Enter for each experiment.
+
+import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
+import { CodeCell, type Cell } from '@jupyterlab/cells';
+import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { runInBackground } from '../background';
+import { COMMANDS } from '../ids';
+import { isLesson, sourceOf } from '../panel/progress';
+import { cellsOf, describeCell } from '../resume/run';
+import { IWorkbench } from '../tokens';
+import { addLabel } from './label';
+import { Prediction } from './prediction';
+import { answerIndex, roleOf } from './roles';
+import { Stepper } from './stepper';
+
+const STEPPING_CLASS = 'natslab-stepping';
+
+/** Return whether a notebook is a lesson, or a renamed copy of one. Other projects number their notebooks too. */
+function holdsLesson(panel: NotebookPanel): boolean {
+  const { path, model } = panel.context;
+  const isCopy = !!(model.getMetadata('natslab') as { lesson?: unknown } | undefined)?.lesson;
+  return isCopy || (isLesson(path) && cellsOf(panel).some(cell => sourceOf(cell).includes('%load_ext natslab')));
+}
+
+/** Give a lesson's present and future code cells their labels and cards. */
+function decorateCells(panel: NotebookPanel, stepper: Stepper, { trans, links }: IWorkbench): void {
+  const { content } = panel;
+  const decorated = new WeakSet<Cell>();
+  const roleOfCell = (cell: Cell) => roleOf(describeCell(cell));
+  const isCollapsed = ({ model }: Cell): boolean => !!(model.getMetadata('jupyter') as { source_hidden?: boolean } | undefined)?.source_hidden;
+  const isMachinery = (cell: Cell): boolean => !['code', 'text'].includes(roleOfCell(cell));
+
+  const createPrediction = (cell: Cell): Prediction => {
+    const place = (): string => {
+      const all = content.widgets.filter(other => roleOfCell(other) === 'predict');
+      return trans.__('%1 of %2', all.indexOf(cell) + 1, all.length);
+    };
+    return new Prediction(cell, trans, place, () => links.linkFor(panel)?.phase === 'live' && stepper.submitGuess(cell));
+  };
+  const decorate = (): void => {
+    // An author's edition collapses nothing, and a copy from an earlier release collapses less.
+    const isLearners = content.widgets.some(cell => isCollapsed(cell) && isMachinery(cell));
+    for (const cell of content.widgets) {
+      if (!(cell instanceof CodeCell) || decorated.has(cell)) {
+        continue;
+      }
+      decorated.add(cell);
+      if (isLearners && isMachinery(cell)) {
+        cell.syncCollapse = false; // neither this nor a look at the source changes the file
+        cell.inputHidden = true;
+        if (roleOfCell(cell) === 'predict') {
+          stepper.predictions.set(cell, createPrediction(cell));
+        }
+      }
+      runInBackground(cell.ready.then(() => cell.isDisposed || addLabel(cell, stepper.predictions.get(cell), () => stepper.step(cell), trans)));
+    }
+  };
+  decorate();
+  content.model?.cells.changed.connect(decorate, panel);
+}
+
+/** Lock a prediction when its result appears, and ask again when its own cell is rerun after that. */
+function followResults(panel: NotebookPanel, { predictions }: Stepper): void {
+  NotebookActions.executionScheduled.connect((_, { cell }) => predictions.get(cell)?.reopen(), panel);
+  NotebookActions.executed.connect((_, { notebook, cell, success }) => {
+    if (notebook === panel.content && success && roleOf(describeCell(cell)) === 'answer') {
+      const { widgets } = notebook;
+      const cells = cellsOf(panel);
+      widgets.filter((other, i) => predictions.has(other) && widgets[answerIndex(cells, i)] === cell).forEach(other => predictions.get(other)?.lock());
+    }
+  }, panel);
+}
+
+export const lessonPlugin: JupyterFrontEndPlugin<void> = {
+  id: 'natslab:lesson',
+  description: 'Labels the collapsed cells of a lesson, shows its predictions, and runs an experiment in one step.',
+  autoStart: true,
+  requires: [IWorkbench, INotebookTracker],
+  activate: (app: JupyterFrontEnd, workbench: IWorkbench, tracker: INotebookTracker) => {
+    const { commands } = app;
+    const steppers = new WeakMap<NotebookPanel, Stepper>();
+    const present = async (panel: NotebookPanel): Promise<void> => {
+      await panel.context.ready;
+      if (!panel.isDisposed && holdsLesson(panel)) {
+        const stepper = new Stepper(panel);
+        steppers.set(panel, stepper);
+        panel.content.addClass(STEPPING_CLASS);
+        decorateCells(panel, stepper, workbench);
+        followResults(panel, stepper);
+      }
+    };
+    tracker.forEach(panel => runInBackground(present(panel)));
+    tracker.widgetAdded.connect((_, panel) => runInBackground(present(panel)));
+
+    commands.addCommand(COMMANDS.step, {
+      label: workbench.trans.__('Run the experiment and advance'),
+      describedBy: { args: null },
+      execute: () => {
+        const panel = tracker.currentWidget;
+        const stepper = panel && steppers.get(panel);
+        const cell = panel?.content.activeCell;
+        // Jupyter itself runs a selection, asks for a kernel, and adds a cell at the end.
+        if (!stepper || !cell || panel.content.selectedCells.length > 1 || panel.sessionContext.hasNoKernel || cell === panel.content.widgets.at(-1)) {
+          return commands.execute('notebook:run-cell-and-select-next');
+        }
+        return stepper.step(cell);
+      }
+    });
+    // The selector is more specific than those of Jupyter's own bindings, so it takes precedence.
+    commands.addKeyBinding({ command: COMMANDS.step, keys: ['Shift Enter'], selector: `.jp-NotebookPanel .jp-Notebook.${STEPPING_CLASS}` });
+  }
+};

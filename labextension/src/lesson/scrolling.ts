@@ -1,0 +1,59 @@
+// Keeps a place in a notebook on screen while the cells around it are still being drawn.
+
+import type { Cell } from '@jupyterlab/cells';
+import type { Notebook } from '@jupyterlab/notebook';
+
+const MARGIN = 16; // pixels
+const CODE_CONTEXT = 80; // pixels of an experiment's code that stay visible above its output
+const NEXT_SHARE = 0.6; // the largest part of the window that is cleared for the next cell
+
+const holds = new WeakMap<Notebook, AbortController>();
+
+/**
+ * Scroll down by `distance(window)` pixels, now and whenever the notebook's size changes, until the reader acts or
+ * another cell is selected.
+ */
+function holdScroll(notebook: Notebook, distance: (view: DOMRect) => number): void {
+  holds.get(notebook)?.abort();
+  const hold = new AbortController();
+  holds.set(notebook, hold);
+  const { outerNode, viewportNode, activeCell } = notebook;
+  if (notebook.notebookConfig.windowingMode === 'full') {
+    notebook.scrollToItem(notebook.activeCellIndex).catch(() => undefined); // cells off screen cannot be measured
+    return;
+  }
+  const observer = new ResizeObserver(() => {
+    if (notebook.isDisposed || notebook.activeCell !== activeCell) {
+      hold.abort();
+    } else if (activeCell?.node.offsetParent) {
+      outerNode.scrollTop += distance(outerNode.getBoundingClientRect());
+    }
+  });
+  observer.observe(viewportNode);
+  observer.observe(outerNode);
+  hold.signal.addEventListener('abort', () => observer.disconnect());
+  for (const type of ['wheel', 'pointerdown', 'keydown']) {
+    window.addEventListener(type, () => hold.abort(), { capture: true, passive: true, signal: hold.signal });
+  }
+}
+
+/** Scroll until `cell` begins in the upper part of the window. */
+export function revealCell(notebook: Notebook, cell: Cell): void {
+  holdScroll(notebook, view => cell.node.getBoundingClientRect().top - view.top - view.height / 3);
+}
+
+/** Scroll towards `next`, but only as far as the output of `current` stays on screen, or text that has not been seen yet. */
+export function revealStep(notebook: Notebook, current: Cell, next: Cell): void {
+  const isText = current.model.type !== 'code';
+  const wasRead = isText && current.node.getBoundingClientRect().bottom <= notebook.outerNode.getBoundingClientRect().bottom;
+  holdScroll(notebook, view => {
+    const { top, height } = next.node.getBoundingClientRect();
+    // Answering a prediction selects its experiment without scrolling, which would move the options under the pointer.
+    const experiment = next.node.dataset.natslabRole === 'predict' ? (next.node.nextElementSibling?.clientHeight ?? 0) : 0;
+    const wanted = top + Math.min(height + experiment, NEXT_SHARE * view.height) + MARGIN - view.bottom;
+    const cell = current.node.getBoundingClientRect();
+    const code = isText || current.inputHidden ? undefined : current.inputArea?.node.getBoundingClientRect();
+    const keptTop = wasRead ? Math.min(cell.bottom, top) : Math.max(cell.top, code ? code.bottom - CODE_CONTEXT : cell.top);
+    return Math.min(Math.max(wanted, 0), keptTop - view.top);
+  });
+}
