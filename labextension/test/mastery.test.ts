@@ -6,14 +6,14 @@ const codeCell = (source: string) => ({ cell_type: 'code', source, metadata: {},
 
 test('findExercises lists the bets and tasks of a lesson', () => {
   const cells = [
-    { cell_type: 'markdown', source: ['# A\n', '## Your turn: a radio'], metadata: {} },
+    { cell_type: 'markdown', source: ['# A\n', '## Your turn: a radio'], metadata: { tags: ['skippable'] } },
     codeCell('%%natslab predict copies\nFive listen. How many copies leave the server?\n- 1\n- 5'),
     codeCell('%%natslab answer copies 5'),
     codeCell('%%natslab check radio\nassert radio')
   ];
   assert.deepEqual(findExercises({ cells }), [
-    { kind: 'bet', id: 'copies', about: 'How many copies leave the server?' },
-    { kind: 'task', id: 'radio', about: 'Your turn: a radio' }
+    { kind: 'bet', id: 'copies', index: 1, optional: true, about: 'How many copies leave the server?' },
+    { kind: 'task', id: 'radio', index: 3, optional: true, about: 'Your turn: a radio' }
   ]);
 });
 
@@ -33,7 +33,8 @@ test('mastery follows the last answer to a bet and the first success at a task',
     record('task', 'c', true, 'solution'),
     '{"lesson": "01", "ki'
   ].join('\n');
-  const mastery = parseMastery(text);
+  const { mastery, solved } = parseMastery(text);
+  assert.deepEqual([...solved], ['01/task/b', '01/task/c']);
   assert.deepEqual(['bet/a', 'task/b', 'task/c'].map(key => mastery.get(`01/${key}`)), ['sure', 'sure', 'shaky']);
   assert.equal(mastery.size, 3);
   assert.equal(exerciseKey('01', 'bet', 'a'), '01/bet/a');
@@ -45,5 +46,5 @@ test('a stage of a challenge is a task, but a check of all stages is not', () =>
     codeCell('%natslab challenge check work-queue --stage crashes -- python worker.py'),
     codeCell('%natslab challenge check work-queue -- python worker.py')
   ];
-  assert.deepEqual(findExercises({ cells }), [{ kind: 'task', id: 'crashes', about: 'Stage 3: crashes' }]);
+  assert.deepEqual(findExercises({ cells }), [{ kind: 'task', id: 'crashes', index: 1, optional: false, about: 'Stage 3: crashes' }]);
 });

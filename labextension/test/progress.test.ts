@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { folderOf, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected } from '../src/panel/progress';
+import { folderOf, isFinished, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected } from '../src/panel/progress';
 import { buildNotebook, TEMPLATES } from '../src/templates';
 
 test('lessons are recognised and titled by their numbered file names', () => {
@@ -31,13 +31,24 @@ test('cells that the learner added do not count towards progress', () => {
   assert.deepEqual(progressOf({ cells, metadata: {} } as never, '30-mine.ipynb'), { done: 0, total: 0 });
 });
 
-test('a lesson is finished when its last cell and half of all have run', () => {
+test('the end of a lesson is reached when its last cell and half of all have run', () => {
   const cells = ['01-a', '01-b', '01-c', '01-d', 'mine'].map(id => ({ cell_type: 'code', id }));
   const after = (...ran: string[]) => positionOf({ cells, metadata: { natslab: { ran } } } as never, '01-x.ipynb');
-  assert.deepEqual(after(), { lastRun: '', finished: false });
-  assert.deepEqual(after('01-c', '01-a', 'mine'), { lastRun: '01-c', finished: false });
-  assert.deepEqual(after('01-d'), { lastRun: '01-d', finished: false });
-  assert.deepEqual(after('01-a', '01-d'), { lastRun: '01-d', finished: true });
+  assert.deepEqual(after(), { lastRun: '', reachedEnd: false, finishedEarlier: false });
+  assert.deepEqual(after('01-c', '01-a', 'mine'), { lastRun: '01-c', reachedEnd: false, finishedEarlier: false });
+  assert.deepEqual(after('01-d'), { lastRun: '01-d', reachedEnd: false, finishedEarlier: false });
+  assert.deepEqual(after('01-a', '01-d'), { lastRun: '01-d', reachedEnd: true, finishedEarlier: true });
+});
+
+test('a lesson is finished by its tasks, or by what an earlier release recorded', () => {
+  const cells = [{ cell_type: 'code', id: '01-a' }];
+  const position = (natslab: object) => positionOf({ cells, metadata: { natslab } } as never, '01-x.ipynb');
+  const [start, end, earlier] = [{}, { ran: ['01-a'], finished_earlier: false }, { ran: ['01-a'] }].map(position);
+  const [done, open, skipped] = [{ solved: true, optional: false }, { solved: false, optional: false }, { solved: false, optional: true }];
+  const cases = [[], [done], [done, open], [done, skipped], [skipped]];
+  assert.deepEqual(cases.map(tasks => isFinished(start, tasks)), [false, true, false, false, false]);
+  assert.deepEqual(cases.map(tasks => isFinished(end, tasks)), [true, true, false, true, false]);
+  assert.ok(cases.every(tasks => isFinished(earlier, tasks)));
 });
 
 test('only a cell tagged raises-exception may fail and still count', () => {

@@ -31,7 +31,9 @@ _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)
 _STAGE = re.compile(r"%natslab challenge check \S+ --stage ([\w-]+)")
 
 # cells whose source repeats or reveals what their output shows
-_COLLAPSED = re.compile(r"%%natslab (predict|answer|check|proves)\b|(%natslab (picture|recall)\b.*(\n\s*|\Z))+\Z")
+_COLLAPSED = re.compile(
+    r"%%natslab (predict|answer|check|proves)\b|(%natslab (picture|recall)\b.*(\n\s*|\Z))+\Z"
+)
 
 
 @dataclass(frozen=True)

@@ -405,6 +405,7 @@ def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Pat
     metadata = notebook.setdefault("metadata", {}).setdefault("natslab", {})
     metadata["lesson"] = name  # identifies the lesson after a rename
     metadata.pop("ran", None)  # the author's progress
+    metadata.pop("finished_earlier", None)
     for cell in notebook["cells"]:
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(

@@ -151,14 +151,20 @@ def _stage_file(
 def _merge_cells_run(content: bytes, other: bytes) -> bytes:
     """Return the notebook `content`, with the cells that have run in the notebook `other` marked as run."""
     try:
-        notebook = notebook_file.parse(content)
+        notebook, other_notebook = notebook_file.parse(content), notebook_file.parse(other)
         ran = notebook_file.cells_run(notebook)
-        merged = list(dict.fromkeys(ran + notebook_file.cells_run(notebook_file.parse(other))))
+        merged = list(dict.fromkeys(ran + notebook_file.cells_run(other_notebook)))
     except ValueError:
         return content
     if set(merged) == set(ran):
         return content
-    notebook["metadata"].setdefault("natslab", {})["ran"] = merged
+    metadata = notebook["metadata"].setdefault("natslab", {})
+    metadata["ran"] = merged
+    # Runs without this key are from an earlier release, and can finish a lesson without its tasks.
+    own = metadata.pop("finished_earlier", None if ran else False)
+    flags = [own, other_notebook["metadata"]["natslab"].get("finished_earlier")]
+    if any(flags) or None not in flags:
+        metadata["finished_earlier"] = any(flags)
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")
 
 

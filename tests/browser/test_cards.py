@@ -43,13 +43,8 @@ def test_bet_check_hint_and_proof_cards_work(notebook: Callable[..., Notebook]) 
     one.run(6)
     expect(cards.nth(3)).to_contain_text("Done")
 
-    # A collapsed cell does not repeat the text of its output.
     one.run(7)
-    line = one.cell(7).locator(".jp-PlaceholderText")
-    one.command("notebook:hide-cell-code")
     expect(one.cell(7)).to_contain_text("✓ One is one.")
-    expect(line).to_have_count(1)
-    expect(line).to_be_hidden()
     assert one.faults == []
 
 

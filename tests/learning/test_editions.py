@@ -42,6 +42,13 @@ def test_learners_edition_drops_author_cells_and_outputs() -> None:
     assert "pub" not in json.dumps(made)
 
 
+def test_only_a_picture_without_other_code_is_collapsed() -> None:
+    picture = "%natslab picture routing\n"
+    book = notebook(picture, picture * 2, f"%nats pub a b\n{picture}", f"{picture}%nats pub a b")
+    cells = editions.learner_edition(book)["cells"]
+    assert ["jupyter" in cell["metadata"] for cell in cells] == [True, True, False, False]
+
+
 def test_collapsed_proof_does_not_reveal_the_answer() -> None:
     proof = "%%natslab proves A late subscriber gets nothing.\nassert late.count == 0"
     (cell,) = editions.learner_edition(notebook(proof))["cells"]

@@ -130,6 +130,17 @@ def test_existing_work_is_kept_and_progress_is_merged_once(old, fresh):
     assert contents(fresh) == after and (again.written, again.records) == ([], 0)
 
 
+@pytest.mark.parametrize(("here", "merged"), [(False, False), (True, True), (None, None)])
+def test_merged_runs_keep_whether_an_earlier_release_finished_the_lesson(old, fresh, here, merged):
+    for folder, flag in ((old, False), (fresh, here)):
+        notebook = notebook_file.read(folder / FIRST)
+        notebook["metadata"]["natslab"] |= {"ran": [f"00-{folder.name}"], "finished_earlier": flag}
+        notebook["cells"][0]["source"] = folder.name
+        (folder / FIRST).write_text(json.dumps(notebook))
+    restore(pack_work(old, []), fresh)
+    assert notebook_file.read(fresh / FIRST)["metadata"]["natslab"].get("finished_earlier") is merged
+
+
 def test_full_disk_changes_nothing(old, fresh):
     write(old, {"zz.txt": "x" * 200_000})
     work_on(fresh / FIRST, [], "only here")

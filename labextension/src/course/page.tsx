@@ -3,13 +3,12 @@
 import * as React from 'react';
 import { useState } from 'react';
 import type { TranslationBundle } from '@jupyterlab/translation';
-import type { Lesson, Lessons } from '../panel/lessons';
+import type { Lesson } from '../panel/lessons';
+import { ClosedLabs, type ClosedLabsProps } from './closed-labs';
 import { matchLesson, type Match, type Track } from './outline';
 
-export interface PageProps {
-  trans: TranslationBundle;
-  lessons: Lessons;
-  /** Open a lesson; with `resume`, at the cell after the last one that ran. */
+export interface PageProps extends ClosedLabsProps {
+  /** Open a lesson; with `resume`, at the place where the learner stopped. */
   open(lesson: Lesson, resume: boolean): void;
   downloadWork(): void;
   restoreWork(): void;
@@ -37,11 +36,11 @@ function ProgressBar({ fraction }: { fraction: number }) {
   );
 }
 
-/** Render the main button: continue the latest lesson, or start the next one of `candidates`. */
+/** Render the main button: continue the latest lesson of the whole course or, if that is finished, start the next one of `candidates`. */
 function NextStep({ trans, lessons, open, candidates }: PageProps & { candidates: Lesson[] }) {
-  const [latest] = candidates.filter(({ position }) => position.lastRun).sort((a, b) => b.usedAt - a.usedAt);
-  const later = candidates.slice(latest ? candidates.indexOf(latest) : 0);
-  const next = [...later, ...candidates].find(({ position }) => !position.finished);
+  const [latest] = lessons.list.filter(({ position }) => position.lastRun).sort((a, b) => b.usedAt - a.usedAt);
+  const later = latest ? [latest, ...candidates.slice(candidates.indexOf(latest) + 1)] : [];
+  const next = [...later, ...candidates].find(lesson => !lessons.isFinished(lesson));
   if (!next) {
     return <p className="nlc-next">{lessons.list.length > 0 && trans.__('You have finished these lessons.')}</p>;
   }
@@ -49,7 +48,7 @@ function NextStep({ trans, lessons, open, candidates }: PageProps & { candidates
   return (
     <p className="nlc-next">
       <button type="button" className="nlc-primary" onClick={() => open(next, started)}>
-        {started ? trans.__('Continue where I left off') : latest ? trans.__('Start the next lesson') : trans.__('Start the first lesson')}
+        {next === latest ? trans.__('Continue where I left off') : started ? trans.__('Continue the next lesson') : latest ? trans.__('Start the next lesson') : trans.__('Start the first lesson')}
       </button>
       <span>
         {next.number} {next.title}
@@ -59,9 +58,8 @@ function NextStep({ trans, lessons, open, candidates }: PageProps & { candidates
 }
 
 /** Render a track as a toggle button, with its duration, prerequisite and progress. */
-function TrackCard(props: { trans: TranslationBundle; track: Track; members: Lesson[]; selected: boolean; toggle(): void }) {
-  const { trans, track, members, selected, toggle } = props;
-  const finished = members.filter(({ position }) => position.finished).length;
+function TrackCard(props: { trans: TranslationBundle; track: Track; members: Lesson[]; finished: number; selected: boolean; toggle(): void }) {
+  const { trans, track, members, finished, selected, toggle } = props;
   return (
     <button type="button" className="nlc-track" aria-pressed={selected} onClick={toggle}>
       <strong>{track.title}</strong>
@@ -82,6 +80,9 @@ function LessonRow({ trans, lessons, open, lesson, match }: PageProps & { lesson
   const { outline, progress, position } = lesson;
   const prerequisites = lessons.list.filter(({ file }) => outline?.after.includes(file));
   const started = !!progress?.done;
+  const finished = lessons.isFinished(lesson);
+  const unsolved = lessons.tasksOf(lesson).filter(task => !task.solved).length;
+  const status = position.reachedEnd ? trans._n('%1 task unsolved', '%1 tasks unsolved', unsolved) : trans.__('%1 of %2 cells', progress?.done, progress?.total);
   const solved = lesson.exercises.filter(exercise => lessons.masteryOf(lesson, exercise) === 'sure').length;
   return (
     <li className="nlc-lesson" data-testid={lesson.file}>
@@ -101,13 +102,13 @@ function LessonRow({ trans, lessons, open, lesson, match }: PageProps & { lesson
         ))}
         {!!match?.sections.length && <small>{trans.__('Sections: %1', match.sections.join(' · ').replace(/`/g, ''))}</small>}
         {!match && prerequisites.length > 0 && (
-          <small>{trans.__('Builds on: %1', prerequisites.map(({ title, position }) => (position.finished ? `${title} ✓` : title)).join(' · '))}</small>
+          <small>{trans.__('Builds on: %1', prerequisites.map(other => (lessons.isFinished(other) ? `${other.title} ✓` : other.title)).join(' · '))}</small>
         )}
       </div>
       <div className="nlc-status">
         {outline && <span>{formatDuration([lesson], trans)}</span>}
-        {started && <ProgressBar fraction={position.finished ? 1 : progress.done / progress.total} />}
-        {started && <small>{position.finished ? trans.__('finished') : trans.__('%1 of %2 cells', progress.done, progress.total)}</small>}
+        {started && <ProgressBar fraction={finished ? 1 : progress.done / (progress.total + unsolved)} />}
+        {started && <small>{finished ? trans.__('finished') : status}</small>}
         {started && lesson.exercises.length > 0 && <small>{trans.__('%1 of %2 correct', solved, lesson.exercises.length)}</small>}
       </div>
     </li>
@@ -163,7 +164,7 @@ export function CoursePage(props: PageProps & { track: string; selectTrack(title
   const { trans, lessons, selectTrack } = props;
   const [query, setQuery] = useState('');
   const tracks = lessons.outline?.tracks ?? [];
-  const membersOf = (track: Track): Lesson[] => lessons.list.filter(({ file }) => track.lessons.includes(file));
+  const membersOf = (track: Track): Lesson[] => track.lessons.flatMap(name => lessons.list.filter(({ file }) => file === name));
   const selected = tracks.find(({ title }) => title === props.track);
   const members = selected ? membersOf(selected) : lessons.list;
   return (
@@ -184,6 +185,7 @@ export function CoursePage(props: PageProps & { track: string; selectTrack(title
           </button>
         </p>
       </div>
+      <ClosedLabs {...props} />
       {tracks.length > 0 && <h2>{trans.__('Choose a track')}</h2>}
       <div className="nlc-tracks">
         {tracks.map(track => (
@@ -192,6 +194,7 @@ export function CoursePage(props: PageProps & { track: string; selectTrack(title
             trans={trans}
             track={track}
             members={membersOf(track)}
+            finished={membersOf(track).filter(lesson => lessons.isFinished(lesson)).length}
             selected={track === selected}
             toggle={() => selectTrack(track === selected ? '' : track.title)}
           />

@@ -4,35 +4,36 @@ import * as React from 'react';
 import { ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ReactWidget, WidgetTracker } from '@jupyterlab/apputils';
 import { ABCWidgetFactory, DocumentWidget, type DocumentRegistry } from '@jupyterlab/docregistry';
-import type { NotebookPanel } from '@jupyterlab/notebook';
+import { INotebookTracker, type NotebookPanel } from '@jupyterlab/notebook';
 import { IStateDB } from '@jupyterlab/statedb';
 import type { Message } from '@lumino/messaging';
 import { runInBackground } from '../background';
 import { COMMANDS } from '../ids';
 import { natsIcon } from '../panel/icons';
+import type { Lesson } from '../panel/lessons';
 import { folderOf } from '../panel/progress';
-import { selectResumeCell } from '../resume/run';
+import { solutionIndex } from '../resume/plan';
+import { cellsOf, resumeIndex, selectCell } from '../resume/run';
 import { IWorkbench } from '../tokens';
 import { OUTLINE_FILE } from './outline';
 import { CoursePage, type PageProps } from './page';
+import { followTrack, TrackChoice } from './track';
 
 const FACTORY = 'NATS course';
 const FILE_TYPE = 'natslab-course';
-const TRACK_KEY = 'natslab:track'; // in JupyterLab's state database
+const RESUME_KEY = 'natslab:continue'; // in localStorage: the place to show in a lesson that opens in another browser tab
 
-/** The content of the course page's tab. It remembers the selected track. */
+/** The content of the course page's tab. */
 class CourseWidget extends ReactWidget {
-  private track = '';
-
   constructor(
     private props: PageProps,
     private context: DocumentRegistry.Context,
-    private db: IStateDB | null
+    private track: TrackChoice
   ) {
     super();
     this.addClass('natslab-course');
     props.lessons.changed.connect(this.update, this);
-    runInBackground(this.loadTrack());
+    track.changed.connect(this.update, this);
   }
 
   /** Read the lessons of this page's folder when the page is attached. */
@@ -41,31 +42,16 @@ class CourseWidget extends ReactWidget {
     this.onAfterShow();
   }
 
-  /** Read the lessons of this page's folder, if the page is visible. */
+  /** Read the lessons of this page's folder and the running kernels, if the page is visible. */
   protected onAfterShow(): void {
     if (this.isVisible) {
       runInBackground(this.props.lessons.useFolder(folderOf(this.context.path)));
+      runInBackground(this.props.services.kernels.refreshRunning());
     }
   }
 
   protected render() {
-    return <CoursePage {...this.props} track={this.track} selectTrack={title => this.selectTrack(title)} />;
-  }
-
-  /** Show the track that was selected last. */
-  private async loadTrack(): Promise<void> {
-    const stored = await this.db?.fetch(TRACK_KEY);
-    this.track ||= typeof stored === 'string' ? stored : '';
-    this.update();
-  }
-
-  /** Show and store a track; '' stands for all lessons. */
-  private selectTrack(title: string): void {
-    this.track = title;
-    this.update();
-    if (this.db) {
-      runInBackground(this.db.save(TRACK_KEY, title));
-    }
+    return <CoursePage {...this.props} track={this.track.title} selectTrack={title => runInBackground(this.track.choose(title))} />;
   }
 }
 
@@ -73,21 +59,49 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:course',
   description: 'The course page: tracks, progress and search.',
   autoStart: true,
-  requires: [IWorkbench],
+  requires: [IWorkbench, INotebookTracker],
   optional: [ILayoutRestorer, IStateDB],
-  activate: (app: JupyterFrontEnd, { trans, lessons }: IWorkbench, restorer: ILayoutRestorer | null, db: IStateDB | null) => {
-    /** Open a lesson, and with `resume` select the cell at which the learner stopped. */
-    const openLesson = async (path: string, resume: boolean): Promise<void> => {
+  activate: (app: JupyterFrontEnd, { trans, lessons }: IWorkbench, notebooks: INotebookTracker, restorer: ILayoutRestorer | null, db: IStateDB | null) => {
+    const track = new TrackChoice(db);
+    /** Select the task whose check is at the index `check` or, with -1, the cell at which the learner stopped. */
+    const showPlace = async (panel: NotebookPanel, check: number): Promise<void> => {
+      await panel.context.ready;
+      const cells = cellsOf(panel);
+      selectCell(panel, cells[check] ? solutionIndex(cells, check) : resumeIndex(panel));
+    };
+    /** Open a lesson. With `resume`, show where the learner stopped or, if that was the end, an unsolved task. */
+    const openLesson = async (lesson: Lesson, resume: boolean): Promise<void> => {
+      const { path, position } = lesson;
+      const unsolved = position.reachedEnd ? lessons.tasksOf(lesson).filter(({ solved }) => !solved) : [];
+      const check = (unsolved.find(({ optional }) => !optional) ?? unsolved[0])?.index ?? -1;
       const panel = (await app.commands.execute('docmanager:open', { path })) as NotebookPanel | undefined;
-      if (panel && resume) {
-        await panel.revealed;
-        await selectResumeCell(panel);
+      if (resume && panel && !panel.isDisposed) {
+        await showPlace(panel, check);
+      } else if (resume) {
+        localStorage.setItem(`${RESUME_KEY}/${path}`, String(check));
       }
     };
+    /** Show the place that the course page in another browser tab has asked for, as it does in Notebook 7. */
+    const showRequestedPlace = async (panel: NotebookPanel): Promise<void> => {
+      const key = `${RESUME_KEY}/${panel.context.path}`;
+      const check = localStorage.getItem(key);
+      if (check !== null) {
+        localStorage.removeItem(key);
+        await showPlace(panel, Number(check));
+      }
+    };
+    const addNavigation = (panel: NotebookPanel): void => {
+      runInBackground(followTrack(panel, track, app, trans));
+      runInBackground(showRequestedPlace(panel));
+    };
+    notebooks.forEach(addNavigation);
+    notebooks.widgetAdded.connect((_, panel) => addNavigation(panel));
     const props: PageProps = {
       trans,
       lessons,
-      open: ({ path }, resume) => runInBackground(openLesson(path, resume), trans.__('Open %1', path)),
+      notebooks,
+      services: app.serviceManager,
+      open: (lesson, resume) => runInBackground(openLesson(lesson, resume), trans.__('Open %1', lesson.path)),
       downloadWork: () => runInBackground(app.commands.execute(COMMANDS.download)),
       restoreWork: () => runInBackground(app.commands.execute(COMMANDS.restore))
     };
@@ -101,7 +115,7 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
 
     class Factory extends ABCWidgetFactory<DocumentWidget> {
       protected createNewWidget(context: DocumentRegistry.Context): DocumentWidget {
-        const widget = new DocumentWidget({ context, content: new CourseWidget(props, context, db) });
+        const widget = new DocumentWidget({ context, content: new CourseWidget(props, context, track) });
         widget.title.icon = natsIcon;
         widget.toolbar.hide();
         runInBackground(tracker.add(widget));

@@ -6,9 +6,10 @@ import type { Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
 import { OUTLINE_FILE, parseOutline, type LessonOutline, type Outline } from '../course/outline';
+import { positionIn } from '../resume/run';
 import { exerciseKey, findExercises, parseMastery, PROGRESS_FILE, type Exercise, type Mastery } from './mastery';
 import { findSections, type TimedSection } from './minutes';
-import { folderOf, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected, type Position, type Progress } from './progress';
+import { folderOf, isFinished, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected, type Position, type Progress } from './progress';
 
 const DEFAULT_FOLDERS = ['notebooks/', `${LESSONS_FOLDER}/`]; // relative to JupyterLab's root
 const COURSE_FILE = 'natslab-course.json'; // `natslab lessons` writes it into its folder
@@ -45,7 +46,7 @@ function readDetails(path: string, notebook?: INotebookContent): LessonDetails {
   };
 }
 
-const GRADED_CELL = /^%%natslab (answer|check)\b/;
+const GRADED_CELL = /^%%?natslab (answer|check|challenge check)\b/;
 
 /** The list of lessons in JupyterLab's file tree, with the learner's progress. */
 export class Lessons {
@@ -60,7 +61,7 @@ export class Lessons {
   private chosenFolder: string | null = null; // that of the course page that was shown last
   private detailsByPath = new Map<string, { modified: string; details: LessonDetails }>();
   private ranAt = new Map<string, number>(); // by path
-  private masteryByKey = new Map<string, Mastery>();
+  private results = parseMastery('');
   private refreshing: Promise<void> | null = null;
   private readQueue: Promise<void>;
   private _changed = new Signal<this, void>(this);
@@ -168,12 +169,22 @@ export class Lessons {
 
   /** Return the learner's mastery of an exercise; 'new' if it was never attempted. */
   masteryOf(lesson: Lesson, { kind, id }: Exercise): Mastery {
-    return this.masteryByKey.get(exerciseKey(lesson.number, kind, id)) ?? 'new';
+    return this.results.mastery.get(exerciseKey(lesson.number, kind, id)) ?? 'new';
+  }
+
+  /** Return a lesson's tasks, each with whether the learner has solved it. */
+  tasksOf({ number, exercises }: Lesson): (Exercise & { solved: boolean })[] {
+    return exercises.filter(({ kind }) => kind === 'task').map(task => ({ ...task, solved: this.results.solved.has(exerciseKey(number, 'task', task.id)) }));
+  }
+
+  /** Return whether the learner has finished a lesson. */
+  isFinished(lesson: Lesson): boolean {
+    return isFinished(lesson.position, this.tasksOf(lesson));
   }
 
   /** Reload the mastery from the progress file, which may not exist yet, and emit `changed`. */
   private async loadMastery(): Promise<void> {
-    this.masteryByKey = parseMastery(await this.readText(PROGRESS_FILE));
+    this.results = parseMastery(await this.readText(PROGRESS_FILE));
     this._changed.emit();
   }
 
@@ -206,7 +217,7 @@ export class Lessons {
     const { model } = panel.context;
     const metadata = (model.getMetadata(METADATA_KEY) ?? {}) as { ran?: string[] };
     if (!metadata.ran?.includes(id)) {
-      model.setMetadata(METADATA_KEY, { ...metadata, ran: [...(metadata.ran ?? []), id] });
+      model.setMetadata(METADATA_KEY, { ...metadata, finished_earlier: positionIn(panel).finishedEarlier, ran: [...(metadata.ran ?? []), id] });
     }
     this.ranAt.set(panel.context.path, Date.now());
     this.updateLesson(panel.context.path, model.toJSON() as unknown as INotebookContent, ''); // not saved yet

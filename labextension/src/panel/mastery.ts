@@ -3,6 +3,7 @@
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
 import { parseQuestion } from '../lesson/question';
+import { beginsSection } from '../resume/plan';
 import { sourceOf } from './progress';
 
 export const PROGRESS_FILE = 'natslab-progress.jsonl';
@@ -15,6 +16,10 @@ export interface Exercise {
   id: string;
   /** The question of a bet, or the heading above a task. */
   about: string;
+  /** The index of its cell. */
+  index: number;
+  /** Whether its section can be skipped. */
+  optional: boolean;
 }
 
 const EXERCISE_CELL = /^%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)/;
@@ -24,14 +29,18 @@ const STAGE_CELL = /^%natslab challenge (check) \S+ --stage ([\w-]+)/;
 export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exercise[] {
   const exercises: Exercise[] = [];
   let heading = '';
-  for (const cell of cells) {
+  let optional = false;
+  for (const [index, cell] of cells.entries()) {
+    if (beginsSection(cell)) {
+      optional = Array.isArray(cell.metadata.tags) && cell.metadata.tags.includes('skippable');
+    }
     const source = sourceOf(cell);
     const match = cell.cell_type === 'code' ? (EXERCISE_CELL.exec(source) ?? STAGE_CELL.exec(source)) : null;
     if (cell.cell_type === 'markdown') {
       heading = [...source.matchAll(/^#+ (.+)$/gm)].pop()?.[1] ?? heading;
     } else if (match) {
       const isBet = match[1] === 'predict';
-      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], about: ((isBet && parseQuestion(source)?.question) || heading).replace(/`/g, '') });
+      exercises.push({ kind: isBet ? 'bet' : 'task', id: match[2], index, optional, about: ((isBet && parseQuestion(source)?.question) || heading).replace(/`/g, '') });
     }
   }
   return exercises;
@@ -39,9 +48,9 @@ export function findExercises({ cells }: Pick<INotebookContent, 'cells'>): Exerc
 
 /**
  * Parse the progress file into a map from `exerciseKey` to mastery. 'sure' is a bet that was right the last time, or a
- * task solved without seeing the solution; any other attempt is 'shaky'.
+ * task solved without seeing the solution; any other attempt is 'shaky'. `solved` has the keys of all solved tasks.
  */
-export function parseMastery(text: string): Map<string, Mastery> {
+export function parseMastery(text: string): { mastery: Map<string, Mastery>; solved: Set<string> } {
   const mastery = new Map<string, Mastery>();
   const solved = new Set<string>();
   for (const line of text.split('\n')) {
@@ -60,7 +69,7 @@ export function parseMastery(text: string): Map<string, Mastery> {
       solved.add(key); // later attempts at a solved task do not count
     }
   }
-  return mastery;
+  return { mastery, solved };
 }
 
 /** Return the key "lesson/kind/id" of a bet or task. */

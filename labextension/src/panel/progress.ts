@@ -12,7 +12,9 @@ export interface Position {
   /** The id of the last of the lesson's own cells that has run; '' if none has. */
   lastRun: string;
   /** Whether that is its last code cell, and at least half of all have run. */
-  finished: boolean;
+  reachedEnd: boolean;
+  /** Whether the end was reached with an earlier release, which counted that as finished whatever the tasks. */
+  finishedEarlier: boolean;
 }
 
 type Notebook = Pick<INotebookContent, 'cells' | 'metadata'>;
@@ -59,7 +61,21 @@ export function progressOf(notebook: Notebook, path: string): Progress {
 export function positionOf(notebook: Notebook, path: string): Position {
   const { ids, ran } = originalCells(notebook, path);
   const lastRun = ran[ran.length - 1] ?? '';
-  return { lastRun, finished: lastRun === ids[ids.length - 1] && 2 * ran.length >= ids.length };
+  const reachedEnd = lastRun === ids[ids.length - 1] && 2 * ran.length >= ids.length;
+  // This key is written together with `ran`, so without it, those runs are from an earlier release.
+  const recorded = (notebook.metadata as { natslab?: { finished_earlier?: unknown } }).natslab?.finished_earlier;
+  return { lastRun, reachedEnd, finishedEarlier: typeof recorded === 'boolean' ? recorded : reachedEnd };
+}
+
+/**
+ * Return whether a lesson is finished: all its tasks are solved. A learner who has reached the end may have left out
+ * optional tasks, but not every task.
+ */
+export function isFinished({ reachedEnd, finishedEarlier }: Position, tasks: { solved: boolean; optional: boolean }[]): boolean {
+  if (finishedEarlier || tasks.length === 0) {
+    return finishedEarlier || reachedEnd;
+  }
+  return tasks.some(({ solved }) => solved) && tasks.every(({ solved, optional }) => solved || (optional && reachedEnd));
 }
 
 /**

@@ -5,6 +5,7 @@ import { sourceOf } from '../panel/progress';
 
 const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
 const NOT_REPEATED = /^%natslab (recall|class|lesson|challenge|explore)\b/m; // these act outside the lab
+const LAB_COMMAND = /^(?:\w+ = )?%%?natslab (up|down)\b/gm;
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */
@@ -52,4 +53,19 @@ export function neededCells(cells: ICell[], target: number, idPrefix = ''): numb
     const needed = kind ? kind === 'predict' && unanswered.includes(id) : i > start || (listed ? listed.includes(cell.id) : !skippable);
     return cell.cell_type === 'code' && needed && String(cell.id).startsWith(prefix) && !NOT_REPEATED.test(sourceOf(cell)) ? [i] : [];
   });
+}
+
+/**
+ * Return whether the lab that the cell at `target` expects has been stopped, or replaced since the cells above it ran.
+ *
+ * `labStarted` is the running lab's start time, if there is one, and `ranAt` has the time at which each cell last
+ * succeeded, by id. A lesson's own `%natslab down` and `%natslab up` above the cell are as expected.
+ */
+export function hasLostLab(cells: ICell[], target: number, labStarted: number | undefined, ranAt: Map<string, number>): boolean {
+  const commands = cells.slice(0, target + 1).map(cell => (cell.cell_type === 'code' ? [...sourceOf(cell).matchAll(LAB_COMMAND)].pop()?.[1] : undefined));
+  const start = commands.lastIndexOf('up');
+  if (start <= commands.lastIndexOf('down') || start === target) {
+    return false;
+  }
+  return labStarted === undefined || neededCells(cells, target).some(i => i >= start && (ranAt.get(String(cells[i].id)) ?? Infinity) < labStarted);
 }

@@ -2,18 +2,25 @@
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { Dialog, ICommandPalette, Notification, showDialog } from '@jupyterlab/apputils';
-import type { Cell } from '@jupyterlab/cells';
+import type { Cell, CodeCell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { BoxPanel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
-import { isLesson } from '../panel/progress';
+import { isLesson, ranAsExpected } from '../panel/progress';
 import { h } from '../stage/dom';
 import { IWorkbench } from '../tokens';
-import { solutionIndex } from './plan';
+import { hasLostLab, solutionIndex } from './plan';
 import { cellsOf, positionIn, resumeIndex, runUpTo } from './run';
 
 const BAR_HEIGHT = 44; // pixels
+
+/** Return whether a cell shows a check's card that found no lab to judge. A check never fails its cell. */
+function foundNoLab(cell: Cell): boolean {
+  const { outputs } = (cell as CodeCell).model;
+  const card = outputs.length ? outputs.get(outputs.length - 1).data['text/html'] : '';
+  return String(card).includes('nl-no-lab');
+}
 
 /** The bar above a lesson that offers to resume it, and shows the progress of resuming. */
 class ResumeBar extends Widget {
@@ -23,6 +30,8 @@ class ResumeBar extends Widget {
   private progress = ''; // while cells are being rerun
   /** The cell that has just failed, and the one that was selected then: Shift+Enter has moved on. */
   private failure: { cell: Cell; selected: Cell | null } | null = null;
+  private kernelTime = 0; // of its latest message, in Unix seconds; the browser's clock may differ
+  private ranAt = new Map<string, number>(); // the kernel's time at which each cell last succeeded, by id
 
   constructor(
     private panel: NotebookPanel,
@@ -35,9 +44,13 @@ class ResumeBar extends Widget {
     this.node.append(this.text, this.button);
     this.hide();
     workbench.links.kernelsChanged.connect(this.refresh, this);
+    panel.sessionContext.iopubMessage.connect((_, { header }) => (this.kernelTime = Date.parse(header.date) / 1000), this);
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
-      if (notebook === panel.content) {
-        this.failure = success || this.isAtTop(notebook.widgets.indexOf(cell)) ? null : { cell, selected: notebook.activeCell };
+      if (notebook === panel.content && cell.model.type === 'code') {
+        if (ranAsExpected(success, cell.model.getMetadata('tags'))) {
+          this.ranAt.set(cell.model.id, this.kernelTime);
+        }
+        this.failure = (success && !foundNoLab(cell)) || this.isAtTop(notebook.widgets.indexOf(cell)) ? null : { cell, selected: notebook.activeCell };
         this.refresh();
       }
     }, this);
@@ -56,12 +69,12 @@ class ResumeBar extends Widget {
 
   /**
    * Rerun what the selected cell needs; at the top of the notebook, what the cell at which the learner stopped needs.
-   * If natslab is loaded, ask before restarting the kernel.
+   * If natslab is loaded, ask before restarting the kernel, unless the bar has announced that.
    */
   async resume(): Promise<void> {
     const { trans } = this.workbench;
     const restart = !this.needsKernel;
-    if (restart) {
+    if (restart && !this.failedWithoutLab) {
       const { button } = await showDialog({
         title: trans.__('Restart the kernel and resume here?'),
         body: trans.__('The lab and your variables are discarded, and the cells that the selected cell needs are run again.'),
@@ -93,6 +106,17 @@ class ResumeBar extends Widget {
     return link ? link.phase === 'absent' || link.phase === 'dead' : this.hasStarted;
   }
 
+  /** Whether the latest cell has failed while its lab is stopped or replaced. */
+  private get failedWithoutLab(): boolean {
+    const { panel, failure } = this;
+    const state = this.workbench.links.linkFor(panel)?.state;
+    if (!state || !failure || failure.cell.isDisposed) {
+      return false;
+    }
+    const started = state.places.find(({ foreign }) => !foreign)?.started;
+    return foundNoLab(failure.cell) || hasLostLab(cellsOf(panel), panel.content.widgets.indexOf(failure.cell), started, this.ranAt);
+  }
+
   /** Run the cells that the cell at `target` needs, unless that is already in progress, and report a failure. */
   private rerun(target: number, restart: boolean): void {
     if (this.progress) {
@@ -100,6 +124,7 @@ class ResumeBar extends Widget {
     }
     const { trans, lessons } = this.workbench;
     const run = async (): Promise<void> => {
+      this.ranAt.clear();
       lessons.replaying.add(this.panel);
       try {
         const ready = await runUpTo(this.panel, target, restart, (done, total) => {
@@ -127,9 +152,13 @@ class ResumeBar extends Widget {
     }
     const lesson = isLesson(panel.context.path);
     panel.toggleClass('natslab-lesson', lesson);
-    const isUnfinished = ({ lastRun, finished } = positionIn(panel)): boolean => !!lastRun && !finished;
-    const offer = lesson && this.needsKernel && (!!this.failure || isUnfinished());
-    this.text.textContent = progress || this.workbench.trans.__('The lab and your variables are gone. Select the cell at which you want to continue.');
+    const isUnfinished = ({ lastRun, reachedEnd } = positionIn(panel)): boolean => !!lastRun && !reachedEnd;
+    const offer = lesson && (this.needsKernel ? !!this.failure || isUnfinished() : this.failedWithoutLab);
+    const { trans } = this.workbench;
+    const reason = this.needsKernel
+      ? trans.__('The lab and your variables are gone. Select the cell at which you want to continue.')
+      : trans.__('The lesson\u2019s lab was stopped or replaced. Resuming restarts the kernel, and reruns what this cell needs.');
+    this.text.textContent = progress || reason;
     this.button.hidden = !!progress;
     const visible = offer || !!progress;
     if (visible === this.isHidden) {

@@ -3,6 +3,7 @@
 import type { Cell } from '@jupyterlab/cells';
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { revealCell } from '../lesson/scrolling';
 import { idPrefixOf, positionOf, ranAsExpected, type Position } from '../panel/progress';
 import { isSolution, neededCells } from './plan';
 
@@ -29,15 +30,10 @@ export function resumeIndex(panel: NotebookPanel): number {
 }
 
 /** Select a cell and scroll to it. */
-async function selectCell({ content }: NotebookPanel, index: number): Promise<void> {
+export function selectCell({ content }: NotebookPanel, index: number): void {
   content.deselectAll();
   content.activeCellIndex = index;
-  await content.scrollToItem(index, 'center');
-}
-
-/** Select the cell at which the learner stopped, and scroll to it. */
-export async function selectResumeCell(panel: NotebookPanel): Promise<void> {
-  await selectCell(panel, resumeIndex(panel));
+  revealCell(content, content.widgets[content.activeCellIndex]);
 }
 
 /**
@@ -65,10 +61,10 @@ export async function runUpTo(panel: NotebookPanel, target: number, restart: boo
       return false;
     }
     if (!ranAsExpected(success, cell.metadata.tags) && !isSolution(cell)) {
-      await selectCell(panel, content.widgets.indexOf(widget));
+      selectCell(panel, content.widgets.indexOf(widget));
       return false;
     }
   }
-  await selectCell(panel, content.widgets.indexOf(targetWidget));
+  selectCell(panel, content.widgets.indexOf(targetWidget));
   return true;
 }

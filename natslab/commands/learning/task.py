@@ -98,7 +98,8 @@ class TaskCard(Card):
         sentence = verdict.sentence if prefix else verdict.sentence[:1].upper() + verdict.sentence[1:]
         shapes = _ICONS[verdict.state]
         icon = f'<svg class="nl-sign" viewBox="0 0 18 18" aria-hidden="true">{shapes}</svg>' if live else ""
-        parts = [f'<p class="nl-main">{icon}{inline_markdown(prefix + sentence)}</p>']
+        marker = " nl-no-lab" if verdict.state == "no lab" else ""  # the workbench then offers to resume
+        parts = [f'<p class="nl-main{marker}">{icon}{inline_markdown(prefix + sentence)}</p>']
         parts += [
             f'<p class="nl-soft">{inline_markdown(line)}</p>'
             for line in (verdict.detail, self._next_step(), verdict.warning)

@@ -1,6 +1,9 @@
 """The course page, "Resume here" and "Reset this task", on a learner's folder."""
 
+import os
+import re
 import shutil
+import time
 
 import nbformat
 import pytest
@@ -9,7 +12,7 @@ from playwright.sync_api import expect
 
 from natslab.authoring.outputs import KERNEL_METADATA
 from natslab.learning import lessons, outline
-from tests.browser.jupyter import close_notebook, open_notebook
+from tests.browser.jupyter import PUT_AWAY, READY, close_notebook, open_notebook
 
 CURRENT = "window.jupyterapp.shell.currentWidget"
 SLOW = 60_000  # milliseconds, for what starts a kernel
@@ -30,11 +33,14 @@ def wait_until_selected(page, cell_id):
 def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, folder):
     lessons.lay_out(lessons.shipped(), folder)
     notebooks = {path.name[:2]: path for path in folder.glob("*.ipynb")}
-    for number, count in (("00", None), ("03", 3)):
+    for number, count in (("00", None), ("03", None), ("01", 20)):
         notebook = nbformat.read(notebooks[number], as_version=4)
         ran = [cell.id for cell in notebook.cells if cell.cell_type == "code"][:count]
         notebook.metadata.natslab.ran = ran
+        if number != "00":  # only an earlier release finished a lesson without its tasks
+            notebook.metadata.natslab.finished_earlier = False
         nbformat.write(notebook, notebooks[number])
+    os.utime(notebooks["01"], (time.time() + 1,) * 2)  # the latest, however coarse the file system's clock
     ids = [cell.id for cell in notebook.cells]
 
     page = browser.new_page(viewport={"width": 1000, "height": 900})
@@ -44,16 +50,32 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     expect(titles).to_have_count(len(list(folder.glob("*.ipynb"))), timeout=SLOW)
     expect(course.get_by_test_id(notebooks["33"].name)).to_contain_text("Decentralized JWT")
     expect(page.locator(".natslab-panel")).to_be_visible()
+    expect(course.get_by_test_id(notebooks["03"].name)).to_contain_text("unsolved", timeout=SLOW)
     expect(first_hour).to_contain_text("1 of 3", timeout=SLOW)
     first_hour.click()
     expect(titles).to_have_text(["Meet the lab", "Publish and subscribe", "Request and reply"])
     course.get_by_role("searchbox").fill("queue groups")  # searches outside the track too
     expect(titles.first).to_have_text("Queue groups")
 
+    expect(course.locator(".nlc-next")).to_contain_text("01")
     course.get_by_role("button", name="Continue").click()
     wait_until_selected(page, ids[ids.index(ran[-1]) + 1])
     expect(page.get_by_role("button", name="Resume here")).to_be_visible(timeout=SLOW)
-    page.evaluate(f"() => {CURRENT}.sessionContext.shutdown()")
+    expect(page.locator(".jp-Cell.jp-mod-active")).to_be_in_viewport()
+
+    page.evaluate(f"() => {{ window.previousLesson = {CURRENT} }}")
+    page.locator(".natslab-next button").press("Enter")
+    page.wait_for_function(f"name => {CURRENT}.context?.path.endsWith(name)", arg=notebooks["03"].name)
+    page.evaluate(READY)
+    page.evaluate("() => window.previousLesson.dispose()")
+    page.locator(".natslab-next button").press("Enter")  # the track ends, and leads to the course page
+    stop = course.locator(".nlc-labs button")
+    expect(stop).to_have_text([re.compile("01")], timeout=SLOW)
+    stop.click()
+    expect(stop).to_have_count(0, timeout=SLOW)
+    sessions = page.request.get(f"{jupyter.url}/api/sessions?token={jupyter.token}").json()
+    assert [s["name"] for s in sessions if s["path"].startswith(folder.name)] == [notebooks["03"].name]
+    page.evaluate(PUT_AWAY)
     page.close()
 
 
@@ -70,7 +92,8 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
             "info = %js stream info ORDERS\nprint('state', info.state.messages, 'unrelated' in globals())",
             id="70-look",
         ),
-        new_code_cell("%natslab down", id="70-down"),  # never run: a finished lesson offers no resume
+        new_code_cell("%natslab down", id="70-down"),
+        new_code_cell("1", id="70-end"),  # never run: a finished lesson offers no resume
     ]
     nbformat.write(nbformat.v4.new_notebook(cells=cells, metadata=KERNEL_METADATA), folder / "70-a.ipynb")
     lesson = open_notebook(browser, jupyter, f"{folder.name}/70-a.ipynb")
@@ -89,7 +112,15 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
     expect(resume).to_be_hidden()
     assert_task_is_set_up()
 
-    assert page.evaluate(f"() => {CURRENT}.model.getMetadata('natslab').ran") == ["70-look"]
+    assert page.evaluate(f"() => {CURRENT}.model.getMetadata('natslab')") == {
+        "ran": ["70-look"],
+        "finished_earlier": False,
+    }
+
+    for index in (8, 1, 5):  # the lab is replaced by one without the stream
+        lesson.run(index)
+    resume.click()
+    assert_task_is_set_up()
 
     for index in (2, 5, 6):
         lesson.run(index)
