@@ -34,6 +34,10 @@ class CourseWidget extends ReactWidget {
     this.addClass('natslab-course');
     props.lessons.changed.connect(this.update, this);
     track.changed.connect(this.update, this);
+    // In Notebook 7, the learner returns from a lesson in another browser tab.
+    const onReturn = (): void => void (document.hidden || this.onAfterShow());
+    document.addEventListener('visibilitychange', onReturn);
+    this.disposed.connect(() => document.removeEventListener('visibilitychange', onReturn));
   }
 
   /** Read the lessons of this page's folder when the page is attached. */
