@@ -108,7 +108,7 @@ class Player:
         """Return the headline that a lesson's pane shows at first, right after event `n`."""
         if not self.has_simple_level:
             return self.describe(n)[0]
-        return "".join(text for text, _ in self.scene(n, mode="paused", detail=False).sentence)
+        return "".join(text for text, _ in self.scene(n, detail=False).sentence)
 
     def step_words(self, n: int) -> str:
         """Return the view's words for its latest visible change as of event `n`, or else its headline."""

@@ -186,6 +186,8 @@ class FrameSender:
             self._replay = loop().spawn(self._start_replay(int(message.get("n", self._player.tape.head))))
         elif op == "end-replay":
             self._end_replay()
+            if _open_senders == 1:  # otherwise the user may have paused another view on purpose
+                cursor.live()
         elif op == "slow":
             self._start_slow_motion(bool(message.get("auto")))
         elif op == "speed":

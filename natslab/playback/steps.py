@@ -24,7 +24,7 @@ class Step(msgspec.Struct, frozen=True):
     """A point at which a replay rests: right after event `n`."""
 
     n: int
-    words: str
+    summary: str
     t: float  # tape seconds
 
 

@@ -607,6 +607,9 @@ def test_pane_switches_views_and_replays_after_its_lab_has_stopped(hub):
         for command in ("reply price 2", "request price a", "request price b"):
             lab.run(command)
         lab.settle()
+    pane = Comm()  # after a reload
+    hub.open_view(pane, {"content": {"data": {"view": "topology", "pane": True, "client": "page"}}})
+    pane.wait("fresh")
     pane.say(op="show", view="absent", of=[])
     pane.wait("sorry", lambda message: "absent" in message["what"])
     pane.say(op="show", view="requests", of=["price"])
@@ -614,6 +617,9 @@ def test_pane_switches_views_and_replays_after_its_lab_has_stopped(hub):
     pane.say(op="hello", simple=True)
     assert sum("outcome" in mark.get("state", {}) for mark in pane.wait("scene")["scene"]["marks"]) == 1
 
+    lab.tape.cursor.pause()
+    pane.say(op="end-replay")
+    wait_until(lambda: lab.tape.cursor.mode == "live")
     pane.say(op="replay")
     steps, cursor = pane.wait("steps")["steps"], lab.tape.cursor
     assert (cursor.mode, cursor.n) == ("paused", steps[0]["n"])

@@ -25,6 +25,8 @@
       const text = form.querySelector('input')?.value ?? guess.map(option => option.textContent).join(', ');
       form.querySelector('output').textContent = text && `You predicted: ${text}`;
       form.querySelectorAll('button, input').forEach(control => (control.disabled = true));
+      form.tabIndex = -1;
+      form.focus({ preventScroll: true }); // a disabled control loses the focus
       results.forEach(part => (part.hidden = false));
       answer?.querySelector('details')?.setAttribute('open', '');
     });

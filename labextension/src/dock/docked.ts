@@ -132,15 +132,16 @@ export class DockedView extends Widget {
     }
   }
 
-  /** Return to the present if a replay is being shown. */
+  /** Return to the present. */
   endReplay(): void {
     this.pendingReplay = null;
     if (!this.comm?.isDisposed) {
+      this.model?.deliver({ op: 'end-replay' });
       this.model?.send({ op: 'end-replay' });
     }
   }
 
-  /** Ask the kernel for the view in `docking` if that has changed, unless its reply to an earlier request is due. */
+  /** Ask the kernel for the view in `docking` if that has changed, unless its reply to an earlier request is pending. */
   private requestView(): void {
     const { view, of } = this.docking;
     const wanted = JSON.stringify([view, of]);

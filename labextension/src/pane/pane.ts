@@ -10,6 +10,7 @@ import { runInBackground } from '../background';
 import { DockedView, type DockServices, type Invitation } from '../dock/docked';
 import { isSameView } from '../dock/placement';
 import { natsIcon } from '../panel/icons';
+import { ranAsExpected } from '../panel/progress';
 import { cellsOf } from '../resume/run';
 import { h } from '../stage/dom';
 import { asksForDetail, cueAt, findStart, isExperiment, selectionLeads, type Cue } from './cues';
@@ -39,7 +40,7 @@ export class LessonPane extends Panel {
     this.addWidget(new Widget({ node: h('div', { class: 'natslab-pane-picker' }, this.picker) }));
     services.links.kernelsChanged.connect(this.onKernelChanged, this);
     NotebookActions.executionScheduled.connect((_, { notebook, cell }) => notebook === this.lesson?.content && this.onScheduled(cell), this);
-    NotebookActions.executed.connect((_, { notebook, cell }) => notebook === this.lesson?.content && this.onExecuted(cell), this);
+    NotebookActions.executed.connect((_, { notebook, cell, success }) => notebook === this.lesson?.content && this.onExecuted(cell, success), this);
   }
 
   /** The start time that identifies the lab in the pane; 0 without one. */
@@ -52,25 +53,27 @@ export class LessonPane extends Panel {
     return this.isVisible && !!this.view && isSameView(this.view.docking, { view, of: filters, attached: '' });
   }
 
-  /** Show this lesson from now on. Closing the lesson closes the pane. */
+  /** Show this lesson from now on. */
   follow(lesson: NotebookPanel): void {
     const cue = cueAt(cellsOf(lesson), lesson.content.activeCellIndex);
     if (lesson === this.lesson || !cue) {
       return;
     }
     this.lesson?.content.activeCellChanged.disconnect(this.onSelected, this);
-    this.lesson?.disposed.disconnect(this.dispose, this);
     this.view?.dispose();
     [this.lesson, this.queue, this.lastRun, this.picker.value] = [lesson, [], null, ''];
     lesson.content.activeCellChanged.connect(this.onSelected, this);
-    lesson.disposed.connect(this.dispose, this);
     const { editorConfig } = lesson.content; // only 80 characters fit beside the pane
     lesson.content.editorConfig = { ...editorConfig, code: { ...editorConfig.code, lineWrap: true } };
     const { path } = lesson.context;
-    this.title.label = this.services.trans.__('Live \u00b7 %1', PathExt.basename(path, '.ipynb'));
+    const setTitle = (): void => {
+      this.title.label = this.services.trans.__('Live \u00b7 %1', PathExt.basename(lesson.context.path, '.ipynb'));
+    };
+    setTitle();
     const docking = { id: UUID.uuid4(), path, view: cue.view, of: cue.of, attached: '', side: 'right', title: '' } as const;
     this.view = new DockedView({ ...docking }, this.services, () => this.invite(lesson));
     this.view.tapeChanged.connect(() => this.changed.emit());
+    this.view.renamed.connect(setTitle);
     this.addWidget(this.view);
     this.showCue(cue);
     this.changed.emit();
@@ -99,6 +102,11 @@ export class LessonPane extends Panel {
     this.dispose();
   }
 
+  /** The cell that is running. JupyterLab never reports the end of one that was deleted. */
+  private get running(): Cell | undefined {
+    return this.queue.find(({ isDisposed }) => !isDisposed);
+  }
+
   private showCue(cue: Cue | null): void {
     this.cue = cue ?? this.cue;
     if (this.cue) {
@@ -111,7 +119,7 @@ export class LessonPane extends Panel {
     // Shift+Enter may select the next cell before it announces the one that it runs.
     setTimeout(() => {
       const { lesson } = this;
-      if (lesson?.content.activeCell && !this.isDisposed && !this.queue.length) {
+      if (lesson?.content.activeCell && !this.isDisposed && !this.running) {
         const { activeCellIndex, widgets } = lesson.content;
         const cells = cellsOf(lesson);
         if (selectionLeads(cells, activeCellIndex, widgets.findIndex(cell => cell === this.lastRun))) {
@@ -122,8 +130,12 @@ export class LessonPane extends Panel {
   }
 
   private onScheduled(cell: Cell): void {
-    if (cell.model.type === 'code' && !this.queue.includes(cell) && this.queue.push(cell) === 1) {
-      this.onStarted(cell);
+    // An empty cell finishes at once, out of turn.
+    if (cell.model.type === 'code' && cell.model.sharedModel.getSource().trim() && !this.queue.includes(cell)) {
+      this.queue.push(cell);
+      if (this.running === cell) {
+        this.onStarted(cell);
+      }
     }
   }
 
@@ -138,14 +150,16 @@ export class LessonPane extends Panel {
     }
   }
 
-  private onExecuted(cell: Cell): void {
+  private onExecuted(cell: Cell, success: boolean): void {
     if (!this.queue.includes(cell)) {
       return;
     }
-    this.queue = this.queue.slice(this.queue.indexOf(cell) + 1).filter(({ isDisposed }) => !isDisposed);
+    // After an error, the kernel aborts the cells that wait.
+    const goesOn = cell.isDisposed || ranAsExpected(success, cell.model.getMetadata('tags'));
+    this.queue = goesOn ? this.queue.slice(this.queue.indexOf(cell) + 1) : [];
     const picture = cell.isDisposed ? null : lastPictureOf(cell);
-    if (this.queue.length) {
-      this.onStarted(this.queue[0]);
+    if (this.running) {
+      this.onStarted(this.running);
     } else if (picture) {
       // The kernel has resolved its expressions and account names.
       this.showCue({ view: picture.view, of: picture.of, detail: asksForDetail(cell.model.toJSON()) });

@@ -22,7 +22,7 @@ const SIDEBAR_WINDOW_WIDTH = 1700; // from which there is room for the sidebar t
 const PANE_SHARE = 0.43; // of the width that the lesson had
 
 function hasPictures(panel: NotebookPanel | null): panel is NotebookPanel {
-  return !!panel && !panel.isDisposed && isLesson(panel.context.path) && cueAt(cellsOf(panel), 0) !== null;
+  return !!panel && !panel.isDisposed && cueAt(cellsOf(panel), 0) !== null;
 }
 
 /** Move the handle between a lesson and its new pane, which JupyterLab has put in the middle. */
@@ -89,6 +89,8 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
         }
       };
       created.node.addEventListener('keydown', onKey, { capture: true });
+      // Escape has left the view, if nothing has the focus.
+      created.node.addEventListener('keydown', ({ key }) => key === 'Escape' && setTimeout(() => document.activeElement === document.body && created.lesson?.activate()), { capture: true });
       shell.add(created, 'main', { mode: 'split-right', ref: lesson?.id, activate: false });
       if (lesson) {
         if (innerWidth < SIDEBAR_WINDOW_WIDTH) {
@@ -100,7 +102,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       return created;
     };
 
-    /** Let the pane follow the current notebook if that is a lesson with pictures; open it if it is welcome. */
+    /** Let the pane follow the current notebook if that is a lesson with pictures, or else any open one. Open or close it as needed. */
     const followCurrent = async (): Promise<void> => {
       await app.restored;
       const lesson = notebooks.currentWidget;
@@ -108,12 +110,18 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       if (lesson !== notebooks.currentWidget) {
         return;
       }
-      if (hasPictures(lesson)) {
+      if (hasPictures(lesson) && isLesson(lesson.context.path)) {
         const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
         pane ??= fits && settings.lessonPane && !sessionStorage.getItem(CLOSED_KEY) ? createPane(lesson) : null;
         pane?.follow(lesson);
-      } else if (pane && !pane.lesson) {
-        pane.dispose();
+      } else if (pane && (pane.lesson?.isDisposed ?? true)) {
+        await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));
+        const other = notebooks.find(panel => hasPictures(panel) && isLesson(panel.context.path));
+        if (other) {
+          pane?.follow(other);
+        } else {
+          pane?.dispose();
+        }
       }
       commands.notifyCommandChanged(COMMANDS.pane);
     };
@@ -125,9 +133,9 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       execute: ({ restore }) => {
         sessionStorage.removeItem(CLOSED_KEY);
         pane ??= createPane(restore ? null : notebooks.currentWidget);
-        if (!restore) {
+        if (!restore && notebooks.currentWidget) {
+          pane.follow(notebooks.currentWidget);
           shell.activateById(pane.id);
-          runInBackground(followCurrent());
         }
       }
     });
@@ -135,12 +143,13 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
     if (restorer) {
       runInBackground(restorer.restore(tracker, { command: COMMANDS.pane, args: () => ({ restore: true }), name: () => 'pane' }));
     }
+    notebooks.widgetAdded.connect((_, panel) => panel.disposed.connect(() => runInBackground(followCurrent())));
     notebooks.currentChanged.connect(() => runInBackground(followCurrent()));
     runInBackground(followCurrent());
 
     factory.widgetCreated.connect((_, { content: { rendermime }, context }) => {
       const svg = rendermime.getFactory(SVG_MIME);
-      if (svg && isLesson(context.path)) {
+      if (svg) {
         const host = { changed, pane: () => (pane?.isVisible && pane.lesson?.context === context ? pane : null) };
         const createRenderer: typeof svg.createRenderer = options => new PictureStrip(svg.createRenderer(options), host, trans);
         rendermime.addFactory({ ...svg, createRenderer }, rendermime.getRank(SVG_MIME));

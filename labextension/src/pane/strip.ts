@@ -1,4 +1,4 @@
-// Renders a static picture in a lesson. Beside the pane it shrinks to its headline; the saved output is unchanged.
+// Renders a static picture in a lesson. While the pane has its lab, it shrinks to its headline; the saved output is unchanged.
 
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
@@ -74,11 +74,10 @@ export class PictureStrip extends Panel implements IRenderMime.IRenderer {
   }
 
   private draw(): void {
-    const pane = this.info && this.host.pane();
-    this.strip.setHidden(!pane);
-    this.image.setHidden(!!pane && !this.expanded);
+    const inPane = !!this.info && this.host.pane()?.tape === this.info.tape;
+    this.strip.setHidden(!inPane);
+    this.image.setHidden(inPane && !this.expanded);
     this.toggle.textContent = this.expanded ? this.trans.__('Hide') : this.trans.__('Show here');
     this.toggle.setAttribute('aria-expanded', String(this.expanded));
-    this.replay.hidden = pane?.tape !== this.info?.tape;
   }
 }

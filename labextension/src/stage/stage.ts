@@ -196,6 +196,8 @@ export class Stage {
       }
     } else if (message?.op === 'steps') {
       this.pane?.steps.start(message.steps);
+    } else if (message?.op === 'end-replay') {
+      this.pane?.steps.end();
     } else if (message?.op === 'level') {
       this.pane?.requireDetail(message.detail);
     } else if (message?.op === 'look') {

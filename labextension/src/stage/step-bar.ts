@@ -6,7 +6,7 @@ import type { Cursor, Step, ToKernel } from './wire';
 
 const LEAD_IN_MS = 700; // for which the state before the first step is shown
 const STEP_MS = 2500; // for which Play shows a step: enough to read its sentence
-const MAX_LABEL_LENGTH = 30; // longer words are a headline, which the picture shows anyway
+const MAX_LABEL_LENGTH = 30; // a longer summary is a headline, which the picture shows anyway
 
 /** Return a duration in seconds as text, in milliseconds if it is short. */
 function formatSpan(seconds: number): string {
@@ -57,7 +57,9 @@ export class StepBar {
   start(steps: Step[]): void {
     this.setSteps(steps);
     if (this.isActive) {
-      this.buttons.next.focus({ preventScroll: true });
+      if (!document.activeElement?.matches('input, textarea, [contenteditable]')) {
+        this.buttons.next.focus({ preventScroll: true });
+      }
       this.timer = window.setTimeout(() => this.goTo(1), this.isMotionReduced() ? 0 : LEAD_IN_MS);
     } else {
       setText(this.status, 'Nothing has happened in this view yet.');
@@ -65,12 +67,17 @@ export class StepBar {
     }
   }
 
+  /** Stop playing, and remove the steps. */
+  end(): void {
+    this.setSteps([]);
+  }
+
   /** End the replay once the cursor has left its steps. */
   follow({ mode, n, over }: Cursor): void {
     const { replay, live } = this.buttons;
     const hadFocus = this.el.matches(':focus-within');
     if (this.isActive && (mode !== 'paused' || !this.steps.some(step => step.n === n))) {
-      this.setSteps([]);
+      this.end();
     }
     setText(live, over ? 'To the end' : 'Live');
     live.hidden = mode === 'live';
@@ -92,8 +99,8 @@ export class StepBar {
   private setSteps(steps: Step[]): void {
     clearTimeout(this.timer);
     [this.steps, this.index, this.playing] = [steps, 0, false];
-    const items = steps.map(({ words }, i) => {
-      const title = printable(words);
+    const items = steps.map(({ summary }, i) => {
+      const title = printable(summary);
       const button = h('button', { type: 'button', title }, h('span', {}, title.length > MAX_LABEL_LENGTH ? String(i) : title));
       button.addEventListener('click', () => this.goTo(i));
       return h('li', {}, button);

@@ -143,7 +143,7 @@ export interface Track {
 /** A point at which a replay rests: right after event `n`, at `t` tape seconds. */
 export interface Step {
   n: number;
-  words: string;
+  summary: string;
   t: number;
 }
 
@@ -179,6 +179,8 @@ export type FromKernel =
   | { op: 'steps'; steps: Step[] }
   /** From the workbench: whether the lesson asks for the detailed level. */
   | { op: 'level'; detail: boolean }
+  /** From the workbench: a cell is about to run. */
+  | { op: 'end-replay' }
   /** Scroll this view into sight: the user was referred to it from elsewhere on the page. */
   | { op: 'look' };
 

@@ -1,7 +1,7 @@
 """A view docked beside the notebook: a renderer in the workbench, fed over a `natslab.view` comm.
 
 It outlives its lab, and shows the next lab's view when that starts. A view of an attached NATS likewise waits
-for the next one of that name. The current target of commands does not affect it.
+for the next one of that name. The current target of commands affects only a lesson's pane.
 
     kernel -> browser   stage {esm, css}        this natslab's renderer, sent once
                         sorry {what, hint}      why there is no picture
@@ -137,6 +137,10 @@ class DockedView:
 class LessonPane(DockedView):
     """The view beside a lesson. It shows the current target of commands, or else the last one."""
 
+    def __init__(self, *arguments: Any, latest_target: Callable[[], Lab | Attached | None]) -> None:
+        super().__init__(*arguments)
+        self.latest_target = latest_target
+
     @property
     def key(self) -> tuple[str, ...]:
         """What identifies it, whichever view it shows."""
@@ -155,4 +159,4 @@ class LessonPane(DockedView):
         self.update_target()
 
     def _target(self) -> Lab | Attached:
-        return DEFAULT_SESSION.selected or DEFAULT_SESSION.lab or self._lab or super()._target()
+        return self.latest_target() or super()._target()

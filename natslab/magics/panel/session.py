@@ -33,6 +33,7 @@ import msgspec
 from natslab.attached import Attached
 from natslab.commands.common.results import one_line
 from natslab.errors import LabError, NatslabError
+from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.editor import lines
 from natslab.magics.panel import snapshot
@@ -77,6 +78,7 @@ class PanelSession:
         self._run = run
         self._panels: dict[str, Panel] = {}
         self._docked: dict[tuple[str, ...], DockedView] = {}
+        self._last_target: Lab | Attached | None = None
         self._seq = 0
         self._dirty = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
@@ -116,8 +118,12 @@ class PanelSession:
         view, filters = requested_view(data)
         client = str(data.get("client", ""))[:300]
         attached = str(data.get("attached", ""))[:100]
-        kind = LessonPane if data.get("pane") else DockedView
-        docked = kind(comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked)
+        arguments = comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked
+        docked = (
+            LessonPane(*arguments, latest_target=self._pane_target)
+            if data.get("pane")
+            else DockedView(*arguments)
+        )
         loop().post(self._add_docked, docked)
 
     def dock(self, view: Any, side: str, session: str) -> bool:
@@ -200,6 +206,11 @@ class PanelSession:
             ]
             self._on_target_change()
         docked.update_target()
+
+    def _pane_target(self) -> Lab | Attached | None:
+        """Return the current target or else the last that a pane showed, whose tape can still be replayed."""
+        self._last_target = DEFAULT_SESSION.selected or DEFAULT_SESSION.lab or self._last_target
+        return self._last_target
 
     def _remove_docked(self, docked: DockedView) -> None:
         """Forget a docked view that has ended, unless another has replaced it."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import command, pluralize
 from natslab.drawing.scene import Action, Legend, Scene, walk
+from natslab.tape.subject import example
 from natslab.views._contract import Table, blank_scene
 from natslab.views.stream.cards import Cards
 from natslab.views.stream.large import Large
@@ -77,11 +78,7 @@ def _controls(state: State) -> list[Action]:
         published = [a.subject for a in stream.answers.values()]
         literal = [s for s in stream.limits.subjects if "*" not in s and ">" not in s]
         if not state.detail:  # a lesson's first click can then publish to a stream with a wildcard
-            literal = literal or [
-                ".".join("new" if t in ("*", ">") else t for t in s.split("."))
-                for s in stream.limits.subjects
-                if not s.startswith("$")
-            ]
+            literal = literal or [example(s) for s in stream.limits.subjects if not s.startswith("$")]
         for subject in (published or literal)[-1:]:
             actions += [
                 Action(command("nats pub", subject, "hello", flags=f"-J --count {n}"), f"Publish {n}")
