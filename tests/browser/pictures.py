@@ -6,16 +6,19 @@ Code hosts show a notebook without a kernel, and not all of them render SVG, so 
 from __future__ import annotations
 
 import base64
+import io
 import sys
 import tempfile
 from pathlib import Path
 
 import nbformat
+from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
 from natslab.authoring.outputs import run_lesson
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
+from tests.browser.reader import read, reading
 from tests.plugins.missing_programs import find_chromium
 from tests.programs.samples import documented_exploration
 
@@ -102,6 +105,33 @@ def workbench(browser: Browser, target: Path) -> None:
         close_notebook(notebook)
 
 
+def animation(browser: Browser, target: Path) -> None:
+    """Save a GIF of the RAFT lesson, in whose pane a failover is replayed."""
+    frames: list[tuple[Image.Image, int]] = []  # each with its milliseconds
+
+    def capture(milliseconds: int) -> None:
+        frames.append((Image.open(io.BytesIO(page.screenshot())).convert("RGB"), milliseconds))
+
+    with (
+        tempfile.TemporaryDirectory() as folder,
+        running(Path(folder)) as jupyter,
+        reading(browser, jupyter, "24-raft-and-replicas.ipynb", (1200, 700)) as lesson,
+    ):
+        page = lesson.page
+        next(cell for cell in read(page) if "%natslab kill" in cell["source"])
+        page.locator(".natslab-strip-replay:visible").last.click()
+        page.get_by_text("Step 1 of").wait_for()
+        for step in page.locator(".nl-steps li button").all():
+            step.dispatch_event("click")
+            for _ in range(5):
+                capture(100)
+            page.wait_for_timeout(1000)  # let the animation finish
+            capture(1700)
+    palette = frames[len(frames) // 2][0].quantize(128, Image.Quantize.FASTOCTREE)
+    first, *later = (frame.quantize(palette=palette, dither=Image.Dither.NONE) for frame, _ in frames[5:])
+    first.save(target, save_all=True, append_images=later, duration=[ms for _, ms in frames[5:]], loop=0)
+
+
 def views() -> None:
     """Regenerate the images of docs/views.md from the commands above them, and the README's diagram."""
     with tempfile.TemporaryDirectory() as folder:
@@ -133,6 +163,9 @@ def main() -> int:
         if not wanted or "workbench" in wanted:
             workbench(browser, LESSONS / "images" / "workbench.png")
             print("images/workbench.png")
+        if not wanted or "animation" in wanted:
+            animation(browser, manual.VIEWS.parent / "images" / "lesson.gif")
+            print("docs/images/lesson.gif")
         browser.close()
     if not wanted or "views" in wanted:
         views()

@@ -16,10 +16,16 @@ ACTIVE = """() => {
   const { activeCell: { model }, activeCellIndex: index } = lesson.content;
   return { index, id: model.id, type: model.type, source: model.sharedModel.getSource() };
 }"""
+HAS_RUN = "index => lesson.content.widgets[index].model.executionCount"
+ERRORS = """() => lesson.content.widgets.flatMap(({ model }) => {
+  const mayFail = model.metadata.nbgrader?.solution || model.metadata.tags?.includes('raises-exception');
+  const outputs = mayFail ? [] : (model.outputs?.toJSON() ?? []);
+  return outputs.filter(output => output.ename).map(({ evalue }) => `${model.id}: ${evalue}`);
+})"""
 # One key press may run several cells in turn, so the notebook has to be idle twice in a row.
-MOVED_ON = """index => {
-  const { activeCellIndex, widgets } = lesson.content, before = window.wasIdle;
-  const idle = activeCellIndex > index && widgets.every(cell => cell.model.executionState !== 'running');
+FINISHED = """() => {
+  const idle = lesson.content.widgets.every(cell => cell.model.executionState !== 'running');
+  const before = window.wasIdle;
   window.wasIdle = idle && !before;
   return idle && before;
 }"""
@@ -47,6 +53,8 @@ def read(page):
     while (cell := page.evaluate(ACTIVE))["index"] < last:
         page.evaluate("() => lesson.content.activeCell.node.focus({ preventScroll: true })")
         page.keyboard.press("Shift+Enter")
-        page.wait_for_function(MOVED_ON, arg=cell["index"], polling=50, timeout=CELL_TIMEOUT)
         if cell["type"] == "code":
+            page.wait_for_function(HAS_RUN, arg=cell["index"], polling=50, timeout=CELL_TIMEOUT)
+            page.wait_for_function(FINISHED, polling=50, timeout=CELL_TIMEOUT)
+            assert page.evaluate(ERRORS) == []
             yield cell
