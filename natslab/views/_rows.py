@@ -1,8 +1,9 @@
-"""Drawing helpers for row-based views: a message's box and a two-line caption."""
+"""Drawing helpers for row-based views: a message's box, a caption and a note on omissions."""
 
 from __future__ import annotations
 
-from natslab.drawing.pen import Pen
+from natslab.drawing.pen import Pen, label
+from natslab.drawing.scene import Scene
 
 LEFT = 24  # left margin in pixels
 SLOT_WIDTH = 30  # width of a message's box
@@ -24,6 +25,13 @@ def draw_slot(pen: Pen, name: str, x: float, y: float, seq: int, frame: str = KE
     pen.label(
         f"{name}/seq", x + SLOT_WIDTH / 2, y + 4, number, f"{'t12' if seq < 100 else 't11'} num middle{ink}"
     )
+
+
+def draw_omission(scene: Scene, what: str) -> None:
+    """Extend a finished scene by a line that says `what` its simple level leaves out."""
+    text, max_width = f"“More detail” shows {what}.", scene.width - 2 * LEFT
+    scene.marks.append(label("omission", LEFT, scene.height + 8, text, "t11 ink3", max_width=max_width))
+    scene.height += 18
 
 
 def draw_caption(

@@ -22,6 +22,7 @@ from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import text_width
 from tests.views.outline import Frame, drawn_frames, recorded_texts
 
+PANE_HEIGHT = 560  # of the tallest scene that is easy to read beside a lesson on a laptop
 APART = 4.0  # minimum pixels between two numbers on one line
 
 
@@ -149,7 +150,27 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     dot = view.dot(state) if hasattr(view, "dot") else ""
     cells = [list(row) for row in (table.columns, *table.rows)] if table.rows else []
     drawn_frames.append(Frame(scene, svg, view.describe(state), cells, dot, check_narrow(view, again)))
+    if getattr(view, "SIMPLE", False):
+        check_simple(view, again)
     return scene
+
+
+def check_simple(view: Any, state: Any) -> Scene:
+    """Check and return the simple level's scene, which is in no snapshot and may leave out table rows."""
+    scene: Scene = view.draw(msgspec.structs.replace(state, detail=False, width=NARROW))
+    assert unknown_classes(scene) == set()
+    doubled = [key for key, n in keys(scene).items() if n > 1]
+    assert not doubled, f"keys twice, simple: {doubled}"
+    assert_legible(scene)
+    assert_inside(scene)
+    return scene
+
+
+def simple_marks(view: Any, state: Any) -> dict[str, Mark]:
+    """Assert that the view has a simple level that fits a lesson's pane, and return its marks by key."""
+    scene = check_simple(view, state)
+    assert view.SIMPLE and scene.width == NARROW and scene.height <= PANE_HEIGHT
+    return keyed(scene)
 
 
 def check_narrow(view: Any, state: Any) -> str:

@@ -5,6 +5,7 @@ from natslab.tape.event import Link, Mark
 from natslab.tape.overview import Evidence, Finding, Overview
 from natslab.views import alerts
 from natslab.views.alerts.state import MAX_EPISODES, MAX_POINTS
+from tests.views.pictures import simple_marks
 from tests.views.replay import Replay
 
 
@@ -91,3 +92,9 @@ def test_both_ends_of_the_axis_and_both_lines_are_labelled():
     assert marks["board/span"].x < marks["board/end"].x and "30" in marks["board/span"].runs[0][0]
     explained = {entry.classes for entry in replay.scene.legend}
     assert {marks["rule/storage/limit"].classes, marks["rule/storage/value"].classes} <= explained
+
+
+def test_simple_level_fits_twelve_rules():
+    readings = [Reading(f"r{n}", 80, "%", 2, 0, []) for n in range(12)]
+    marks = simple_marks(alerts, Replay(alerts).snap(ALERTS, Evaluation(10, readings)).state)
+    assert all(f"rule/{reading.name}" in marks for reading in readings)

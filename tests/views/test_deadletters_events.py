@@ -5,7 +5,7 @@ import pytest
 from natslab.tape.event import Ack, Deliver, Drop, Server, Snap, Store
 from natslab.views import deadletters
 from tests.kit.wording import mentions
-from tests.views.pictures import check, keyed
+from tests.views.pictures import check, keyed, simple_marks
 from tests.views.summaries import summary
 
 
@@ -93,3 +93,12 @@ def test_removal_has_a_second_line_only_if_it_adds_a_reason(why, lines):
     story.answer(1, "term")
     story.emit(Drop(stream="JOBS", seq=1, why=why))
     assert sum("/original/is" in key for key in keyed(check(deadletters, story.state))) == lines
+
+
+def test_simple_level_keeps_the_newest_letters():
+    story = Story()
+    for seq in range(1, 7):
+        story.store("JOBS", seq)
+        story.answer(seq, "term")
+    marks = simple_marks(deadletters, story.state)
+    assert [trail.letter.seq for trail in story.state.trails() if trail.key in marks] == [4, 5, 6]

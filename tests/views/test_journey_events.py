@@ -4,6 +4,7 @@ from natslab.tape.event import Conn, End, Hop, Link, Pub, Server, Store, Sub
 from natslab.tape.permissions import Right, Violation
 from natslab.views import journey
 from tests.kit.wording import mentions
+from tests.views.pictures import simple_marks
 from tests.views.replay import Replay
 
 PUBLISH_DENIED = 'Permissions Violation for Publish to "orders.new"'
@@ -194,3 +195,10 @@ def test_untraced_outcome_comes_from_puback_or_error():
     full = Store(id="c/1/99", stream="ORDERS", error="maximum messages exceeded")
     assert untraced(full) == ([("n1", "interest")], {"ORDERS": "lost"})
     assert untraced(Conn(client="shop", no=1, place="n1", why=PUBLISH_DENIED)) == ([("n1", "permission")], {})
+
+
+def test_simple_level_keeps_the_cause_and_an_incomplete_trace_is_no_step():
+    replay = Journey().subscribe("kitchen", account="TEST").publish()
+    assert simple_marks(journey, replay.state)["finding/n1/account"].state == {"verdict": "guilty"}
+    assert "orders.new" in journey.step(replay.state)
+    assert not journey.step(replay.publish(end=False).state)

@@ -38,7 +38,7 @@ from natslab.views.kv.state import (
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
-from tests.views.pictures import check
+from tests.views.pictures import check, simple_marks
 from tests.views.summaries import summary
 
 
@@ -697,3 +697,11 @@ def test_watcher_status_is_not_clipped_in_a_narrow_picture() -> None:
     story.told("web", 1)
     story.state.width = NARROW
     assert not any("…" in text for text in texts(kv.draw(story.state)))
+
+
+def test_simple_level_shows_only_active_watchers() -> None:
+    story = Story()
+    story.watch("dash")
+    assert "watch/CFG/w" in simple_marks(kv, story.state)
+    story.tell(Sub(client="dash", sid=1, subject="_INBOX.dash", state="closed"))
+    assert "watch/CFG/w" not in simple_marks(kv, story.state)

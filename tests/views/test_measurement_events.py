@@ -7,7 +7,7 @@ from natslab.tape.measurements import Benchmark, Reading
 from natslab.views import latency, servers, wire
 from natslab.views.latency.state import MAX_RUNS
 from natslab.views.wire.state import MAX_CAPTURES
-from tests.views.pictures import numbers
+from tests.views.pictures import numbers, simple_marks
 from tests.views.replay import Replay
 
 
@@ -124,3 +124,10 @@ def test_latency_explains_an_empty_row_beside_a_timed_run():
     assert "run/1/untimed" not in replay.check()
     marks = replay.snap("bench", timed_run(2_000_000)).check()
     assert "run/1/untimed" in marks and "run/2/untimed" not in marks
+
+
+def test_simple_latency_keeps_the_latest_runs_and_each_run_is_a_step():
+    replay = Replay(latency)
+    assert len({latency.step(replay.snap("bench", timed_run(2_000_000)).state) for _ in range(6)}) == 6
+    marks = simple_marks(latency, replay.state)
+    assert {"run/2/p99", "run/6/p99", "omission"} <= marks.keys() and "run/1" not in marks

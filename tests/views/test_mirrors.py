@@ -27,7 +27,7 @@ from natslab.views.mirrors.state import MAX_BOUNCES, MAX_MISSING, MAX_RECENT, MA
 from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
-from tests.views.pictures import check
+from tests.views.pictures import check, simple_marks
 from tests.views.summaries import summary
 
 
@@ -709,3 +709,7 @@ def test_real_mirror_of_missing_stream_shows_error(lab: Lab) -> None:
     lab.do(begin())
     state = until(lab, "EARLY", lambda s: s.links[0].error)
     assert mentions(mirrors.describe(state)[0], "EARLY", "LATER", "stream not found")
+
+
+def test_simple_level_keeps_the_interleaved_sources() -> None:
+    assert {"braid/ALL/thread", "omission"} <= simple_marks(mirrors, two_sources().state).keys()

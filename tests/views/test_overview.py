@@ -5,6 +5,7 @@ import pytest
 from natslab.tape.overview import Bar, Cost, Evidence, Finding, Node, Overview
 from natslab.views import overview
 from natslab.views.overview.summary import coverage
+from tests.views.pictures import simple_marks
 from tests.views.replay import Replay
 
 CLUSTER = [Node(name, "C1", "2.15.1", clients=2, leads=1) for name in ("n1", "n2", "n3")]
@@ -121,3 +122,9 @@ def test_inspector_shows_a_display_name_and_the_filter_accepts_both_names():
     assert details["level"] != replay.state.findings[0].level
     for name in ("nobody hears", details["rule"]):
         assert shown(name, findings=findings).column(0) == ["clicks"]
+
+
+def test_simple_level_keeps_the_most_urgent_findings():
+    replay = shown(findings=[finding(name) for name in "abc"])
+    marks = simple_marks(replay.view, replay.state)
+    assert {"finding/2", "more", "omission"} <= marks.keys() and "finding/3" not in marks

@@ -5,6 +5,7 @@ from msgspec.structs import replace
 from natslab.tape.permissions import OPERATIONS, Matrix, Permissions, Right, Rules, Violation
 from natslab.views import permissions
 from natslab.views.permissions.state import build_cells
+from tests.views.pictures import simple_marks
 from tests.views.replay import Replay
 
 SHOP = Permissions(Rules(("orders.>", "prices")), Rules(("orders.>",), ("orders.paid",)))
@@ -72,3 +73,13 @@ def test_denied_reply_is_shown_only_for_the_chosen_user():
     replay = trial(Replay(permissions, "pricer"), shop=SHOP, pricer=Permissions(Rules(("x",))))
     replay.snap("violation", answer).snap("violation", CLOSED_INBOX).check("pricer", "timeout")
     assert replay.state.violations == [answer]
+
+
+def test_simple_level_keeps_the_user_of_a_violation_in_place():
+    replay = trial(Replay(permissions), a=PRICER, b=PRICER, c=PRICER, shop=SHOP)
+    assert {"user/a", "user/shop"} <= simple_marks(permissions, replay.state).keys()
+    replay.snap("violation", CLOSED_INBOX)
+    for selection in ("", next(cell.key for cell in build_cells(replay.state) if cell.user == "shop")):
+        replay.state.selection = selection
+        marks = simple_marks(permissions, replay.state)
+        assert {"user/shop", "card", "omission"} <= marks.keys() and "user/a" not in marks

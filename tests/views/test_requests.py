@@ -30,7 +30,7 @@ from tests.kit.seeded import seeded
 from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import watching
 from tests.kit.wording import mentions
-from tests.views.pictures import check, keyed, snapshotted, text_boxes
+from tests.views.pictures import check, check_simple, keyed, snapshotted, text_boxes
 
 
 class Story:
@@ -711,3 +711,15 @@ def test_echoed_trace_timestamps_an_external_reply() -> None:
     story.tell(Recv(id="", client="web", sid=9, subject=inbox), 1.003)
     story.tell(Hop(id="m", step="in", client="theirs", subject=inbox), 1.002)
     assert [(reply.by, reply.server) for reply in story.last.replies] == [("theirs", 1.002)]
+
+
+@pytest.mark.parametrize("members", [1, 2])
+def test_simple_level_names_the_inbox_and_only_a_shared_queue_group(members: int) -> None:
+    story = Story()
+    for n in range(members):
+        story.sub(f"w{n}", "price", "crew")
+    story.ask("price")
+    story.flush()
+    texts = " ".join(box.text for box in text_boxes(check_simple(requests, story.state)))
+    assert story.state.requests[0].inbox[:8] in texts
+    assert ("crew" in texts) == (members > 1)

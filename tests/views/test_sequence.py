@@ -7,7 +7,7 @@ from natslab.tape.event import SKIPPED_WAIT, Ack, Conn, Deliver, Many, Pub, Recv
 from natslab.views import sequence
 from natslab.views.sequence.rows import MAX_ROWS
 from natslab.views.sequence.state import MAX_STEPS
-from tests.views.pictures import snapshotted
+from tests.views.pictures import simple_marks, snapshotted
 from tests.views.replay import Replay
 
 
@@ -189,3 +189,18 @@ def test_text_diagram_keeps_the_id_that_the_verdict_names():
     state.verdict = "transfer-176f failed."
     text = sequence.as_text(state)
     assert "transfer-176f" in text and "transfer-9abc" not in text
+
+
+def test_simple_level_keeps_the_latest_steps():
+    run = Run()
+    for seq in range(1, 9):
+        run.store(seq, b"tea").deliver(seq).ack(seq)
+    marks = simple_marks(sequence, run.state)
+    assert run.state.steps[-1].key in marks and any(key.startswith("omitted/") for key in marks)
+
+
+def test_replay_steps_are_what_clients_send_and_faults():
+    run = Run().store(1, b"tea")
+    published = sequence.step(run.state)
+    assert sequence.step(run.deliver(1).state) == published != sequence.step(run.ack(1).state)
+    assert "killed" in sequence.step(run.fault("kill before", "ack").program("exited", code=-9).state)

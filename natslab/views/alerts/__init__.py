@@ -6,8 +6,8 @@ For lessons:
     state.rows["storage"]         a rule's newest `reading`, its `peak` and its `episodes`
 """
 
-from natslab.views.alerts.picture import SOURCES, TITLE, draw
+from natslab.views.alerts.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.alerts.state import State, fold, start
 from natslab.views.alerts.summary import describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -13,8 +13,10 @@ from natslab.views.alerts.state import Row, State
 
 TITLE = "Alerts"
 SOURCES = "from the servers' monitoring data"
+SIMPLE = True  # the rows are closer together, so that all rules fit
 
 HEAD, ROW, GAP = 136, 30, 10
+SIMPLE_ROW = 25
 PEAK = 160  # px from the right edge to the end of the peak column
 LIMIT = 15  # px from a row's baseline up to its threshold line
 _VALUE, _THRESHOLD = "edge ink2", "edge ink3 dots"
@@ -51,7 +53,8 @@ def draw(state: State) -> Scene:
         scene.controls = [Action("natslab metrics", "Start the alert rules", reads=True)]
         return scene
     axis = _Axis(state)
-    baselines = [HEAD + 42 + ROW * i + GAP * (i // 4) for i in range(len(state.rows))]
+    pitch, gap = (ROW, GAP) if state.detail else (SIMPLE_ROW, 0)
+    baselines = [HEAD + 42 + pitch * i + gap * (i // 4) for i in range(len(state.rows))]
     bottom = baselines[-1] + 14
     scene.marks += [*_draw_faults(state, axis, bottom), *_draw_frame(state, axis, bottom)]
     scene.marks += [_draw_rule(row, axis, y) for row, y in zip(state.rows.values(), baselines, strict=True)]

@@ -10,8 +10,8 @@ For lessons:
 """
 
 from natslab.views.deadletters.fold import fold
-from natslab.views.deadletters.picture import SOURCES, TITLE, draw
+from natslab.views.deadletters.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.deadletters.state import State, start
 from natslab.views.deadletters.summary import describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

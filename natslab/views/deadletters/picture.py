@@ -11,11 +11,13 @@ from natslab.drawing.scene import WIDTH, Group, Legend, Scene
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._contract import blank_scene
 from natslab.views._rows import GONE, KEPT, LEFT, SLOT_WIDTH, draw_caption, draw_slot
-from natslab.views.deadletters.state import Message, State, Trail, select_trails
+from natslab.views.deadletters.state import MAX_ROWS, Message, State, Trail, select_trails
 from natslab.views.deadletters.summary import STATUS, describe, format_cause, format_presence, format_redrive
 
 TITLE = "Dead letters"
 SOURCES = "from acks, advisories and streams"
+SIMPLE = True  # fewer dead letters are drawn
+SIMPLE_ROWS = 3
 MAX_ICONS = 6  # attempts drawn, the newest ones
 DEAD, DONE = "dead edge base-ground", "done edge base-ground"
 LEGEND = {
@@ -36,7 +38,7 @@ def draw(state: State) -> Scene:
     """Return the scene: a section per consumer, with a row for each of its dead letters."""
     scene = blank_scene(state, "deadletters", TITLE, SOURCES, *describe(state))
     scene.width, y = state.width, 122
-    rows = select_trails(state.trails())
+    rows = select_trails(state.trails(), MAX_ROWS if state.detail else SIMPLE_ROWS)
     if not rows:
         return scene
     for (stream, consumer), trails in groupby(rows, lambda t: (t.letter.stream, t.letter.consumer)):

@@ -139,9 +139,9 @@ class State(ViewState, kw_only=True):
         return "not known" if UNSURE in (original.gone, copy and copy.gone) else "gone"
 
 
-def select_trails(trails: list[Trail]) -> list[Trail]:
-    """Return the newest trails that fit, preferring unresolved ones, sorted by stream, consumer and seq."""
-    chosen = sorted(trails, key=lambda trail: trail.status not in ("done", "dead again"))[-MAX_ROWS:]
+def select_trails(trails: list[Trail], limit: int = MAX_ROWS) -> list[Trail]:
+    """Return the newest `limit` trails, preferring unresolved ones, sorted by stream, consumer and seq."""
+    chosen = sorted(trails, key=lambda trail: trail.status not in ("done", "dead again"))[-limit:]
     return sorted(chosen, key=lambda trail: (trail.letter.stream, trail.letter.consumer, trail.letter.seq))
 
 

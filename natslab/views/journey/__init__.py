@@ -8,8 +8,20 @@ For assertions in a notebook, `case_of(state)` returns what the picture shows:
 """
 
 from natslab.views.journey.diagnosis import case_of
-from natslab.views.journey.picture import SOURCES, TITLE, draw
+from natslab.views.journey.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.journey.state import State, fold, start
-from natslab.views.journey.summary import describe, table
+from natslab.views.journey.summary import describe, step, table
 
-__all__ = ["SOURCES", "TITLE", "State", "case_of", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SIMPLE",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "case_of",
+    "describe",
+    "draw",
+    "fold",
+    "start",
+    "step",
+    "table",
+]

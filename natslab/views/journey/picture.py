@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from natslab._util.text import command
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
@@ -9,6 +11,7 @@ from natslab.drawing.scene import WIDTH, Action, Legend, Scene
 from natslab.drawing.shapes import px, translate_path
 from natslab.drawing.text import sanitize_text, short_name, text_width, wrap_runs
 from natslab.views._contract import blank_scene
+from natslab.views._rows import draw_omission
 from natslab.views.journey.case import SUSPECTS, Case, Finding, Loss
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.route import Plan, draw_path, plan_columns
@@ -17,6 +20,7 @@ from natslab.views.journey.summary import finding_of, summarize
 
 TITLE = "Journey"
 SOURCES = "from the servers' message traces"
+SIMPLE = True  # the possible causes are drawn only for the server that lost the message
 
 DOT_PITCH = 24  # px between the dots of recent messages
 
@@ -32,27 +36,35 @@ def draw(state: State) -> Scene:
     pen, plan = Pen(), plan_columns(case, state.width)
     y = _draw_recent(pen, state, case, plan, 110)  # at the top, so that it stays under the pointer
     y = draw_path(pen, state, case, plan, y + 12)
-    y = _draw_findings(pen, case, plan, y)
-    if case.loss is not None:
-        y = _draw_loss_card(pen, case.loss, plan, y)
+    if state.detail:
+        y = _draw_findings(pen, case, plan, y, beside=plan.width == WIDTH)
+        if case.loss is not None:
+            y = _draw_loss_card(pen, case.loss, plan, y)
+    elif case.loss is not None and (column := case.column(case.loss.server)):
+        alone = replace(plan, columns=[column], x={column.server: 214}, pitch=plan.width - 214)
+        y = _draw_findings(pen, case, alone, y, beside=True) - 10
     scene.height = y + 10
-    scene.marks, scene.legend = pen.marks, _build_legend(case)
+    scene.marks, scene.legend = pen.marks, _build_legend(case) if state.detail else []
+    if not state.detail:
+        draw_omission(scene, "the full evidence, and advice" if case.loss else "the checks on each server")
     scene.controls = [Action(command("nats trace", case.subject), "Send a dry run")]
     return scene
 
 
-def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float) -> float:
-    """Draw the grid of findings, a row per cause and a column per server, and return the y below it."""
-    wide = plan.width == WIDTH
+def _draw_findings(pen: Pen, case: Case, plan: Plan, y: float, *, beside: bool) -> float:
+    """Draw the grid of findings, a row per cause and a column per server, and return the y below it.
+
+    The findings are `beside` the name of their cause, or else below it.
+    """
     pen.path("suspects/line", f"M24 {y + 0.5:g}H{plan.right}", "edge hair")
-    if wide:
+    if beside:
         pen.label("suspects/head", 24, y + 21, "possible cause", "t11 ink3")
     for server, x in plan.x.items():
         pen.label(f"suspects/head/{server}", x - 6, y + 21, server, "t11 ink3", max_width=plan.pitch - 20)
     y += 48
     for suspect, (question, source) in SUSPECTS.items():
         pen.label(f"suspect/{suspect}", 24, y - 2, question, "t13 w6")
-        if wide:
+        if beside:
             pen.label(f"suspect/{suspect}/source", 24, y + 13, source, "t11 ink3")
         else:
             y += 22

@@ -64,6 +64,16 @@ def finding_of(case: Case, column: Column, suspect: Suspect) -> Finding:
     return column.findings.get(suspect, Finding("unknown", "unknown" if case.gap else "step not reached"))
 
 
+def step(state: State) -> str:
+    """Return a few words for the newest message's outcome; "" while that is unknown."""
+    case = case_of(state)
+    if case is None or (case.gap and case.loss is None):
+        return ""
+    return (
+        f"{'dry run' if case.dry else short_name(case.subject, 20)} {'is lost' if case.loss else 'arrives'}"
+    )
+
+
 def table(state: State) -> Table:
     """Return a table with a row for the publish, for each server's findings and listeners, and per loss.
 

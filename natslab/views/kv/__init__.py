@@ -16,11 +16,12 @@ For lessons:
 
 from natslab.views.kv.fold import fold
 from natslab.views.kv.graph import dot
-from natslab.views.kv.picture import SOURCES, TITLE, draw
+from natslab.views.kv.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, start
 from natslab.views.kv.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Bucket",

@@ -39,6 +39,7 @@ from natslab.views.kv.summary import (
 
 TITLE = "Key-value"
 SOURCES = "from the bucket's stream and PubAcks"
+SIMPLE = True  # stopped watchers are left out
 TOP = 122.0  # y of the first section
 #: The label under removed revisions, by reason.
 REASON_LABELS = {reason: reason for reason in REMOVAL_TEXTS} | {"history": "history limit"}

@@ -124,8 +124,9 @@ def value_width(entry: Entry) -> float:
 
 
 def visible_watchers(state: State, bucket: Bucket) -> tuple[list[Watcher], list[Watcher]]:
-    """Return a bucket's active or just stopped watchers, split into (drawn, only counted)."""
-    current = [w for w in bucket.watchers.values() if w.gone == math.inf or state.now - w.gone < RECENT]
+    """Return a bucket's active watchers, in detail also just stopped ones, as (drawn, only counted)."""
+    recent = RECENT if state.detail else 0
+    current = [w for w in bucket.watchers.values() if w.gone == math.inf or state.now - w.gone < recent]
     return current[:MAX_WATCHER_ROWS], current[MAX_WATCHER_ROWS:]
 
 

@@ -12,8 +12,8 @@ For lessons:
 The view can be filtered by run number or by a word of the label, such as a subject.
 """
 
-from natslab.views.latency.picture import SOURCES, TITLE, draw
+from natslab.views.latency.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.latency.state import State, fold, start
-from natslab.views.latency.summary import describe, table
+from natslab.views.latency.summary import describe, step, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "step", "table"]

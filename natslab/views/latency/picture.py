@@ -11,11 +11,14 @@ from natslab.drawing.scene import WIDTH, Legend, Scene
 from natslab.drawing.text import fit
 from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
 from natslab.views._contract import blank_scene
+from natslab.views._rows import draw_omission
 from natslab.views.latency import summary
 from natslab.views.latency.state import State
 
 TITLE = "Latency"
 SOURCES = "timed by the benchmark's clients"
+SIMPLE = True  # of many runs, only the latest are drawn, without their lines of percentiles
+SIMPLE_RUNS, SIMPLE_FULL_RUNS = 5, 3
 
 TOP, BASE, BARS = 142, 62, 30
 _P50, _P99, _TAIL = "ink fill", "retry fill", "edge ink3 none"
@@ -49,7 +52,9 @@ def draw(state: State) -> Scene:
     pen.label("rate", right, TOP - 9, "msgs/s", "t11 ink3 end")
     scene.marks += pen.marks
     top, fastest = TOP, max(run.rate for run in state.runs.values())
-    for number, run in state.runs.items():
+    runs = list(state.runs.items())[0 if state.detail else -SIMPLE_RUNS :]
+    brief = not state.detail and sum(bool(run.percentiles) for _, run in runs) > SIMPLE_FULL_RUNS
+    for number, run in runs:
         pen = Pen(f"run/{number}")
         pen.path("rule", f"M24 0.5H{right}", "edge hair")
         label = fit(" ".join(run.words), right - 195, "t12 mono")
@@ -60,12 +65,19 @@ def draw(state: State) -> Scene:
             pen.rect("bar", left, 32, max(2, (right - left) * run.rate / fastest), 10, "fill ink3", 2)
         if run.percentiles:
             _draw_histogram(pen, run, axis)
-            pen.label("loop", right, BASE, run.loop, "t11 ink2 end")
+            if not brief:
+                _draw_percentiles(pen, run)
+            remark = f"p99 {format_wait(run.percentiles['p99'])}" if brief else run.loop
+            pen.label("loop", right, BASE, remark, "t11 ink2 end")
         elif bins:
             pen.label("untimed", 24, 41, "latency was not measured", "t11 ink3")
         scene.marks.append(pen.group(f"Run {number}: {pluralize(run.count, 'message')}.", y=top))
-        top += 102 if run.percentiles else 56
+        top += (78 if brief else 102) if run.percentiles else 56
     scene.height = top + 4
+    if earlier := len(state.runs) - len(runs):
+        draw_omission(scene, pluralize(earlier, "earlier run"))
+    elif brief:
+        draw_omission(scene, "the other percentiles")
     if bins:
         scene.legend = [
             Legend("flight fill", "square", "messages by latency (log scale)"),
@@ -77,7 +89,7 @@ def draw(state: State) -> Scene:
 
 
 def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
-    """Draw a run's latency histogram with its p50 and p99 markers and its percentile labels."""
+    """Draw a run's latency histogram with its p50 and p99 markers."""
     grid = "".join(f"M{axis.x(power):.1f} {BASE - BARS}V{BASE}" for power in axis.powers)
     pen.path("grid", f"{grid}M24 {BASE}H{axis.right}", "edge hair")
     peak = max(count for _, count in run.histogram)
@@ -91,6 +103,10 @@ def _draw_histogram(pen: Pen, run: Benchmark, axis: _Axis) -> None:
     pen.path("tail", f"M{x['p50']:.1f} {BASE + 8}H{x['max']:.1f}V{BASE + 4}V{BASE + 12}", _TAIL)
     pen.circle("p99", x["p99"], BASE + 8, 4.5, _P99)
     pen.circle("p50", x["p50"], BASE + 8, 3.5, _P50)
+
+
+def _draw_percentiles(pen: Pen, run: Benchmark) -> None:
+    """Draw the line of percentiles below a run's histogram."""
     for i, name in enumerate(summary.PERCENTILES):
         figure = [(f"{name} ", "t11 ink3"), (format_wait(run.percentiles[name]), "t12 w6")]
         pen.label(f"{name}/time", 24 + 108 * i, BASE + 30, figure)

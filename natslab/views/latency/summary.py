@@ -57,6 +57,11 @@ def describe(state: State) -> tuple[str, str]:
     )
 
 
+def step(state: State) -> str:
+    """Return the name of the latest run; "" before the first."""
+    return f"run {max(state.runs)}" if state.runs else ""
+
+
 def table(state: State) -> Table:
     """Return a table with a row per run: label, message count, rate, percentiles and loop type."""
     rows = [

@@ -12,12 +12,13 @@ For lessons:
 
 from natslab.views.mirrors.fold import fold
 from natslab.views.mirrors.graph import dot
-from natslab.views.mirrors.picture import SOURCES, draw
+from natslab.views.mirrors.picture import SIMPLE, SOURCES, draw
 from natslab.views.mirrors.picture import TITLE_OF_VIEW as TITLE
 from natslab.views.mirrors.state import Bounce, Link, State, Stream, behind, reached, spared, start
 from natslab.views.mirrors.summary import describe, table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Bounce",

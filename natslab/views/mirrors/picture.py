@@ -12,6 +12,7 @@ from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, 
 from natslab.drawing.shapes import points_path, translate_path
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.views._contract import blank_scene
+from natslab.views._rows import draw_omission
 from natslab.views.mirrors.braid import draw_braid
 from natslab.views.mirrors.plan import (
     NAMES,
@@ -48,6 +49,7 @@ from natslab.views.mirrors.summary import (
 
 TITLE_OF_VIEW = "Mirrors and sources"
 SOURCES = "from the server's stream info"
+SIMPLE = True  # fewer origins are drawn
 TOP = 158.0  # centre y of the first origin's row
 NOTABLE_LAG = 100  # a peak lag of at least this is still mentioned after catching up
 #: The label for each reason why a message was removed from its stream.
@@ -83,10 +85,12 @@ def draw(state: State) -> Scene:
         marks, y = draw_braid(stream, dims, y + 2)
         pen.add(*marks)
         y += 34
-    if hidden:
+    if hidden and state.detail:
         pen.label("more/", NAMES, y - 12, f"and {pluralize(len(hidden), 'more origin')}", "t12 ink3")
         y += 20
     scene.marks, scene.height = pen.marks, y - 16
+    if hidden and not state.detail:
+        draw_omission(scene, "the lag behind other origins")
     scene.legend = _build_legend(scene.marks)
     scene.controls = _build_controls(state)
     return scene

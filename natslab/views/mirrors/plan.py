@@ -15,6 +15,7 @@ NAMES = 24.0  # x of the stream names
 SLOT, GAP = 22.0, 4.25
 TITLE, ROW = 30.0, 66.0  # block top to the origin's centre; row pitch
 MAX_BLOCKS, MAX_COPIES = 5, 5  # drawn individually
+SIMPLE_BLOCKS = 2
 
 
 class Places(NamedTuple):
@@ -77,7 +78,9 @@ def build_blocks(state: State) -> tuple[list[Block], list[Block]]:
     for link in iter_links(state):
         groups.setdefault(link.origin, []).append(link)
     order = sorted(groups, key=lambda o: (_chain_depth(state, o), o))
-    worst = sorted(order, key=lambda o: min(urgency_key(state, li) for li in groups[o]))[:MAX_BLOCKS]
+    # The section of a stream with several sources lists its origins too.
+    limit = MAX_BLOCKS if state.detail else 1 if multi_source_streams(state) else SIMPLE_BLOCKS
+    worst = sorted(order, key=lambda o: min(urgency_key(state, li) for li in groups[o]))[:limit]
     by_origin = {name: _build_block(state, name, groups[name]) for name in order}
     return [by_origin[o] for o in order if o in worst], [by_origin[o] for o in order if o not in worst]
 

@@ -12,12 +12,15 @@ from natslab.drawing.text import Run, fit, runs_width, sanitize_text, text_width
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import blank_scene
 from natslab.views._findings import format_rule
+from natslab.views._rows import draw_omission
 from natslab.views.overview import evidence, servers
 from natslab.views.overview.state import MAX_ROWS, State
 from natslab.views.overview.summary import describe
 
 TITLE = "Overview"
 SOURCES = "from the servers' monitoring data"
+SIMPLE = True  # only the most urgent findings are drawn, and no cards
+SIMPLE_ROWS = 2
 
 
 def draw(state: State) -> Scene:
@@ -29,18 +32,22 @@ def draw(state: State) -> Scene:
     scene.width = state.width
     if (overview := state.overview) is None:
         return scene
-    shown, rest = state.findings[:MAX_ROWS], state.findings[MAX_ROWS:]
+    limit = MAX_ROWS if state.detail else SIMPLE_ROWS
+    shown, rest = state.findings[:limit], state.findings[limit:]
+    has_room = state.detail or len(shown) < SIMPLE_ROWS
     numbers = {f.server: n for n, f in reversed(list(enumerate(shown, 1))) if f.level == "trouble"}
-    y = servers.draw_map(scene, overview.servers, numbers, 112) + 12
+    y = servers.draw_map(scene, overview.servers, numbers, 112) + 12 if has_room else 106
     for n, finding in enumerate(shown, 1):
         y = _draw_finding(scene, n, finding, y)
     if rest:
         text = f"and {format_int(len(rest))} more in the table: {', '.join(f.name for f in rest[:20])}"
         scene.marks.append(label("more", 56, y + 23, text, "t13 ink2", max_width=scene.width - 80))
         y += 30
-    if overview.counts:
+    if overview.counts and has_room:
         y = _draw_totals(scene, overview, y)
-    scene.height = _draw_cards(scene, overview, y) + 8
+    scene.height = (_draw_cards(scene, overview, y) if state.detail else y) + 8
+    if not state.detail:
+        draw_omission(scene, f"{'' if has_room else 'the servers, and '}what was and was not checked")
     return scene
 
 

@@ -6,8 +6,8 @@ For assertions in a notebook:
     state.violations                                         clients' violations that are not yet fixed
 """
 
-from natslab.views.permissions.picture import SOURCES, TITLE, draw
+from natslab.views.permissions.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.permissions.state import State, fold, start
 from natslab.views.permissions.summary import describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from collections import Counter
 
+from msgspec.structs import replace
+
 from natslab._util.jetstream_protocol import strip_api_prefix
-from natslab._util.text import command
+from natslab._util.text import command, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import WIDTH, Action, Legend, Scene
@@ -14,11 +16,13 @@ from natslab.drawing.shapes import cross, points_path, translate_path
 from natslab.drawing.text import Run, fit, sanitize_text, text_width, wrap_runs
 from natslab.tape.permissions import INBOX, Violation
 from natslab.views._contract import blank_scene
+from natslab.views._rows import draw_omission
 from natslab.views.permissions.state import Cell, State, build_cells, find_focus, shown_users
 from natslab.views.permissions.summary import OUTCOMES, TRY_COMMAND, describe, describe_cell, explain_cell
 
 TITLE = "Permissions"
 SOURCES = "tested with real connections"
+SIMPLE = True  # after a violation, only the block with its user is drawn
 
 ROW, HEAD, CELL_OFFSET = 33, 56, 20  # row height; block heading height; from a user's centre to its cells
 _PURPOSES = {INBOX: "replies", "$JS.API.CONSUMER.MSG.NEXT.": "pull", "$JS.ACK.": "ack"}
@@ -37,6 +41,9 @@ def draw(state: State) -> Scene:
     pen, y, names = Pen(), 120.0, shown_users(state)
     places: Places = {}
     per_block = 6 if state.width == WIDTH else 3
+    if not state.detail:
+        names = _select_users(state, shown, per_block)
+        shown = [c for c in shown if c.user in names]
     for first in range(0, len(names), per_block):
         places |= _draw_block(pen, state, shown, names[first : first + per_block], y, cell)
         y += HEAD + ROW * len(state.matrix.subjects) + 14
@@ -57,6 +64,8 @@ def draw(state: State) -> Scene:
         y = _draw_card(pen, state, describe_cell(cell), explain_cell(state, cell), y + 8, tip)
     scene.height = y + 10
     scene.marks, scene.legend = pen.marks, _build_legend(shown)
+    if hidden := len(shown_users(state)) - len(names):
+        draw_omission(scene, pluralize(hidden, "more user"))
     scene.controls = [
         Action(command(TRY_COMMAND, flags="--again"), "Test all again")
         if shown
@@ -66,6 +75,16 @@ def draw(state: State) -> Scene:
     if violation is not None and violation.line and violation == newest[violation.user]:
         scene.controls.append(Action(violation.line, "Apply fix and test again"))
     return scene
+
+
+def _select_users(state: State, shown: list[Cell], per_block: int) -> list[str]:
+    """Return the users in the block of the explained cell if there is a violation, or else all users."""
+    names, cell = shown_users(state), find_focus(state, shown)[0]
+    # A click on a cell without a violation must not bring the other blocks back, which would move the cell.
+    if cell is None or find_focus(replace(state, selection=""), shown)[1] is None:
+        return names
+    first = names.index(cell.user) // per_block * per_block
+    return names[first : first + per_block]
 
 
 def _draw_block(

@@ -173,6 +173,8 @@ class Arrows:
             texts.label(f"{key}/so", right, y + 13, f"so {sender} itself replies", "t12 ink2 halo")
         elif a.startswith("back "):
             text = {"late": "late, discarded", "discarded": "discarded"}.get(fate, "reply")
+            if text == "reply" and not self.lines.detail:
+                text = fit(f"to {r.inbox}", self.x(r, "server") - nearest - 22, "t11")
             half = text_width(text, "t11") / 2
             above = self.baseline_above((x, y), (to, q.y), middle + half)
             below = self.baseline_above((x, y), (to, q.y), middle - half) + 17

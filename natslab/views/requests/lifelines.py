@@ -48,6 +48,7 @@ class Lifelines:
         few = len({r.requester for r in shown}) <= 2
         self.at = SLIM if few and state.width != WIDTH else WIDE
         self.total = state.total
+        self.detail = state.detail
         self.places: dict[tuple[str, str], float] = {}  # (role, name) -> x
         self.server = self._server_name(state)
         self.hidden: set[str] = set()
@@ -93,7 +94,7 @@ class Lifelines:
             self.places["responder", client] = round(left + i * gap if n > 1 else right, 2)
         longest = max((text_width(short_name(client, 40), "t14 w6") for client in responders), default=0.0)
         stagger = n > 1 and longest > gap - 8
-        brackets = self.queue_runs(responders)
+        brackets = self.queue_runs(responders) if self.detail or len(responders) > 1 else []
         base = y + 18 + (16 if stagger and brackets else 0)
         total = f"{self.total} request{'s' if self.total > 1 else ''}"
         low = 16 if at is WIDE else -18  # in a narrow scene the names need this space

@@ -93,8 +93,11 @@ def timed_headline(state: State) -> str:
 
 
 def _note(state: State) -> str:
-    """Return one teaching sentence about the stored requests, preferring their rarest outcome."""
-    requests = state.requests
+    """Return one teaching sentence about the stored requests, preferring their rarest outcome.
+
+    At the simple level, it is about the only request that is drawn.
+    """
+    requests = state.requests if state.detail else state.requests[-1:]
     refused = [r for r in requests if r.outcome == "no responders"]
     failed = [r for r in requests if r.outcome == "error"]
     timed_out = [r for r in requests if r.outcome == "timeout"]
@@ -120,7 +123,8 @@ def _note(state: State) -> str:
         replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
         return f"Only the first reply is used, so {replies} discarded."
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
-    if len(queues) == 1 and all(leg.queue for r in requests for leg in r.legs.values()):
+    has_choice = state.detail or any(len(r.among) > 1 for r in requests)
+    if has_choice and len(queues) == 1 and all(leg.queue for r in requests for leg in r.legs.values()):
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
     return "The reply goes to an inbox, a subject that only the requester subscribes to."
 

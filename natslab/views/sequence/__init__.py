@@ -11,12 +11,12 @@ For lessons and tests:
 """
 
 from natslab.views.sequence.comparison import find_difference
-from natslab.views.sequence.picture import SOURCES, TITLE, draw
+from natslab.views.sequence.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.sequence.state import State, Step, fold, start
-from natslab.views.sequence.summary import describe, table
+from natslab.views.sequence.summary import describe, step, table
 from natslab.views.sequence.terminal import as_text
 
 __all__ = [
-    "SOURCES", "TITLE", "State", "Step", "as_text", "describe", "draw", "find_difference", "fold", "start",
-    "table",
+    "SIMPLE", "SOURCES", "TITLE", "State", "Step", "as_text", "describe", "draw", "find_difference",
+    "fold", "start", "step", "table",
 ]  # fmt: skip

@@ -13,8 +13,10 @@ from natslab.views.sequence.state import State, Step
 
 TITLE = "Sequence"
 SOURCES = "from the lab's clients and your programs"
+SIMPLE = True  # fewer steps are drawn, closer together
 
 HEAD, ROW, GAP, EDGE = 122, 26, 22, 24
+SIMPLE_ROW = 23
 _LEGEND = {"flight": "message", "done": "acknowledgement", "retry": "redelivery or nak", "dead": "refusal"}
 _CONDITIONS = {"up": "edge line", "down": "edge dead dots", "frozen": "edge dead"}
 
@@ -50,11 +52,11 @@ def draw(state: State) -> Scene:
         y += 36
         for row in rows:
             placed.append((row, y))
-            y += ROW if row.step else GAP
+            y += (ROW if state.detail else SIMPLE_ROW) if row.step else GAP
         scene.marks += [_draw_band(row, top, lanes) for row, top in placed if row.difference]
         scene.marks += _draw_lanes(state, lanes, placed, y + 4)
         scene.marks += [_draw_row(row, top, lanes) for row, top in placed]
-        scene.legend = _build_legend(rows)
+        scene.legend = _build_legend(rows) if state.detail else []
         y += 12
     if state.verdict:
         pen = Pen("verdict")

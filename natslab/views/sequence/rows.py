@@ -8,7 +8,7 @@ from natslab._util.text import format_elapsed, natural_key, pluralize
 from natslab.views.sequence.comparison import find_difference
 from natslab.views.sequence.state import State, Step
 
-MAX_ROWS = 44  # steps
+MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps
 IDLE = 0.25  # seconds without a step that are shown as a gap
 OTHERS = "others…"  # the lane of the clients that have no room for their own
 
@@ -34,7 +34,10 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     """
     steps, difference = state.steps, find_difference(state)
     faults = [index for index, step in enumerate(steps) if step.fault] if state.other_name else []
-    shown = _select_steps(steps, faults[:_MAX_FAULT_STEPS], difference.position if difference else None)
+    limit = MAX_ROWS if state.detail else SIMPLE_ROWS
+    shown = _select_steps(
+        steps, faults[:_MAX_FAULT_STEPS], difference.position if difference else None, limit
+    )
     rows: list[Row] = []
     omitted = state.forgotten
     for index in range(len(steps) + 1):
@@ -53,8 +56,8 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     return rows
 
 
-def _select_steps(steps: list[Step], faults: list[int], difference: int | None) -> set[int]:
-    """Return the indexes of at most MAX_ROWS steps to show, given those of the faults and the difference.
+def _select_steps(steps: list[Step], faults: list[int], difference: int | None, limit: int) -> set[int]:
+    """Return the indexes of at most `limit` steps to show, given those of the faults and the difference.
 
     They are the steps nearest to the difference, to each fault and its end, and to the end of a run with
     faults. The steps after a fault's end get the most room, because that is where the damage is done.
@@ -62,14 +65,14 @@ def _select_steps(steps: list[Step], faults: list[int], difference: int | None) 
     ends = [end for fault in faults if (end := _find_fault_end(steps, fault)) is not None]
     anchors = [*faults, *ends, len(steps) - 1] if faults else []
     anchors += [] if difference is None else [difference]
-    if len(steps) <= MAX_ROWS or not anchors:
-        return set(range(len(steps))[-MAX_ROWS:])
+    if len(steps) <= limit or not anchors:
+        return set(range(len(steps))[-limit:])
 
     def distance(index: int) -> float:
         after_ends = [(index - end) / _AFTERMATH_WEIGHT for end in ends if index > end]
         return min([*after_ends, *(abs(index - anchor) for anchor in anchors)])
 
-    return set(sorted(range(len(steps)), key=distance)[:MAX_ROWS])
+    return set(sorted(range(len(steps)), key=distance)[:limit])
 
 
 def _find_fault_end(steps: list[Step], start: int) -> int | None:

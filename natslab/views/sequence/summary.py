@@ -63,6 +63,16 @@ def _describe_comparison(state: State) -> str:
     return f"The messages are the same as in {other}."
 
 
+def step(state: State) -> str:
+    """Return the latest fault, or else what a client last sent; deliveries and replies continue a step."""
+    for latest in reversed(state.steps[-20:]):
+        if latest.fault and latest.direction == "note":
+            return short_name(f"{latest.client} {latest.label}".strip(), 32)
+        if latest.fault or (latest.direction == "sent" and latest.label != "reply"):
+            return short_name(latest.label, 32)
+    return "messages arrive" if state.steps else ""
+
+
 def table(state: State) -> Table:
     """Return a table with a row for each step in the picture, and one for each run of omitted steps."""
     server, rows, keys = server_name(state), [], []
