@@ -61,7 +61,7 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     course.get_by_role("button", name="Continue").click()
     wait_until_selected(page, ids[ids.index(ran[-1]) + 1])
     expect(page.get_by_role("button", name="Resume here")).to_be_visible(timeout=SLOW)
-    expect(page.locator(".jp-Cell.jp-mod-active")).to_be_in_viewport()
+    expect(page.locator(".jp-Cell.jp-mod-active")).to_be_in_viewport(timeout=SLOW)
 
     page.evaluate(f"() => {{ window.previousLesson = {CURRENT} }}")
     page.locator(".natslab-next button").press("Enter")
@@ -87,7 +87,9 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
         new_markdown_cell("## Your turn", id="70-task", metadata={"natslab": {"needs": ["70-up"]}}),
         new_code_cell("%js stream add ORDERS --subjects a --defaults\n%nats pub a 1 -J", id="70-setup"),
         new_code_cell("%js stream purge ORDERS -f", id="70-gap", metadata={"nbgrader": {"solution": True}}),
-        new_code_cell("%%natslab check orders\nassert False, 'no'", id="70-check"),
+        new_code_cell(
+            "%%natslab check orders\nimport natslab\nassert not natslab.current(), 'no'", id="70-check"
+        ),
         new_code_cell(
             "info = %js stream info ORDERS\nprint('state', info.state.messages, 'unrelated' in globals())",
             id="70-look",
@@ -117,7 +119,10 @@ def test_resume_and_reset_rerun_only_what_the_section_needs(browser, jupyter, fo
         "finished_earlier": False,
     }
 
-    for index in (8, 1, 5):  # the lab is replaced by one without the stream
+    lesson.run(8)
+    lesson.run(6)  # a check reports the stopped lab without failing
+    expect(resume).to_be_visible()
+    for index in (1, 5):  # the lab is replaced by one without the stream
         lesson.run(index)
     resume.click()
     assert_task_is_set_up()
