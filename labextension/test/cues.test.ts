@@ -23,6 +23,7 @@ const lesson = [
 test('a cell gets the next picture of its section, or else the nearest', () => {
   const views = lesson.map((_, i) => cueAt(lesson, i)?.view);
   assert.deepEqual(views, [...Array(5).fill('routing'), ...Array(5).fill('queue'), 'acks', 'acks']);
+  assert.deepEqual([7, 9].map(i => cueAt(lesson, i)?.of), [['jobs'], []]);
   assert.equal(cueAt([text('%natslab picture routing'), code('# %natslab picture routing')], 0), null);
 });
 

@@ -41,7 +41,7 @@ function picturesIn(cells: ICell[]): Cue[] {
 
 /**
  * Return the view for the cell at `index`: its section's next picture, else the section's last picture or one that it
- * mentions, else the lesson's previous or first. Return null if the lesson has no picture.
+ * mentions, else the previous view without its filters, else the first. Return null if the lesson has no picture.
  */
 export function cueAt(cells: ICell[], index: number): Cue | null {
   const headings = cells.map(beginsSection);
@@ -52,7 +52,7 @@ export function cueAt(cells: ICell[], index: number): Cue | null {
     picturesIn(cells.slice(index, end)).shift() ??
     picturesIn(section).pop() ??
     section.flatMap(cell => findCue(cell, MENTION)).shift() ??
-    picturesIn(cells.slice(0, start)).pop() ??
+    picturesIn(cells.slice(0, start)).map(({ view }) => ({ view, of: [], detail: false })).pop() ??
     picturesIn(cells).shift() ??
     null
   );
