@@ -295,7 +295,7 @@ def test_thousands_of_messages_become_bars(monkeypatch):
     story.wait(0.2)
     marks = keyed(story.draw(3_050))
     bars = [mark for key, mark in marks.items() if key.startswith("bar/") and mark.state]
-    assert sum(bar.state.get("stored", 0) for bar in bars) == 5_700
+    assert sum(bar.state.get("pending", 0) for bar in bars) == 5_700
     story.file(3_000, 6_000, range(3_001, 3_101), left_out=2_000)
     assert story.totals.ack_pending >= 2_098
     story.draw()
@@ -331,3 +331,17 @@ def test_legend_explains_the_bracket_only_while_it_is_drawn():
     assert not any("max_ack_pending" in entry.word for entry in story.draw().legend)
     story.deliver(1, 2, 3)
     assert any("max_ack_pending" in entry.word for entry in story.draw().legend)
+
+
+@pytest.mark.parametrize("count", [8, 2_000_000])
+def test_undelivered_messages_have_one_name(count):
+    story = Story(8)
+    story.deliver(1, client="hold")
+    story.state.consumer("ORDERS", "billing").says.update(pending=count, stored=count)
+    scene = acks.draw(story.state)
+    marks, name = keyed(scene), next(entry.word for entry in scene.legend if entry.count == 7)
+    labels = [box.text for box in text_boxes(scene)]
+    assert labels.count(name) == 1
+    assert f"7 {name}" in marks["lane/ORDERS/billing"].title
+    assert name in marks["msg/ORDERS/8@billing"].title
+    assert not any(text.endswith("hold") for text in labels)

@@ -6,7 +6,7 @@ from natslab.views.acks.cache import per_render
 from natslab.views.acks.state import IDLE_AFTER, Cell, Consumer, State, Totals, compute_totals
 
 #: The server counters that the cells must match when idle, with their labels.
-COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "unprocessed"}
+COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "pending"}
 
 
 @per_render

@@ -128,7 +128,7 @@ class Card:
                 "are unknown."
             )
         if status == "stored":
-            return f"The message is stored, but {name} has not delivered it yet."
+            return f"The message is pending: {name} has not delivered it yet."
         if status == "settled":
             return f"The message is at or below {name}’s ack floor. Its ack was not observed."
         return f"{name} does not deliver this message."

@@ -214,7 +214,8 @@ class Lanes:
         """Return the mark with a consumer's name (in font class `size`), its clients and a tooltip."""
         pen, y = Pen(f"lane/{consumer.key}"), self.names[consumer.key]
         title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
-        clients = consumer.workers
+        # The client behind `--hold` acts for the user, and "to hold" would read as a verb.
+        clients = ["you" if name == "hold" else name for name in consumer.workers]
         pen.label("name", 24, y, consumer.name, f"{size} w6", max_width=84)
         if clients:
             shared = len(clients) > 1
@@ -242,7 +243,7 @@ class Lanes:
         counts = {
             "ack pending": totals.ack_pending,
             "redelivered": totals.redelivered,
-            "stored": totals.stored,
+            "pending": totals.stored,
         }
         return pen.group(
             title, state={"ack floor": consumer.floor, "delivered": consumer.delivered, **counts}
@@ -482,7 +483,7 @@ class Lanes:
         message = f"Message {format_int(seq)}" + (f", {short_name(subject, 60)}," if subject else "")
         if cell is None:
             if status == "stored":
-                return f"{message} is stored, but {name} has not delivered it yet."
+                return f"{message} is pending: {name} has not delivered it yet."
             return f"{message} is at or below the ack floor of {name}."
         last, to = cell.last, ""
         if last is not None and last.client:

@@ -13,7 +13,6 @@ from natslab.views.acks.state import Consumer, State
 MARGIN, END, LINE = 748.0, 876.0, 19.0
 COUNTER_WIDTH, PER_ROW, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit side by side below a lane
 PITCH = 152.0  # from one counter to the next in such a row
-_SHORT = {"ack pending": "pending", "unprocessed": "stored", "waiting pulls": "pulls"}
 
 
 def draw_heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
@@ -129,14 +128,18 @@ def _format_backoff(backoff: list[float]) -> str:
 
 
 def draw_row(key: str, y: float, name: str, value: str) -> Mark:
-    """Return the mark of one margin row: a name, abbreviated if necessary, and its value."""
-    if text_width(name, "t12") + text_width(value, "t12 w6") > END - MARGIN - 2:
-        name = _SHORT.get(name, name)
+    """Return the mark of one margin row: a name and its value. A long count is shortened, as in "12M"."""
+    title, groups = "", value.split()
+    if (
+        "".join(groups).isdigit()
+        and text_width(name, "t12") + text_width(value, "t12 w6") > COUNTER_WIDTH - 2
+    ):
+        title, value = f"{name}: {value}", groups[0] + " kMGTPE"[len(groups) - 1].strip()
     pen = Pen(key)
     pen.label("word", MARGIN, y, name or value, "t12 ink3" if name else "t12 w6 num")
     if name and value:
         pen.label("n", END, y, value, "t12 w6 end num")
-    return pen.group()
+    return pen.group(title)
 
 
 def _draw_mismatch(key: str, y: float, cells: str) -> list[Mark]:

@@ -20,7 +20,7 @@ _CATEGORY = {
 LABELS = {
     "done": "acked", "line": "removed from the stream", "dead": ("terminated or "
 "at max_deliver"), "retry": "awaiting redelivery",
-    "flight": "delivered", "stored": "stored",
+    "flight": "ack pending", "stored": "pending",
 }  # fmt: skip
 
 

@@ -71,7 +71,7 @@ def draw(state: State) -> Scene:
         marks.append(_draw_other_stream(state, plan.width, name, bottom))
     scene.marks, scene.height, scene.legend = marks, bottom + 22, legend(state, plan)
     if any(mark.key.startswith("pending/") and mark.key.endswith("/feet") for mark in walk(content)):
-        scene.legend.append(Legend("edge ink", "line", "bracket: acks pending (of max_ack_pending)"))
+        scene.legend.append(Legend("edge ink", "line", "bracket: ack pending (of max_ack_pending)"))
     return scene
 
 
@@ -131,7 +131,7 @@ def legend(state: State, plan: Plan) -> list[Legend]:
         Legend("dead fill", "cross", "terminated", sum(t.terminated for t in totals)),
         Legend("dead fill", "square", "reached max_deliver", sum(t.exhausted for t in totals)),
         Legend("line fill", "circle", "removed", sum(t.removed for t in totals)),
-        Legend("stored edge none", "ring", "stored", sum(t.stored for t in totals)),
+        Legend("stored edge none", "ring", "pending", sum(t.stored for t in totals)),
         Legend("retry fill inferred", "triangle", "≈ inferred", inferred),
     ]
     return [e for e in entries if e.count]

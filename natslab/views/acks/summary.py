@@ -18,9 +18,11 @@ STATE_LABELS = {
     "terminated": "terminated",
     "removed": "removed from the stream",
     "exhausted": "reached max_deliver",
-    "stored": "stored",
+    "stored": "pending",
     "settled": "acked",
 }
+#: Saved notebooks compare the headline and the table, so these keep their own name for a counter.
+_TEXT_COUNTERS = {**analysis.COUNTERS, "stored": "unprocessed"}
 
 
 def format_messages(seqs: list[int]) -> str:
@@ -113,7 +115,7 @@ def _describe_mismatch(state: State, consumer: Consumer) -> tuple[str, str] | No
         return None
     key, (server, cells) = next(iter(mismatches.items()))
     return (
-        f"The server reports {format_int(server)} {analysis.COUNTERS[key]} for "
+        f"The server reports {format_int(server)} {_TEXT_COUNTERS[key]} for "
         f"{short_name(consumer.name)}, but this view counts {format_int(cells)}.",
         "The view missed some events, so trust the server’s counter.",
     )
@@ -311,9 +313,13 @@ def _describe_empty(state: State) -> tuple[str, str]:
     )
 
 
-def format_counts(state: State, consumer: Consumer, totals: Totals | None = None) -> str:
-    """Return a consumer's counts as text, e.g. "ack floor 5, delivered 16, 6 of 8 ack pending"."""
-    totals = totals or compute_totals(state, consumer)
+def format_counts(state: State, consumer: Consumer, *, for_table: bool = False) -> str:
+    """Return a consumer's counts as text, e.g. "ack floor 5, delivered 16, 6 of 8 ack pending".
+
+    Undelivered messages are "pending" as in the drawing, or "stored" with `for_table`.
+    """
+    totals = compute_totals(state, consumer)
+    counters = _TEXT_COUNTERS if for_table else analysis.COUNTERS
     limit = f" of {format_int(consumer.limit)}" if consumer.limit > 0 else ""
     parts = [
         f"ack floor {format_int(consumer.floor)}",
@@ -324,7 +330,7 @@ def format_counts(state: State, consumer: Consumer, totals: Totals | None = None
     for count, name in (
         (excess + 1 if excess > 0 else 0, "to ack before the next delivery"),
         (totals.redelivered, "redelivered"),
-        (totals.stored, "stored"),
+        (totals.stored, "stored" if for_table else "pending"),
         (analysis.count_acked_ahead(consumer), "acked above the ack floor"),
         (totals.acked, "acked"),
         (totals.terminated, "terminated"),
@@ -334,7 +340,7 @@ def format_counts(state: State, consumer: Consumer, totals: Totals | None = None
         if count:
             parts.append(f"{format_int(count)} {name}")
     for key, (server, _) in analysis.find_mismatches(state, consumer).items():
-        parts.append(f"the server reports {format_int(server)} {analysis.COUNTERS[key]}")
+        parts.append(f"the server reports {format_int(server)} {counters[key]}")
     return ", ".join(parts)
 
 
@@ -380,9 +386,8 @@ def table(state: State) -> Table:
     plan = build_plan(state)
     if plan is not None:
         for consumer in [*plan.lanes[::-1], *plan.bands[::-1]]:
-            rows.append(
-                [consumer.name, "", format_counts(state, consumer), "", ", ".join(consumer.clients), ""]
-            )
+            counts = format_counts(state, consumer, for_table=True)
+            rows.append([consumer.name, "", counts, "", ", ".join(consumer.clients), ""])
             keys.append(f"lane/{consumer.key}")
             cells = (
                 listed_cells(plan, consumer) if plan.how == "cells" else pinned_cells(state, plan, consumer)
