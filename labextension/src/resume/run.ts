@@ -1,18 +1,20 @@
 // Brings a lesson's kernel into the state that a cell needs.
 
+import type { Cell } from '@jupyterlab/cells';
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { revealCell } from '../lesson/scrolling';
 import { idPrefixOf, positionOf, ranAsExpected, type Position } from '../panel/progress';
 import { isSolution, neededCells } from './plan';
 
-/** Return a notebook's cells without their outputs, which may be large. */
+/** Return a cell without its outputs, which may be large. */
+export function describeCell({ model }: Cell): ICell {
+  return { id: model.id, cell_type: model.type, source: model.sharedModel.getSource(), metadata: model.metadata } as ICell;
+}
+
+/** Return a notebook's cells without their outputs. */
 export function cellsOf({ content }: NotebookPanel): ICell[] {
-  return content.widgets.map(({ model }) => ({
-    id: model.id,
-    cell_type: model.type,
-    source: model.sharedModel.getSource(),
-    metadata: model.metadata
-  })) as ICell[];
+  return content.widgets.map(describeCell);
 }
 
 /** Return how far the learner has come in an open lesson. */
@@ -28,15 +30,10 @@ export function resumeIndex(panel: NotebookPanel): number {
 }
 
 /** Select a cell and scroll to it. */
-async function selectCell({ content }: NotebookPanel, index: number): Promise<void> {
+export function selectCell({ content }: NotebookPanel, index: number): void {
   content.deselectAll();
   content.activeCellIndex = index;
-  await content.scrollToItem(index, 'center');
-}
-
-/** Select the cell at which the learner stopped, and scroll to it. */
-export async function selectResumeCell(panel: NotebookPanel): Promise<void> {
-  await selectCell(panel, resumeIndex(panel));
+  revealCell(content, content.widgets[content.activeCellIndex]);
 }
 
 /**
@@ -64,10 +61,10 @@ export async function runUpTo(panel: NotebookPanel, target: number, restart: boo
       return false;
     }
     if (!ranAsExpected(success, cell.metadata.tags) && !isSolution(cell)) {
-      await selectCell(panel, content.widgets.indexOf(widget));
+      selectCell(panel, content.widgets.indexOf(widget));
       return false;
     }
   }
-  await selectCell(panel, content.widgets.indexOf(targetWidget));
+  selectCell(panel, content.widgets.indexOf(targetWidget));
   return true;
 }
