@@ -60,6 +60,13 @@ export class PictureStrip extends Panel implements IRenderMime.IRenderer {
     });
     // JupyterLab would take Enter on a button as the command to edit the cell.
     this.strip.node.addEventListener('keydown', event => event.key === 'Enter' && !event.shiftKey && event.stopPropagation());
+    // A click keeps the learner's place, so that Shift+Enter goes on instead of running this cell again.
+    this.strip.node.addEventListener('mousedown', event => {
+      if (event.target instanceof HTMLButtonElement) {
+        event.preventDefault();
+        event.stopPropagation();
+      }
+    });
     host.changed.connect(this.draw, this);
   }
 

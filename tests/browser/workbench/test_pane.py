@@ -81,6 +81,7 @@ def test_pane_follows_the_lesson_and_replays_its_pictures(notebook, path, jupyte
     expect(requests).to_have_count(2)  # the level is remembered, and the third request came later
     lesson.cell(3).get_by_role("button", name="Show here").click()
     expect(image).to_be_visible()
+    assert "jp-mod-active" in lesson.cell(6).get_attribute("class")
     assert lesson.faults == []
 
 
