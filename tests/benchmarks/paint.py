@@ -1,4 +1,6 @@
-"""Benchmark the latency from message to pixels in JupyterLab in Chromium, with views open and shown in turn.
+"""Benchmark the latency from message to pixels in JupyterLab in Chromium.
+
+The views are shown in turn in a lesson's pane, and then in a notebook that has all four open in its cells.
 
 Timing starts when a message is published (its Pub on the tape) or, in the acks view, acked (its Ack).
 It ends when the browser has painted the first frame that includes it. The renderer reports that time while
@@ -28,11 +30,14 @@ import asyncio, json, os, random, natslab
 from natslab.tape.event import Ack, Pub
 lab = natslab.current()
 painted, sent = {}, {}
-def measure(name):
+def measure(name, in_pane):
     seen, told = painted.setdefault(name, []), sent.setdefault(name, [])
-    stage = lab.view(name).widget()
-    stage.measure = True
-    out, heard = stage.frames._transport, stage.frames._handle
+    if in_pane:
+        (frames,) = lab.view(name)._open_senders()
+    else:
+        stage = lab.view(name).widget()
+        stage.measure, frames = True, stage.frames
+    out, heard = frames._transport, frames._handle
     def send(frame):
         if "seq" in frame:
             told.append((frame["seq"], frame["cursor"]["n"]))
@@ -41,9 +46,12 @@ def measure(name):
         if message["op"] == "painted":
             seen.append((message["seq"], message["at"] / 1000))
         heard(message)
-    stage.frames._transport, stage.frames._handle = send, hear
-    return lab.view(name)
+    frames._transport, frames._handle = send, hear
+    return None if in_pane else lab.view(name)
 """
+MEASURE_PANE = """() => {
+  [...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).view.model.attributes.measure = true;
+}"""
 MESSAGES_CELL = """
 async def busy(count, name):
     shop, desk, audit = [await lab.connect(n) for n in ("shop", "desk", "audit")]
@@ -100,6 +108,10 @@ await {what}({count}, {name!r})
 
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
+    return _measure(in_pane=True) + _measure(in_pane=False)
+
+
+def _measure(in_pane: bool) -> list[Row]:
     try:
         from playwright.sync_api import sync_playwright
 
@@ -113,7 +125,8 @@ def run() -> list[Row]:
     if not (STATIC / "stage.js").exists():
         return [_left_out("the stage is not built: cd labextension && npm ci && npm run build")]
     names = NAMES
-    cells = [SETUP, *(f"measure({name!r})" for name in names)]
+    cells = [SETUP, *(f"measure({name!r}, {in_pane})" for name in names)]
+    file, place = ("70-paint.ipynb", "pane") if in_pane else ("paint.ipynb", "four in cells")
     cells += [
         MESSAGES_CELL.format(count=MESSAGES, name=name, what="acking" if name == "acks" else "busy")
         for name in names
@@ -123,15 +136,21 @@ def run() -> list[Row]:
     try:
         with running(root) as jupyter, sync_playwright() as playwright:
             browser = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)
-            jupyter.put("paint.ipynb", cells)
-            notebook = open_notebook(browser, jupyter, "paint.ipynb")
+            jupyter.put(file, [*cells, "%natslab picture routing"])
+            notebook = open_notebook(browser, jupyter, file, *((1366, 1, 768) if in_pane else ()))
             notebook.run(0)
             pictures = {}
             for i, name in enumerate(names, 1):
-                notebook.run(i)
                 pictures[name] = notebook.page.locator(f'.natslab[data-view="{name}"] svg.nl-picture')
-                pictures[name].wait_for(timeout=30_000)
+                if not in_pane:
+                    notebook.run(i)
+                    pictures[name].wait_for()
             for i, name in enumerate(names, 1 + len(names)):
+                if in_pane:
+                    notebook.page.locator("#natslab-pane select").select_option(name)
+                    pictures[name].locator("[data-key=sentence]").wait_for()
+                    notebook.page.evaluate(MEASURE_PANE)
+                    notebook.run(i - len(names))
                 notebook.start(i)
                 pictures[name].scroll_into_view_if_needed()
                 told = jupyter.docs / f"{name}.json"
@@ -159,7 +178,7 @@ def run() -> list[Row]:
         tail = statistics.quantiles(found, n=20)[-1]
         rows.append(
             at_most(
-                f"{_what(name)} to paint, 95 of 100, {name}", tail, AIM, "ms",
+                f"{_what(name)} to paint, p95, {name}, {place}", tail, AIM, "ms",
                 note=f"median {statistics.median(found):.0f}, slowest {max(found):.0f} ms"
                 + (f", {lost} not painted" if lost else ""),
                 samples={"ms": found},
