@@ -41,6 +41,7 @@ READY = """async () => {
   const panel = window.jupyterapp.shell.currentWidget;
   const within = (promise, name) => Promise.race([promise, new Promise(
     (_, reject) => setTimeout(() => reject(new Error(`${name} was not ready after 60 s`)), 60000))]);
+  await within(window.jupyterapp.restored, 'The layout');
   await within(panel.context.ready, 'The document');
   await within(panel.sessionContext.ready, 'The session');
   await within(panel.sessionContext.session.kernel.info, 'The kernel');

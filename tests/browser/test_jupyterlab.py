@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import shutil
 from collections.abc import Callable
 from typing import Any
 
@@ -226,8 +227,10 @@ def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
     assert page.locator(".jp-OutputArea-output img[src='x']").count() == 0
 
 
-def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any]) -> None:
-    nb = notebook("01-publish-subscribe.ipynb")
+def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any], jupyter) -> None:
+    (jupyter.docs / "run-all").mkdir()
+    shutil.copy(jupyter.docs / "00-meet-the-lab.ipynb", jupyter.docs / "run-all")
+    nb = notebook("run-all/00-meet-the-lab.ipynb")
     page = nb.page
     nb.command("notebook:run-all-cells")
     page.wait_for_function(
@@ -254,7 +257,7 @@ def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any]) -> N
           return content.scrollToItem(content.widgets.findIndex(shows)).then(() => null);
         }"""
     )
-    expect(page.locator(STAGE).first).to_be_visible()
+    expect(page.locator(f".jp-Notebook {STAGE}")).to_be_visible()
     expect(page.locator(".natslab-still").first).to_be_hidden()
     assert not [line for line in nb.console if line.startswith("pageerror")]
 

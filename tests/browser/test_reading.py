@@ -49,6 +49,8 @@ def test_each_experiment_is_live_and_wholly_on_screen(browser, jupyter, name):
         page.evaluate(LISTEN)
         assert_no_machinery(page)
         for cell in read(page):
+            if "%natslab up" in cell["source"]:
+                expect(stage).to_be_visible()
             if not (pictures := page.evaluate("seen.pictures.splice(0)")):
                 continue
             print(cell["id"], pictures)

@@ -89,7 +89,7 @@ def test_pictures_stay_inline_in_a_narrow_window_and_after_the_pane_was_closed(n
     lesson = notebook(path, width=900)
     page, pane, image = lesson.page, lesson.page.locator(PANE), lesson.cell(3).locator("img")
     lesson.run(1)
-    page.locator(".lm-Widget", has_text="1 server up").first.wait_for()
+    page.get_by_text("msg/s").first.wait_for(state="attached")  # the workbench has connected
     lesson.run(3)
     expect(image).to_be_visible()
     expect(pane).to_have_count(0)
