@@ -17,6 +17,7 @@ import pytest
 
 from natslab.bench.meter import WINDOW, Meter
 from natslab.commands.bench import picture, storing
+from natslab.commands.bench.running import BenchJob
 from natslab.drawing.scene import walk
 from natslab.drawing.svg import unknown_classes
 from natslab.errors import Cancelled, ClientError, CommandError, NatslabError, Timeout
@@ -402,3 +403,13 @@ def test_unreachable_server_is_reported(lab: Lab, snapshot) -> None:
         taken.bind(("127.0.0.1", 0))
         address = f"127.0.0.1:{taken.getsockname()[1]}"
         assert refused(f"bench pub a --server {address}", ClientError, address) == snapshot
+
+
+def test_bench_pub_waits_for_the_servers_counter(go, monkeypatch):
+    fetch, missing = BenchJob._fetch_server_count, iter([3])
+
+    async def lagging(job, cids):
+        return await fetch(job, cids) - next(missing, 0)
+
+    monkeypatch.setattr(BenchJob, "_fetch_server_count", lagging)
+    assert go("bench pub {s} --msgs 10").facts["counted"] == 10

@@ -44,6 +44,13 @@ def test_ack_floor_stands_before_the_message_that_holds_it_back():
     assert mentions(replayed.sentence[0][0], 4) and "reply/ack" not in keyed(replayed)
 
 
+def test_buttons_skip_a_message_that_was_given_back_with_a_nak():
+    story = acks_story.Story()
+    story.deliver(1, 2, held=True)
+    story.answer("nak", 1)
+    assert keyed(draw(acks, story.state))["reply/ack"].actions[0].line.endswith(" 2")
+
+
 def test_acks_window_follows_the_floor_and_counts_the_rest():
     story = acks_story.Story(9000)
     story.deliver(*range(1, 301))

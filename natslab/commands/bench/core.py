@@ -44,7 +44,7 @@ async def pub(context: Context, **flags: Any) -> Measured:
         for handle in running_jobs(context.session).values()
         if isinstance(handle, Receiving) and handle.hears(flags["subject"])
     ]
-    meters, server_count = await job.measure()
+    meters, server_count = await job.measure(publishes=True)
 
     def summarize(count: int) -> str:
         """Return the summary for `count` messages. Raises ClientError if the server's count differs."""

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 import itertools
 import socket
@@ -22,6 +23,7 @@ from natslab.commands.core.message import parse_header
 from natslab.errors import ClientError, CommandError
 
 _MAX_SECONDS = 3600.0  # the longest that a run may be planned to take
+_RECOUNT_PAUSES = (0, 0.02, 0.2, 2)  # seconds
 _BAR_WIDTH = 20  # characters of the progress bar
 #: Flags that are passed to the workers unchanged.
 _WORKER_FLAGS = (
@@ -169,18 +171,26 @@ class BenchJob:
                 await (await self.context.connect("bench")).close()
             raise
 
-    async def measure(self) -> tuple[list[Meter], int | None]:
+    async def measure(self, publishes: bool = False) -> tuple[list[Meter], int | None]:
         """Run the benchmark, and return each client's meter and the lab server's count of their messages.
 
         That count is None if it is unavailable, as for an external server. Starts the worker processes, shows
-        progress, and kills them at the end; meanwhile the lab pauses its reading of stored messages.
+        progress, and kills them at the end; meanwhile the lab pauses its reading of stored messages. With
+        `publishes`, the count is given time to reach the meters' total.
         """
         run = Run(self._show_progress)
         try:
             with self.context.lab.measured() if self.server.name else contextlib.nullcontext():
                 await self.start(run)
                 meters = await run.results()
-            return meters, await self._fetch_server_count(run.cids)
+            # A server can answer the final PING before it has counted the messages that came with it.
+            expected = sum(meter.count for meter in meters) if publishes else 0
+            for pause in _RECOUNT_PAUSES:
+                await asyncio.sleep(pause)
+                count = await self._fetch_server_count(run.cids)
+                if count is None or count >= expected:
+                    break
+            return meters, count
         finally:
             run.kill()
 

@@ -711,6 +711,8 @@ def ack_actions(consumer: Consumer, cell: Cell | None) -> list[Action]:
     last = cell.last if cell is not None else None
     if cell is None or last is None or not last.held or not cell.waits or consumer.ack == "none":
         return []
+    if cell.state == "nak":  # the lab has given it back
+        return []
     target = consumer.stream, consumer.name, cell.seq
     return [
         Action(command("natslab ack", *target), "+ACK"),
