@@ -1,7 +1,8 @@
 // A recorded picture of a lesson, with the levels and the steps that the lesson's pane has.
 
 import { RecordingModel, type Playback, type Recording } from '../stage/recording';
-import type { FromKernel, Model, Step, ToKernel } from '../stage/wire';
+import { LocalModel } from '../stage/local-model';
+import type { FromKernel, Step, ToKernel } from '../stage/wire';
 
 /** A picture's steps, and its narrow scenes at each of them; see natslab/playback/html_page.py. */
 export interface RecordedSteps {
@@ -11,8 +12,7 @@ export interface RecordedSteps {
 }
 
 /** Serves a stage the recording that suits its level and width, and answers its request for a replay. */
-export class SteppedModel implements Model {
-  private listeners = new Set<(content: unknown) => void>();
+export class SteppedModel extends LocalModel<FromKernel> {
   private model: RecordingModel | null = null;
   private lifetime = new AbortController();
   private table: ToKernel | null = null; // the stage's latest request about its table
@@ -22,20 +22,12 @@ export class SteppedModel implements Model {
     private wide: Recording,
     private playback: Playback,
     private detail: boolean // whether the lesson asks for the detailed level
-  ) {}
+  ) {
+    super();
+  }
 
   get(name: string): unknown {
     return name === 'carried' || name === 'pane' || (name === 'detail' && this.detail);
-  }
-
-  on(event: string, listener: (content: unknown) => void): void {
-    if (event === 'msg:custom') {
-      this.listeners.add(listener);
-    }
-  }
-
-  off(_event: string, listener: (content: unknown) => void): void {
-    this.listeners.delete(listener);
   }
 
   send(message: ToKernel): void {
@@ -45,7 +37,7 @@ export class SteppedModel implements Model {
     } else if (message.op === 'table') {
       this.table = message;
     } else if (message.op === 'replay') {
-      this.emit({ op: 'steps', steps });
+      this.deliver({ op: 'steps', steps });
       steps.slice(0, 1).forEach(({ n }) => this.model?.send({ op: 'seek', n }));
     }
     this.model?.send(message);
@@ -55,13 +47,9 @@ export class SteppedModel implements Model {
     this.lifetime.abort();
     this.lifetime = new AbortController();
     this.model = new RecordingModel(recording, this.playback, this.lifetime.signal);
-    this.model.on('msg:custom', message => this.emit(message as FromKernel));
+    this.model.on('msg:custom', message => this.deliver(message as FromKernel));
     if (this.table) {
       this.model.send(this.table);
     }
-  }
-
-  private emit(message: FromKernel): void {
-    this.listeners.forEach(listener => listener(message));
   }
 }

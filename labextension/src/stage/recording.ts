@@ -1,6 +1,7 @@
 // Plays a recorded view without a kernel: answers the stage as a kernel would, from scenes embedded in the page.
 
-import type { Cursor, Delta, Flight, FromKernel, Mark, Mode, Model, SceneData, SceneInfo, TableData, ToKernel, Track } from './wire';
+import { LocalModel } from './local-model';
+import type { Cursor, Delta, Flight, FromKernel, Mark, Mode, SceneData, SceneInfo, TableData, ToKernel, Track } from './wire';
 
 /** The changes at tape event `n` (at `t` tape seconds); the first frame has the complete scene. */
 export interface RecordedFrame extends Omit<Delta, 'seq' | 'cursor'> {
@@ -164,8 +165,7 @@ function stepByStops(frames: RecordedFrame[], stops: [n: number, turn: boolean][
 }
 
 /** A widget model that serves one recorded view to a stage. */
-export class RecordingModel implements Model {
-  private listeners = new Set<(content: unknown) => void>();
+export class RecordingModel extends LocalModel<FromKernel> {
   private sentState: SceneState | null = null;
   private frameIndex = -1; // of the frame shown
   private seq = 0;
@@ -178,6 +178,7 @@ export class RecordingModel implements Model {
     private playback: Playback,
     signal: AbortSignal
   ) {
+    super();
     this.frames = recording.frames.filter(({ n }) => n <= playback.track.head);
     playback.addFrames(this.frames);
     const unsubscribe = playback.subscribe(() => this.emitFrame());
@@ -189,18 +190,6 @@ export class RecordingModel implements Model {
     return name === 'carried' ? true : undefined;
   }
 
-  /** Add a listener for 'msg:custom'; other events are ignored. */
-  on(event: string, listener: (content: unknown) => void): void {
-    if (event === 'msg:custom') {
-      this.listeners.add(listener);
-    }
-  }
-
-  /** Remove a listener. */
-  off(_event: string, listener: (content: unknown) => void): void {
-    this.listeners.delete(listener);
-  }
-
   /** Handle a message from the stage: answer `hello` and `table`, and pass the rest to the shared playback. */
   send(message: ToKernel): void {
     switch (message.op) {
@@ -209,7 +198,7 @@ export class RecordingModel implements Model {
         // Reply asynchronously like a kernel, so that the stage can finish what it is doing.
         queueMicrotask(() => {
           this.emitFrame();
-          this.emit({ op: 'track', ...this.playback.track });
+          this.deliver({ op: 'track', ...this.playback.track });
         });
         break;
       case 'table':
@@ -219,11 +208,6 @@ export class RecordingModel implements Model {
       default:
         this.playback.handleMessage(message, this.frames, this.recording.stops);
     }
-  }
-
-  /** Deliver a message to the stage's listeners. */
-  private emit(message: FromKernel): void {
-    this.listeners.forEach(listener => listener(message));
   }
 
   /** Return the playback state as the cursor of a finished recording. */
@@ -246,9 +230,9 @@ export class RecordingModel implements Model {
       const { info, header, legend, marks, order, flights } = next;
       const orderedMarks = order.map(key => marks.get(key)).filter(mark => mark !== undefined);
       const scene = { ...info, head: header, legend, marks: orderedMarks, flights: [...flights.values()] };
-      this.emit({ op: 'scene', seq: this.seq, full: true, scene, cursor: this.cursor() });
+      this.deliver({ op: 'scene', seq: this.seq, full: true, scene, cursor: this.cursor() });
     } else {
-      this.emit({ op: 'delta', seq: this.seq, ...diffStates(sentState, next), cursor: this.cursor() });
+      this.deliver({ op: 'delta', seq: this.seq, ...diffStates(sentState, next), cursor: this.cursor() });
     }
     this.sentState = next;
     if (i !== this.frameIndex) {
@@ -281,7 +265,7 @@ export class RecordingModel implements Model {
       const rows = indices.map(index => recording.rows[index]);
       const { columns, apart } = recording;
       const table: TableData = { columns, apart, rows: rows.map(([, cells]) => cells), keys: rows.map(([key]) => key) };
-      this.emit({ op: 'table', ...table });
+      this.deliver({ op: 'table', ...table });
     }
   }
 }
