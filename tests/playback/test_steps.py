@@ -9,7 +9,7 @@ from natslab.playback.player import Player
 from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.steps import MAX_STEPS, find_steps
 from natslab.playback.view import View
-from natslab.tape.event import End, Pub, Server, Snap
+from natslab.tape.event import End, Pub, Recv, Server, Snap
 from natslab.tape.tape import Tape
 from natslab.views._contract import list_views
 from tests.kit.replicas import TAPE
@@ -120,3 +120,19 @@ def test_long_replay_begins_at_the_fault(tape):
     before, first, *later = find_steps(player, tape.head)
     assert [player.at(step.n).servers["n1"] for step in (before, first)] == ["up", "down"]
     assert len(later) == 5 and later[0].t - first.t > 4, "the silence is shown at its full length"
+
+
+def test_few_similar_steps_stay_apart(tape):
+    sent = [
+        add(tape, Pub(id=f"c/1/{i}", client="web", subject="a", reply=f"_INBOX.{i}", timeout=1))
+        for i in range(3)
+    ]
+    assert positions(tape)[1:] == sent
+
+
+def test_headline_is_shown_at_the_event_that_brought_it(tape, monkeypatch):
+    monkeypatch.delattr("natslab.views.requests.step")
+    asked = add(tape, Pub(id="c/1/1", client="web", subject="a", reply="_INBOX.1", timeout=1))
+    add(tape, Recv(id="c/1/1", client="shop", sid=1, subject="a"))
+    add(tape, End(id="c/1/1", client="web", of="request", outcome="timeout"))
+    assert positions(tape)[1] == asked
