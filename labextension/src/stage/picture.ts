@@ -3,11 +3,12 @@
 import { AnimationClock } from './clock';
 import { formatNumber, h, s, setText } from './dom';
 import { Flights } from './flights';
-import { isInteractive, Layer, type MarkItem, type RenderContext } from './marks';
+import { isInteractive, Layer, TRANSITION_MS, type MarkItem, type RenderContext } from './marks';
 import { drawRings, type Ring } from './rings';
 import type { Delta, Flight, Mark, SceneInfo } from './wire';
 import { Zoom } from './zoom';
 
+const MAX_FADING_MARKS = 4; // a delta that removes more marks replaces a part of the picture
 const MAX_ANIMATED_MARKS = 300; // a delta that sets more marks is applied without transitions
 /**
  * Return whether the mark `key` is the selection, a part of it, or contains it; false for an empty selection. Mirrors
@@ -35,6 +36,7 @@ export class Picture {
   skipTransitions = true;
 
   private bulkUpdate = false;
+  private replacedAt = -Infinity; // ms
   private dimmed = false;
   private ringLayer = s('g', { class: 'nl-rings', 'aria-hidden': 'true' });
   private message = h('p', { class: 'nl-waiting' });
@@ -80,7 +82,10 @@ export class Picture {
 
   /** Remove, add, update and reorder marks as a delta specifies. */
   applyDelta({ set = [], del = [], order }: Delta): void {
-    this.bulkUpdate = set.length > MAX_ANIMATED_MARKS;
+    // Replacements in quick succession would fade into a blur, and slow the browser down.
+    const replaces = del.length > MAX_FADING_MARKS;
+    this.bulkUpdate = set.length > MAX_ANIMATED_MARKS || (replaces && performance.now() - this.replacedAt < 2 * TRANSITION_MS);
+    this.replacedAt = replaces ? performance.now() : this.replacedAt;
     del.forEach(key => this.marks.remove(key));
     set.forEach(mark => this.marks.put(mark));
     if (order) {
