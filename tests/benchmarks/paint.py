@@ -37,16 +37,16 @@ def measure(name, in_pane):
     else:
         stage = lab.view(name).widget()
         stage.measure, frames = True, stage.frames
-    out, heard = frames._transport, frames._handle
+    transport, handle = frames._transport, frames._handle
     def send(frame):
         if "seq" in frame:
             told.append((frame["seq"], frame["cursor"]["n"]))
-        out(frame)
-    def hear(message):
+        transport(frame)
+    def receive(message):
         if message["op"] == "painted":
             seen.append((message["seq"], message["at"] / 1000))
-        heard(message)
-    frames._transport, frames._handle = send, hear
+        handle(message)
+    frames._transport, frames._handle = send, receive
     return None if in_pane else lab.view(name)
 """
 MEASURE_PANE = """() => {

@@ -63,7 +63,7 @@ class DockedView:
 
     @property
     def key(self) -> tuple[str, ...]:
-        """What identifies it, also after its page was reloaded."""
+        """The client ID, view name and filters, which stay the same across page reloads."""
         return (self._client, self._view, *self._filters)
 
     def _on_message(self, message: dict[str, Any]) -> None:
@@ -143,7 +143,7 @@ class LessonPane(DockedView):
 
     @property
     def key(self) -> tuple[str, ...]:
-        """What identifies it, whichever view it shows."""
+        """The client ID alone, because the pane changes its view."""
         return (self._client,)
 
     def _on_message(self, message: dict[str, Any]) -> None:
