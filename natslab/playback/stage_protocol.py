@@ -28,7 +28,7 @@ from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline
 
 PERIOD = 0.04  # seconds between two frames
-SMOOTH_PERIOD = 0.15  # seconds that a single changing view waits for its next frame at most
+SMOOTH_PERIOD = 0.15  # seconds between two frames of a single changing view, unless drawing is costly
 CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
 MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
 RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again

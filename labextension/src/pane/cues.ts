@@ -2,6 +2,7 @@
 
 import type { ICell } from '@jupyterlab/nbformat';
 import { splitWords } from '../editor/tokenizer';
+import { roleOf } from '../lesson/roles';
 import { sourceOf } from '../panel/progress';
 import { beginsSection } from '../resume/plan';
 
@@ -14,7 +15,6 @@ export interface Cue {
 
 const COMMAND = /^[ \t]*(?:\w+ *= *)?%natslab +(?:picture|view) +(.+)/m;
 const MENTION = /`%natslab +(?:picture|view) +([^`\n]+)`/; // in a task's text or hints
-const EXERCISE = /^\s*%%?natslab (predict|answer|check|proves|recall)\b/;
 const START = /^[ \t]*(?:\w+ *= *)?(%natslab +(?:up|clinic|attach)\b)/m;
 
 function hasTag({ metadata }: ICell, tag: string): boolean {
@@ -60,7 +60,7 @@ export function cueAt(cells: ICell[], index: number): Cue | null {
 
 /** Return whether a cell may act on the lab, unlike a prediction, its result or a check. */
 export function isExperiment(cell: ICell): boolean {
-  return cell.cell_type === 'code' && !hasTag(cell, 'check') && !EXERCISE.test(sourceOf(cell));
+  return ['code', 'picture'].includes(roleOf(cell));
 }
 
 /**
