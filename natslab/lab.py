@@ -469,7 +469,7 @@ class Lab:
 
         With nkeys or JWTs it has only the address, because a URL cannot carry them: use `login`. Some
         clients, such as nats.js, ignore credentials in a URL, and views do not see the messages of a client
-        that connects directly. `program` solves both problems.
+        that connects directly. `program` solves both problems; for nats-py, see `%natslab instrument`.
 
         >>> client = await nats.connect(lab.url)
         """

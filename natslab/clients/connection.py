@@ -212,7 +212,7 @@ class LabConnection(BaseClient):
         Raises ClientError if no server can be reached or the login is refused. The client is registered and
         reported as "open". By default it reconnects forever, and a failed first connect closes it.
         """
-        for name in ("error_cb", "disconnected_cb", "closed_cb"):
+        for name in self._hooks():
             if options.get(name) is not None:
                 self._user_callbacks[name] = options[name]
         # A lab's servers are killed and restarted often, so retry quickly and forever. Try them in order, so
@@ -222,12 +222,7 @@ class LabConnection(BaseClient):
             "reconnect_time_wait": 0.25,
             "dont_randomize": True,
         }
-        merged |= login | options
-        merged |= {
-            "error_cb": self._on_error,
-            "disconnected_cb": self._on_disconnected,
-            "closed_cb": self._on_closed,
-        }
+        merged |= login | options | self._hooks()
         try:
             await self.connect(**merged)
         except _AbortConnect as aborted:
@@ -240,6 +235,14 @@ class LabConnection(BaseClient):
             await self._abandon()
             raise
         self._phase = "open"
+
+    def _hooks(self) -> dict[str, Any]:
+        """Return the callbacks that nats-py gets in place of the user's, which they call in turn."""
+        return {
+            "error_cb": self._on_error,
+            "disconnected_cb": self._on_disconnected,
+            "closed_cb": self._on_closed,
+        }
 
     async def _abandon(self) -> None:
         """Close after a failed first connect, without running callbacks or raising errors."""

@@ -129,13 +129,19 @@ class ClientRegistry:
             login = {option: value for option, value in login.items() if option not in _CREDENTIAL_OPTIONS}
         if redirects := self.redirects.get(name):
             login = {**login, "servers": [redirects.get(url, url) for url in login["servers"]]}
+        return await self.open_client(Client, name, login, {**options, "name": name})
+
+    async def open_client(
+        self, kind: type[Client], name: str, login: dict[str, Any], options: dict[str, Any]
+    ) -> Client:
+        """Create a client of this `kind` with a free label for `name`, call its `open`, and return it."""
         merged = {**login, **options}
         traced, account = self._logins.get(_credentials_key(merged), (False, ""))
         account = account or self.find_user_accounts().get(str(merged.get("user")), "")
         label = self._reserve_label(name)
-        client = Client(self, label, traced, account)
+        client = kind(self, label, traced, account)
         try:
-            await client.open(login, {**options, "name": name})
+            await client.open(login, options)
         except BaseException:
             with self._lock:
                 if not client.no:
@@ -174,7 +180,7 @@ class ClientRegistry:
         """
         with self._lock:
             client.no = next(self._numbers)
-            client.usage = self.usage.setdefault(client.options["name"], client.usage)
+            client.usage = self.usage.setdefault(client.options["name"] or client.label, client.usage)
             if len(self.usage) > MAX_USAGES:
                 del self.usage[next(iter(self.usage))]
             self.clients[client.label] = client

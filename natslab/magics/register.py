@@ -317,6 +317,7 @@ class Loaded:
 
     def uninstall(self) -> None:
         """Undo `install` and `connect`, restoring the shell's previous magics and hooks."""
+        self._imported.wait(_IMPORT_TIMEOUT)  # see `_wait_for_imports`
         ip = self.ip
         magics = ip.magics_manager.magics
         for (kind, name), original in self._original_magics.items():
@@ -341,8 +342,10 @@ class Loaded:
             ip.events.unregister("post_run_cell", display.print_warnings)
             ip.events.unregister("pre_run_cell", self._wait_for_imports)
         from natslab import frontend
+        from natslab.clients.instrumented import Instrumentation
         from natslab.session import DEFAULT_SESSION
 
+        DEFAULT_SESSION.state(Instrumentation).uninstall()
         DEFAULT_SESSION.namespace, DEFAULT_SESSION.cells = None, list
         frontend.use(None)
         if self._comm_targets is not None:

@@ -107,6 +107,7 @@ _NOT_RUN = {
     "clinic",  # starts servers
     "class",  # opens a listener, dials a host
     "tap",  # opens listeners
+    "instrument",  # wraps nats.connect for the whole process
     "browser",  # dials a WebSocket
     "view",
     "picture",

@@ -12,7 +12,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.playback.player import Player
-from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, FrameSender
+from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, PERIOD, FrameSender
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT
 
@@ -43,9 +43,9 @@ def test_large_stream_has_exact_totals_and_small_frames(
                 },
             )
         )
+    begun = time.monotonic()
     for stage in stages:
         stage.receive({"op": "hello"})
-    begun = time.monotonic()
 
     async def fill() -> None:
         client = await lab.client("writer")
@@ -84,7 +84,7 @@ def test_large_stream_has_exact_totals_and_small_frames(
     for view, sent in frames.items():
         scenes = [f for f in sent if f["op"] in ("scene", "delta")]
         assert scenes, view
-        assert len(scenes) <= 10 * took + 2, f"{view}: at most ten frames a second"
+        assert len(scenes) <= took / PERIOD + 2, view
         for frame in scenes:
             size = len(msgspec.json.encode(frame))
             assert size <= (MAX_SCENE_SIZE if frame["op"] == "scene" else MAX_DELTA_SIZE), (

@@ -17,7 +17,7 @@ import pytest
 import natslab
 from natslab.clients.client import Client
 from natslab.loop import loop
-from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, FrameSender
+from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, PERIOD, FrameSender
 from natslab.tape.event import Hop, Many, Pub, Recv, Sub
 from natslab.views import _contract
 from tests.kit.waiting import until
@@ -164,7 +164,7 @@ def test_frames_stay_small_and_few(lab: natslab.Lab, wall: LiveViews) -> None:
     for name, sent in wall.sent.items():
         scenes = [f for f in sent if f["op"] in ("scene", "delta")]
         assert scenes, name
-        assert len(scenes) <= 10 * seconds + 2, name
+        assert len(scenes) <= seconds / PERIOD + 2, name
         for frame in sent:
             assert len(msgspec.json.encode(frame)) <= (
                 MAX_SCENE_SIZE if frame["op"] == "scene" else MAX_DELTA_SIZE
