@@ -37,6 +37,7 @@ class InstrumentedClient(Client):
         try:
             await self.connect(**options | hooks)
         except BaseException:
+            self._user_callbacks = {}  # nats-py leaves this socket open, so closing it must log nothing
             await self._abandon()
             raise
         self._phase = "open"

@@ -1,6 +1,7 @@
 """After `%natslab instrument`, views draw plain nats-py clients, which behave as they do without it."""
 
 import asyncio
+import ssl
 
 import nats
 import nats.errors
@@ -44,8 +45,12 @@ def test_options_errors_and_log_are_those_of_nats_py(lab, caplog):
         caplog.clear()
         async with await connect(lab.url) as client:
             seen = [client.options]
-        for options in ({"user": "app", "password": "guess"}, {"closed_cb": print}, {"colour": "red"}):
-            with pytest.raises((nats.errors.Error, TypeError)) as caught:
+        for options in (
+            {"tls": ssl.create_default_context(), "tls_handshake_first": True},
+            {"closed_cb": print},
+            {"colour": "red"},
+        ):
+            with pytest.raises((nats.errors.Error, TypeError, ssl.SSLError)) as caught:
                 await connect(lab.url, allow_reconnect=False, **options)
             seen.append(repr(caught.value))
         return seen, [record.message for record in caplog.records if record.name.startswith("nats.")]
