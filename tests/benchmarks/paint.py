@@ -17,7 +17,7 @@ import time
 from pathlib import Path
 
 from natslab.drawing.svg import STATIC
-from tests.benchmarks.measure import Row, at_most
+from tests.benchmarks.measure import Row, at_least, at_most
 
 MESSAGES = 100
 AIM = 100  # ms
@@ -51,6 +51,20 @@ def measure(name, in_pane):
 """
 MEASURE_PANE = """() => {
   [...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).view.model.attributes.measure = true;
+}"""
+# The browser's frames per second in the half second after each step, during which the picture moves.
+REPLAY = """async pane => {
+  const rates = [];
+  for (const step of pane.querySelectorAll('.nl-steps li button')) {
+    step.click();
+    const start = performance.now();
+    let frames = 0;
+    for (; performance.now() - start < 500; frames++) {
+      await new Promise(requestAnimationFrame);
+    }
+    rates.push((1000 * frames) / (performance.now() - start));
+  }
+  return rates;
 }"""
 MESSAGES_CELL = """
 async def busy(count, name):
@@ -133,6 +147,7 @@ def _measure(in_pane: bool) -> list[Row]:
     ]
     root = Path(tempfile.mkdtemp(prefix="natslab-bench-"))
     delays: dict[str, list[float | None]] = {}
+    rows = []
     try:
         with running(root) as jupyter, sync_playwright() as playwright:
             browser = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)
@@ -160,11 +175,12 @@ def _measure(in_pane: bool) -> list[Row]:
                         raise RuntimeError(f"No messages were measured: {notebook.console[-5:]}")
                     notebook.page.wait_for_timeout(200)
                 delays[name] = json.loads(told.read_text())
+                if in_pane:
+                    rows.append(_measure_replay(notebook.page.locator("#natslab-pane"), name))
             close_notebook(notebook)
             browser.close()
     finally:
         shutil.rmtree(root, ignore_errors=True)
-    rows = []
     for name in names:
         found = [d * 1000 for d in delays[name] if d is not None]
         lost = MESSAGES - len(found)
@@ -185,6 +201,15 @@ def _measure(in_pane: bool) -> list[Row]:
             )
         )  # fmt: skip
     return rows
+
+
+def _measure_replay(pane, name: str) -> Row:
+    pane.get_by_role("button", name="Replay").click()
+    pane.get_by_text("Step 1 of").wait_for()
+    rates = pane.evaluate(REPLAY)
+    pane.get_by_role("button", name="Live", exact=True).click()
+    note = f"slowest step {min(rates):.0f}"
+    return at_least(f"replay, {name}", statistics.mean(rates), 50, "frames/s", note=note)
 
 
 def _what(name: str) -> str:

@@ -61,7 +61,8 @@ export class AnimationClock {
       }
     }
     this.onFrame();
-    if (this.jobs.size && !this.stopped) {
+    // A job that starts another has requested the next frame already.
+    if (this.jobs.size && !this.stopped && !this.frame) {
       this.frame = requestAnimationFrame(this.tick);
     }
   };
