@@ -38,7 +38,7 @@ test('a malformed prediction has no card', () => {
 });
 
 test('a lab is lost if it is stopped or replaced, unless the lesson did that above', () => {
-  const cells = ['%natslab up', 'a', 'b', '%natslab down', 'c', '%natslab up --cluster 3', 'd'].map(source => code(source));
+  const cells = ['%natslab up', 'a', 'b', '%natslab down', 'c', '%natslab leaf hub edge1', 'd'].map(source => code(source));
   const ranAt = new Map(cells.map(({ id }, i) => [id, i + 1]));
   const lostAt = (started?: number) => [0, 2, 4, 6].filter(target => hasLostLab(cells, target, started, ranAt));
   assert.deepEqual([undefined, 0.5, 5.5, 9].map(lostAt), [[2, 6], [], [2], [2, 6]]);

@@ -49,6 +49,15 @@ def stylesheet() -> str:
     return re.sub(r"\n+", "\n", re.sub(r"(?s)/\*.*?\*/", "", css)).strip()
 
 
+def limit_height(svg: str, limit: int = 630) -> str:
+    """Return a document from `to_svg` scaled down to `limit` pixels, which fit a notebook on a laptop."""
+    size = re.match(r'(<svg [^>]*?) width="([\d.]+)" height="([\d.]+)"', svg)
+    if size is None or float(size[3]) <= limit:
+        return svg
+    width = px(float(size[2]) * limit / float(size[3]))
+    return f'{size[1]} width="{width}" height="{limit}"{svg[size.end() :]}'
+
+
 def to_svg(scene: Scene, *, patterns: bool = False, theme: str = "") -> str:
     """Return a scene as self-contained SVG text; equal scenes give identical output.
 

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 from natslab._util.escaping import escape_controls
 from natslab._util.text import join_names
 from natslab.drawing.scene import Scene
-from natslab.drawing.svg import to_svg
+from natslab.drawing.svg import limit_height, to_svg
 from natslab.playback import html_page
 from natslab.playback.filmstrip import build_filmstrip
 from natslab.playback.player import Player
@@ -271,7 +271,7 @@ class Picture:
 
         A connected workbench also gets metadata for the replay; see labextension/src/pane/strip.ts.
         """
-        bundle = {"text/plain": repr(self), "image/svg+xml": self.svg, **self._extra_mime}
+        bundle = {"text/plain": repr(self), "image/svg+xml": limit_height(self.svg), **self._extra_mime}
         return (bundle, {"natslab": self._origin}) if self._origin else bundle
 
 

@@ -58,7 +58,9 @@ def test_each_experiment_is_live_and_wholly_on_screen(browser, jupyter, name):
             assert page.evaluate("code => seen.views[code]", cell["source"]) == pictures[0]
             expect(stage).to_have_attribute("data-view", pictures[-1])
             expect(stage).to_have_attribute("data-mode", "live")
-            for width, height in (MONITOR, LAPTOP) if shown == 1 else (LAPTOP,):
+            for width, height in (
+                (MONITOR, LAPTOP) if shown == 1 or not name.startswith(ALWAYS) else (LAPTOP,)
+            ):
                 page.set_viewport_size({"width": width, "height": height})
                 page.wait_for_function(FITS, arg=PANE)
         assert shown

@@ -110,7 +110,6 @@ def test_invalid_fault_commands_are_refused(lab: Lab, snapshot) -> None:
         "delay n1 n2 0s": "heal",
         "delay n1 n2 2m": "120 30s",
         "delay": "delay",
-        "heal": "",
         "heal n1 n2": "n1 n2",
         "heal n1 n2 n3": "",
         "remove": "remove",
@@ -181,6 +180,7 @@ def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
     finally:
         heard.stop()
         go("natslab heal")
+    assert go("natslab heal").json()["wires"] == []  # as when a click in the view has done it first
 
 
 def test_isolate_and_heal_a_server(lab: Lab, snapshot) -> None:

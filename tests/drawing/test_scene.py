@@ -29,7 +29,7 @@ from natslab.drawing.scene import (
     walk,
 )
 from natslab.drawing.shapes import arrow_head, path_points, points_path
-from natslab.drawing.svg import to_svg, unknown_classes
+from natslab.drawing.svg import limit_height, to_svg, unknown_classes
 from natslab.drawing.text import fit, preview_payload, shorten, text_width, wrap_runs
 from tests.kit.seeded import seeded
 from tests.views.pictures import assert_legible
@@ -217,3 +217,11 @@ def test_a_deadline_that_is_unknown_or_over_has_no_level() -> None:
 
 def test_a_binary_payload_is_shown_as_its_size() -> None:
     assert preview_payload(bytes(range(8)), 8).startswith("8 ")
+
+
+def test_tall_picture_is_scaled_down_in_proportion() -> None:
+    svg = to_svg(sample())
+    before, after = ET.fromstring(svg).attrib, ET.fromstring(limit_height(svg, 100)).attrib
+    assert (after["height"], after["viewBox"]) == ("100", before["viewBox"])
+    assert float(after["width"]) == pytest.approx(900 * 100 / float(before["height"]), abs=0.1)
+    assert limit_height(svg) == svg

@@ -73,7 +73,6 @@ def run_refused(cell: Cell, line: str) -> list[str]:
         ("%natslab cut --isolate n9", "n9|n1|n2|n3"),
         ("%natslab cut --isolate", "--isolate|%natslab cut --help"),
         ("%natslab cut C1 C1", "C1"),
-        ("%natslab heal", "%natslab status"),
         ("%natslab heal n1 n2", "n1|n2"),
         ("%natslab heal n9", "n9|n1|n2|n3"),
         ("%natslab thaw n1", "%natslab freeze n1"),

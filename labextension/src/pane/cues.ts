@@ -15,7 +15,7 @@ export interface Cue {
 
 const COMMAND = /^[ \t]*(?:\w+ *= *)?%natslab +(?:picture|view) +(.+)/m;
 const MENTION = /`%natslab +(?:picture|view) +([^`\n]+)`/; // in a task's text or hints
-const START = /^[ \t]*(?:\w+ *= *)?(%natslab +(?:up|clinic|attach)\b)/m;
+const START = /^[ \t]*(?:\w+ *= *)?(%natslab +(?:up|super|leaf|clinic|attach)\b)/m;
 
 function hasTag({ metadata }: ICell, tag: string): boolean {
   return Array.isArray(metadata.tags) && metadata.tags.includes(tag);

@@ -5,7 +5,7 @@ import { sourceOf } from '../panel/progress';
 
 const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
 const NOT_REPEATED = /^%natslab (recall|class|lesson|challenge|explore)\b/m; // these act outside the lab
-const LAB_COMMAND = /^(?:\w+ = )?%%?natslab (up|down)\b/gm;
+const LAB_COMMAND = /^(?:\w+ = )?%%?natslab (up|super|leaf|down)\b/gm;
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */
@@ -63,7 +63,7 @@ export function neededCells(cells: ICell[], target: number, idPrefix = ''): numb
  */
 export function hasLostLab(cells: ICell[], target: number, labStarted: number | undefined, ranAt: Map<string, number>): boolean {
   const commands = cells.slice(0, target + 1).map(cell => (cell.cell_type === 'code' ? [...sourceOf(cell).matchAll(LAB_COMMAND)].pop()?.[1] : undefined));
-  const start = commands.lastIndexOf('up');
+  const start = Math.max(...['up', 'super', 'leaf'].map(name => commands.lastIndexOf(name)));
   if (start <= commands.lastIndexOf('down') || start === target) {
     return false;
   }

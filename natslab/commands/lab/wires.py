@@ -102,6 +102,8 @@ def heal(context: Context, servers: tuple[str, ...], isolate: str | None) -> Tex
     specs = (*servers, isolate) if isolate is not None else servers
     sides = [resolve_link_end(spec, lab) for spec in specs]
     before = {link.names: link.state for link in lab.fleet.links.values()}
+    if not sides and set(before.values()) == {"open"}:
+        return LinkChange([], sides).to_result("Every link is already intact.")
     healed = lab.heal(*(end.name for end in sides))
     change = LinkChange([lab.fleet.link(a, b) for a, b in healed], sides)
     was_cut = any(before[link.names] == "cut" and link.type == "route" for link in change.links)

@@ -363,8 +363,10 @@ def _draw_publishers(
             sent = pluralize(sum(p.count for p in others), "traced message" if state.foreign else "message")
             tooltip = f"{pluralize(len(others), 'more publisher')}: {sent}."
         pen.add(port(f"{pen.key}/port", plan.at.pub - 24, 0, active))
-        title = fit(title, plan.at.pub - 33, "t14 w6", 3)
-        pen.label("name", 0, -4, title, "t14 w6" if active or not has_message else "t14 ink3")
+        room = plan.at.pub - 33
+        size = "t11" if text_width(title, "t11 w6") <= room < text_width(title, "t14 w6") else "t14"
+        title = fit(title, room, f"{size} w6", 3)
+        pen.label("name", 0, -4, title, f"{size} {'w6' if active or not has_message else 'ink3'}")
         for i, line in enumerate(second):
             pen.label(f"subject{i or ''}", 0, 13 + 13 * i, line, f"t11 mono {'ink2' if active else 'ink3'}")
         details, light = {"client": name, "published": publisher.count}, [f"way/in/{name}"]
