@@ -88,7 +88,7 @@ def test_dead_letters_are_redriven_once_despite_failures(shop: Lab) -> None:
             for n in range(count):
                 await publish("tea", b"%d" % n, headers={"Nats-Msg-Id": str(n)})
             await code["work"](js, "ORDERS", "crew", refuse)
-            await code["filled"]("GIVENUP", count)
+            await asyncio.to_thread(parse(f"natslab wait messages GIVENUP {count}").run)
             js.publish = unlucky
             jobs = [("GIVENUP", "crew", code["bury"]), ("DEAD", "crew", code["redrive"])] * 3
             workers = [asyncio.create_task(code["work"](js, *job, forever=True)) for job in jobs]
