@@ -69,7 +69,7 @@ def test_views_match_the_servers_counters(shop, logins, tmp_path, snapshot):
     assert mentions(orders["ORDERS"], 6, 25) and "100 %" in orders["max_msgs"] and "billing" in orders
     acks = rows(there, "acks", "ORDERS")
     assert list(acks)[1:4] == ["stuck", "billing", "prompt"]
-    assert mentions(acks["billing"], "ack floor 8", "delivered 13", "12 unprocessed", 5, 1000)
+    assert mentions(acks["billing"], "ack floor 8", "delivered 13", "12 pending", 5, 1000)
     assert mentions(acks["prompt"], "ack floor 25", "delivered 25")
     assert list(rows(there, "acks", "ORDERS", "billing")) == ["all", "billing"]
     assert mentions(rows(there, "kv", "CFG/a")["CFG"], "2 keys", "history 3")

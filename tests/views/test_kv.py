@@ -705,3 +705,11 @@ def test_simple_level_shows_only_active_watchers() -> None:
     assert "watch/CFG/w" in simple_marks(kv, story.state)
     story.tell(Sub(client="dash", sid=1, subject="_INBOX.dash", state="closed"))
     assert "watch/CFG/w" not in simple_marks(kv, story.state)
+
+
+def test_legend_counts_a_revision_that_is_reported_again_once() -> None:
+    story = Story(history=1)
+    for _ in range(MAX_REMOVED + 5):
+        story.write("a")
+    story.tell(Store(stream="KV_CFG", subject="$KV.CFG.a", seq=1))
+    assert [item.count for item in kv.draw(story.state).legend] == [1, MAX_REMOVED + 4]

@@ -4,8 +4,9 @@ import importlib
 
 import pytest
 
-from natslab.tape.event import Ack, Server, Snap
+from natslab.tape.event import Ack, Server, Snap, Store
 from natslab.views import stream
+from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_TEXTS
 from tests.kit.wording import mentions
 from tests.views.pictures import keyed
@@ -223,3 +224,12 @@ def test_a_replay_has_no_flights():
     assert stream.draw(story.state).flights
     story.state.mode = "replay"
     assert not stream.draw(story.state).flights
+
+
+def test_messages_before_a_counted_batch_are_not_drawn_as_removed():
+    story = Story()
+    orders = story.add_stream()
+    story.store(1)
+    story.tell(Store(stream="ORDERS", subject="orders.new", seq=1000, count=999))
+    oldest = choose_columns(orders, 14)[0]
+    assert (oldest.kind, oldest.first) == ("rest", 1)

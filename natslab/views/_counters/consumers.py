@@ -32,14 +32,12 @@ def acks_sheet(state: State) -> Sheet:
     consumers, missing = state.chosen(), _missing_note(state)
     if not consumers:
         return empty_sheet("consumer", state.of, missing)
-    pending, unprocessed = sum(c.num_ack_pending for c in consumers), sum(c.num_pending for c in consumers)
-    note = (
-        "Counters do not show which messages are pending, which clients have them, or which received a nak."
-    )
+    ack_pending, pending = sum(c.num_ack_pending for c in consumers), sum(c.num_pending for c in consumers)
+    note = "Counters do not show which messages are ack pending, which clients have them, or which got a nak."
     sheet = Sheet("", missing or note, legend=LEGEND)
     add_rows(state, consumers, sheet)
     backlog, many = (
-        f"{pluralize(pending, 'ack')} pending, {format_int(unprocessed)} unprocessed",
+        f"{format_int(ack_pending)} ack pending, {format_int(pending)} pending",
         len(consumers) > 1,
     )
     order = many and "sorted by problems first, then by backlog"
@@ -124,7 +122,7 @@ def _position_row(state: State, consumer: Consumer) -> Row:
     elif consumer.last_ack:
         row.timed = f"last ack {state.since(consumer.last_ack)} ago"
     row.alarm = _is_blocked(consumer)
-    row.figure = f"{format_int(consumer.num_pending)} unprocessed"
+    row.figure = f"{format_int(consumer.num_pending)} pending"
     if consumer.num_ack_pending and consumer.max_ack_pending:
         row.gauge = consumer.num_ack_pending / consumer.max_ack_pending
         row.detail = (

@@ -102,7 +102,9 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
     kept = [(b, e) for plan, b in plans for key in plan.keys for e in plan.shown(key) if e.kept]
     expiring = sum(e.op == "put" and effective_ttl(b, e) > 0 for b, e in kept)
     ops = [e.op for _, e in kept]
-    gone = sum(key.written - key.kept for b in sections for key in b.keys.values())
+    # A revision that was forgotten before its second report is counted twice in `written`.
+    written = sum(min(b.rev, sum(key.written for key in b.keys.values())) for b in sections)
+    gone = written - sum(key.kept for b in sections for key in b.keys.values())
     legend = [
         Legend("stored edge base-ground", "square", "value", ops.count("put")),
         Legend("odd fill", "square", "TTL remaining", expiring),

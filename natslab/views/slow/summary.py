@@ -47,11 +47,11 @@ def describe_reader(lane: Lane) -> str:
 
 
 def format_server_view(lane: Lane) -> str:
-    """Return what the server would report about a lane, e.g. "2 ack pending, 40 unprocessed"."""
+    """Return what the server would report about a lane, e.g. "2 ack pending, 40 pending"."""
     if lane.where == "library":
         return "delivered, no backlog visible"
     if lane.where == "stream":
-        return f"{format_int(lane.unacked)} ack pending, {format_int(lane.waiting)} unprocessed"
+        return f"{format_int(lane.unacked)} ack pending, {format_int(lane.waiting)} pending"
     return lane.cut or ("no such connection" if lane.ended else f"{format_size(lane.waiting)} pending")
 
 
@@ -68,7 +68,7 @@ def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
         ]
     if lane.where == "stream":
         return [
-            ("", "unprocessed", format_int(lane.waiting)),
+            ("", "pending", format_int(lane.waiting)),
             ("stored", "peak backlog", format_int(lane.peak)),
             ("flight", "ack pending", format_int(lane.unacked)),
             ("", "deliveries", format_int(lane.sent)),

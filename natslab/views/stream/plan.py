@@ -90,7 +90,7 @@ def choose_columns(stream: Stream, max_columns: int, lead: int = LEAD) -> list[C
     start = stream.limits.first
     head: list[Column] = []
     if stream.ranges:
-        a, b = stream.ranges[0].first, max(r.last for r in stream.ranges)
+        a, b = min([stream.ranges[0].first, *kept[:1]]), max(r.last for r in stream.ranges)
         kept = [s for s in kept if s > b]
         head = [Column("rest", a, b)]
     oldest = head[0].first if head else kept[0] if kept else stream.last_seq + 1

@@ -462,7 +462,7 @@ def describe_removal(stream: Stream, seq: int) -> str:
 
 
 def format_position(reader: Reader, short: bool = False) -> str:
-    """Return a consumer's status, e.g. "delivered 7, ack floor 5, 3 unprocessed"; `short` abridges it.
+    """Return a consumer's status, e.g. "delivered 7, ack floor 5, 3 pending"; `short` abridges it.
 
     With ack policy "none" acks are not mentioned, and a paused consumer's text ends in ", paused".
     """
@@ -471,7 +471,7 @@ def format_position(reader: Reader, short: bool = False) -> str:
         parts += [] if short else [f"ack floor {format_int(reader.floor)}"]
         if reader.out:
             parts.append(f"{format_int(reader.out)} {'unacked' if short else 'ack pending'}")
-    parts.append(f"{format_int(reader.due)} {'waiting' if short else 'unprocessed'}")
+    parts.append(f"{format_int(reader.due)} pending")
     return ", ".join(parts) + (", paused" if reader.paused else "")
 
 
