@@ -14,15 +14,16 @@ For lessons:
 The headline depends only on names and states. Rates appear in the picture and table, ages in the picture.
 """
 
-from natslab.views.topology.fold import fold
+from natslab.views.topology.fold import fold, step
 from natslab.views.topology.graph import dot
-from natslab.views.topology.picture import SOURCES, TITLE, draw
+from natslab.views.topology.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.topology.sides import sides
 from natslab.views.topology.state import Client, Node, State, Wire, leader_of, start
 from natslab.views.topology.summary import describe
 from natslab.views.topology.table import table
 
 __all__ = [
+    "SIMPLE",
     "SOURCES",
     "TITLE",
     "Client",
@@ -36,5 +37,6 @@ __all__ = [
     "leader_of",
     "sides",
     "start",
+    "step",
     "table",
 ]

@@ -7,6 +7,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.text import natural_key
+from natslab.drawing.text import short_name
 from natslab.tape.event import Conn, Event, Hop, Leader, Link, Quorum, Server, Snap, Store
 from natslab.tape.overview import Overview
 from natslab.views._contract import fold_common
@@ -61,6 +62,11 @@ def fold(state: State, event: Event) -> None:
         _handle_snapshot(state, event)
 
 
+def step(state: State) -> str:
+    """Return a few words for the latest change of a server, link or client."""
+    return state.change
+
+
 def _handle_server(state: State, event: Server) -> None:
     """Add or update a server in `state.nodes`; ignore new ones above MAX_SERVERS.
 
@@ -74,6 +80,8 @@ def _handle_server(state: State, event: Server) -> None:
         node = state.nodes[event.name] = Node(name=event.name, since=event.t)
     if event.state != node.state:
         node.since = event.t
+        if event.state != "starting":
+            state.change = f"{short_name(event.name, 20)} is {event.state}"
     node.state = event.state
     node.cluster, node.domain = event.cluster or node.cluster, event.domain or node.domain
     node.version = event.version or node.version
@@ -113,7 +121,10 @@ def _handle_link(state: State, event: Link) -> None:
         wire = state.wires[key] = Wire(a=event.a, b=event.b, since=event.t)
         if reverse is not None:
             wire.said, wire.subjects, wire.account = reverse.said, reverse.subjects, reverse.account
+    if event.connected and not wire.connected:
+        state.change = "servers connect"
     if event.state != wire.state:
+        state.change = "link healed" if event.state == "open" else f"link {event.state}"
         wire.since = event.t
         passes = event.state in ("open", "delayed")
         if passes or not wire.blocked:
@@ -132,12 +143,15 @@ def _handle_connection(state: State, event: Conn) -> None:
         return
     client = state.clients.get(event.client)
     if event.state == "closed":
-        state.clients.pop(event.client, None)
+        if state.clients.pop(event.client, None):
+            state.change = "clients disconnect"
         return
     if client is None:
         if len(state.clients) >= MAX_CLIENTS and not state.foreign:  # polling has its own limit
             return
         client = state.clients[event.client] = Client(label=event.client, place=event.place)
+    if event.state != "lost":  # a loss belongs to the step of the fault that caused it
+        state.change = "clients reconnect" if client.lost else "clients connect"
     client.own = client.own or event.no > 0
     client.account = event.account or client.account
     client.place = event.place or client.place
@@ -160,6 +174,8 @@ def _handle_leader(state: State, event: Leader) -> None:
     meta = _ensure_meta(state, event.leader or event.place)
     if event.term and event.term < meta.term:
         return
+    if event.leader not in ("", meta.leader):
+        state.change = "new meta leader"
     meta.leader, meta.told, meta.led = event.leader, True, meta.led or bool(event.leader)
     meta.term = max(meta.term, event.term, *(term for term, _ in meta.said.values()), 0)
 

@@ -32,7 +32,7 @@ def draw_gateways(topo: Seen, walls: Walls) -> list[Mark]:
 def _draw_pair(topo: Seen, walls: Walls, a: Box, b: Box, wires: list[Wire], adjacent: bool) -> Mark:
     """Return the gateway mark for two clusters; add a wall to `walls` if adjacent and fully blocked."""
     key = f"gw/{a.group.name}>{b.group.name}"
-    rates = total_rates(topo, *wires)
+    rates = total_rates(topo, *wires) if topo.state.detail else None
     connected, blocked = sum(w.there for w in wires), [w for w in wires if w.blocked]
     classes, dash = "edge ink2", ""
     if any(w.state == "delayed" for w in wires):

@@ -21,6 +21,7 @@ from natslab.views.topology.walls import Walls
 from natslab.views.topology.wires import draw_links
 
 TITLE = "Topology"
+SIMPLE = True
 #: Captions for the rates on the links, longest first; the first that fits is used.
 RATE_CAPTIONS = (
     "numbers on links: messages per second, including server traffic; busier links are thicker",
@@ -35,7 +36,10 @@ SOURCES = "from the servers' monitoring data"
 
 
 def draw(state: State) -> Scene:
-    """Return the scene: servers in a row, ordered by name, with their links, clients and accounts."""
+    """Return the scene: servers in a row, ordered by name, with their links, clients and accounts.
+
+    The simple level leaves out rates, subjects, totals and accounts.
+    """
     topo = build_topology(state)
     sentence, note = summarize(topo)
     scene = blank_scene(state, "topology", TITLE, SOURCES, sentence, note)
@@ -58,16 +62,40 @@ def draw(state: State) -> Scene:
         marks += draw_clients(topo, box, node)
     links = [*draw_gateways(topo, walls), *draw_links(topo, walls)]
     marks += [*walls.marks, *links, *walls.labels, *(draw_server(topo, box, node) for box, node in drawn)]
+    scene.flights = _draw_flights(topo)
+    scene.controls = _build_controls(topo)
+    if not state.detail:
+        captions = _draw_captions(topo)
+        scene.marks = [*marks, *captions]
+        scene.height = round(max([m.y for m in captions] or [plan.bottom]) + 12, 2)
+        return scene
     foot = _draw_footer(topo, links)
     below, bottom = draw_planes(topo, max([m.y for m in foot] or [plan.bottom]) + 12)
     scene.marks = [*marks, *_draw_row_labels(topo), *foot, *below]
     scene.height = round(bottom, 2)
-    scene.flights = _draw_flights(topo)
     scene.legend = _build_legend(topo)
     if scene.flights:
         scene.legend.append(Legend("flight fill", "circle", "recent message"))
-    scene.controls = _build_controls(topo)
     return scene
+
+
+def _draw_captions(topo: Seen) -> list[Text]:
+    """Return the lines under the simple level's panels: what the symbols mean, and what can be clicked."""
+    lost = any(client.lost for node in topo.nodes for client in topo.clients(node.name))
+    rest = ", ".join(short_name(group.name, 20) for group in topo.plan.rest)
+    targets = "a server or a link" if any(wire.laid for wire in topo.wires) else "a server"
+    lines = {
+        "rest": rest and f"Not shown: {rest}",
+        "leader": any(map(topo.leads, topo.groups)) and "L marks JetStream's meta leader.",
+        "clients": topo.count and "Dots are clients" + ("; a hollow one is reconnecting." if lost else "."),
+        "hint": topo.state.mode == "live" and not topo.state.foreign and f"Click {targets} to cause a fault.",
+    }
+    shown = [(key, str(text)) for key, text in lines.items() if text]
+    top, max_width = topo.plan.bottom + 24, topo.plan.right - LABELS
+    return [
+        label(f"foot/{key}", LABELS, top + 18 * i, text, "t12 ink2", max_width=max_width)
+        for i, (key, text) in enumerate(shown)
+    ]
 
 
 def _style_subjects(topo: Seen, sentence: list[tuple[str, str]]) -> list[tuple[str, str]]:

@@ -23,6 +23,7 @@ GATEWAY_GAP, LEAF_GAP, PLAIN_GAP = (100.0, 150.0), (112.0, 170.0), (56.0, 120.0)
 NARROW_GAP = 60.0  # minimum gap between clusters in a narrow picture
 MAX_LABELLED = 5  # in larger clusters the curved links have no space for rates
 SINGLE_WIDTH = 140.0  # the width of a panel with one server
+SLIM_WIDTH = 100.0  # the same, when three such panels share a narrow picture
 MAX_SERVERS, MAX_LEAFS, MAX_CLUSTERS = 7, 6, 3  # drawn: servers per cluster, leafnodes, clusters
 LANE, LINES, LINE = 80.0, 4, 15.0  # client names: column width, lines per column, line pitch
 
@@ -34,6 +35,7 @@ class Box(msgspec.Struct):
     nodes: list[Node]  # the servers that are drawn
     side: str  # core | left | right
     row: int = 0
+    slim: bool = False
     x: float = 0.0
     w: float = 0.0
     top: float = TOP
@@ -122,11 +124,16 @@ def plan_topology(state: State, groups: list[Group], wires: list[Wire]) -> Plan:
     boxes = [Box(g, _nodes_to_draw(state, g), "core") for g in core[:MAX_CLUSTERS]]
     beside = [Box(g, _nodes_to_draw(state, g), "left", i) for i, g in enumerate(leafs[:MAX_LEAFS])]
     supercluster = any(w.type == "gateway" for w in wires)
-    narrow = state.width != WIDTH and not any(a.imports for a in state.accounts.values())
+    narrow = state.width != WIDTH and not (state.detail and any(a.imports for a in state.accounts.values()))
     narrow = (
         narrow and _min_width([*boxes, *beside], PITCH[0], wires, supercluster, True) <= NARROW - 2 * LABELS
     )
-    if not narrow:
+    # The simple level has no subjects on its links, so leafnodes fit on both sides of a single hub.
+    slim = not state.detail and len(boxes) == 1 < len(beside)
+    slim = slim and all(len(box.nodes) == 1 for box in (*boxes, *beside))
+    for box in (*boxes, *beside):
+        box.slim = slim
+    if slim or not narrow:
         for i, box in enumerate(beside):
             box.side, box.row = "right" if i % 2 else "left", i // 2
         if supercluster:
@@ -191,7 +198,7 @@ def _padding(pitch: float) -> float:
 def _box_width(box: Box, pitch: float) -> float:
     """Return a panel's width when its servers are `pitch` px apart."""
     if len(box.nodes) == 1:
-        return SINGLE_WIDTH
+        return SLIM_WIDTH if box.slim else SINGLE_WIDTH
     return max(2 * _padding(pitch) + pitch * (len(box.nodes) - 1), 130.0)
 
 
@@ -204,7 +211,7 @@ def _top_row(boxes: list[Box]) -> list[Box]:
 def _gap_range(a: Box, b: Box, wires: list[Wire], narrow: bool) -> tuple[float, float]:
     """Return the minimum and maximum gap between two adjacent panels, in pixels."""
     if a.side != b.side:
-        return LEAF_GAP
+        return (NARROW_GAP, LEAF_GAP[1]) if a.slim else LEAF_GAP
     min_gap, max_gap = (
         GATEWAY_GAP if any(w.type == "gateway" for w in links_between(wires, a.group, b.group)) else PLAIN_GAP
     )

@@ -159,6 +159,7 @@ class State(ViewState, kw_only=True):
     kept: dict[str, dict[str, int]] = {}  # server -> stream -> its last sequence
     has_varz: bool = False
     broken_links: list[str] = []  # external servers on which the doctor found a link down
+    change: str = ""  # the latest visible change, as a replay names it
     steps: list[Step] = []
     depths: dict[str, int] = {}  # "id server" -> steps a recent message took to get there
 

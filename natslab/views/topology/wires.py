@@ -84,7 +84,7 @@ def _draw_link(
         if all(abs(x - p) + abs(y - q) > MIN_CROSS_GAP for p, q in crossed):
             crossed.append((x, y))
             pen.add(draw_cross(f"{wire.key}/cross", x, y))
-    pen.add(*_draw_rate(topo, wire, curve, rates))
+    pen.add(*_draw_label(topo, wire, curve, rates))
     if wire.type == "leafnode":
         pen.add(*_draw_leaf_details(topo, wire))
     return pen.group(
@@ -115,10 +115,15 @@ def _split_at_walls(
     return [(a, b) for a, b in pieces if b - a > 0.01], curve.t_at_x(stops[0] - 10)
 
 
-def _draw_rate(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
-    """Return a list with the label of a link's delay or messages per second; [] if idle or too wide."""
+def _draw_label(topo: Seen, wire: Wire, curve: Curve | Elbow, rates: Rates) -> list[Mark]:
+    """Return a list with the label of a link's delay or messages per second; [] if idle or too wide.
+
+    The simple level names a working link's type instead of its rate.
+    """
     text = ""
-    if rates is not None and sum(rates) >= 0.5:
+    if not topo.state.detail:
+        text = wire.type if wire.there and not wire.blocked else ""
+    elif rates is not None and sum(rates) >= 0.5:
         text = format_int(round(sum(rates)))
     if wire.state == "delayed":
         text = f"+{format_interval(wire.delay)}"
@@ -166,7 +171,9 @@ def _draw_leaf_details(topo: Seen, wire: Wire) -> list[Mark]:
         else (subjects_to_leaf(wire), subjects_to_hub(wire))
     )
     marks: list[Mark] = []
-    lines = [(subjects, sign) for subjects, sign in ((up, away), (down, back)) if subjects]
+    lines = [
+        (subjects, sign) for subjects, sign in ((up, away), (down, back)) if subjects and topo.state.detail
+    ]
     struck = " strike ink3" if wire.blocked else ""
     for i, (text, suffix) in enumerate(_layout_subjects(lines, x1 - x0 - 12)):
         runs = [(text, f"t11 mono{struck} middle"), (suffix, "t11 ink3")]
@@ -214,7 +221,7 @@ def _draw_stored(wire: Wire, leaf: Box, count: int) -> list[Mark]:
     number, suffix = format_int(count), " stored"
     width = text_width(number, "t12 w6") + text_width(suffix, "t11")
     if 13 * slots + 4 + width > leaf.w - 26:
-        slots, suffix = 0, ""
+        slots, suffix = 0, suffix if leaf.slim and width <= leaf.w - 26 else ""
     pen, x = Pen(wire.key), leaf.x + 15
     for i in range(slots):
         pen.rect(f"slot{i}", x + 13 * i, y - 10, 11, 11, "stored edge base-ground", 2.5, width=1.5)

@@ -1,0 +1,34 @@
+"""The simple level of the topology view, and the steps of its replay."""
+
+import pytest
+
+from natslab.views import topology
+from tests.views.pictures import check_simple, simple_marks
+from tests.views.topologies import accounts, bridge_cut, busy, cluster, killed, leafs, partition, texts
+
+
+@pytest.mark.parametrize("story", [busy, killed, partition, bridge_cut, leafs, accounts])
+def test_every_server_fits_the_pane_and_can_be_clicked(story):
+    state = story().state
+    marks = simple_marks(topology, state)
+    assert all(marks[f"srv/{name}"].actions for name in state.nodes)
+
+
+def test_working_links_are_named_instead_of_measured():
+    scene = check_simple(topology, busy().link("n1", "n3", "cut").state)
+    assert texts(scene).count("route") == 2 and not scene.legend
+    assert not any(text.isdigit() for text in texts(scene))
+
+
+def test_a_cut_off_leafnode_shows_what_it_has_stored():
+    assert "31 stored" in texts(check_simple(topology, leafs(cut="edge1").state))
+
+
+def test_a_failover_has_one_step_for_the_fault_and_one_for_the_clients():
+    story = cluster()
+    before = topology.step(story.state)
+    fault = topology.step(story.server("n1", state="down").state)
+    story.link("n1", "n2", connected=False).conn("shop", "n1", "lost").conn("w1", "n1", "lost").leader("n2")
+    assert topology.step(story.state) == fault
+    first, second = (topology.step(story.conn(client, "n2").state) for client in ("shop", "w1"))
+    assert first == second and len({before, fault, first}) == 3
