@@ -5,7 +5,7 @@ import pytest
 
 from natslab.tape.event import SKIPPED_WAIT, Ack, Conn, Deliver, Many, Pub, Recv, Store
 from natslab.views import sequence
-from natslab.views.sequence.rows import MAX_ROWS
+from natslab.views.sequence.rows import MAX_ROWS, SIMPLE_ROWS, select_lanes, select_rows
 from natslab.views.sequence.state import MAX_STEPS
 from tests.views.pictures import simple_marks, snapshotted
 from tests.views.replay import Replay
@@ -130,6 +130,16 @@ def test_long_run_shows_the_steps_around_its_difference():
     assert len(run.state.steps) == MAX_STEPS and sequence.find_difference(run.state) is None
 
 
+def test_long_run_without_faults_shows_the_message_that_the_verdict_names():
+    run, email = Run(), {"client": "worker", "subject": "emails.user-7"}
+    run.add(Pub(id="1", payload=b"event-3", size=7, **email))
+    evidence = list(run.add(Store(stream="EMAILS", seq=1, duplicate=True, **email)).state.steps)
+    for seq in range(MAX_ROWS):
+        run.store(seq, b"user-7 event-33")
+    run.snap("comparison", {"name": "", "steps": [], "verdict": "user-7 lacks event-3."})
+    assert all(step.label in sequence.as_text(run.state) for step in evidence)
+
+
 def test_many_clients_share_a_lane_and_filters_select_steps():
     everyone, filtered = Run(), Run("client3", "other.*")
     for run in (everyone, filtered):
@@ -197,6 +207,29 @@ def test_simple_level_keeps_the_latest_steps():
         run.store(seq, b"tea").deliver(seq).ack(seq)
     marks = simple_marks(sequence, run.state)
     assert run.state.steps[-1].key in marks and any(key.startswith("omitted/") for key in marks)
+
+
+def test_simple_headline_moves_on_from_an_earlier_kill():
+    run = Run().program("exited", code=-9).program("started").deliver(1)
+    run.state.detail = False
+    assert run.state.steps[-1].label in sequence.describe(run.state)[0]
+
+
+def test_lanes_keep_their_sides_while_the_simple_level_scrolls():
+    run = Run()
+    run.state.detail = False
+    for seq in range(SIMPLE_ROWS):
+        run.store(seq, b"tea").add(Recv(id="", client="audit", sid=1, subject="jobs"))
+        run.store(seq, b"seen", "audit")
+        assert select_lanes(run.state, select_rows(run.state), 2) == (["shop"], ["audit"])
+
+
+def test_pauses_do_not_add_rows_to_the_simple_level():
+    run = Run()
+    for _ in range(SIMPLE_ROWS):
+        run.program("started", after=35)
+    run.state.detail = False
+    assert SIMPLE_ROWS <= len(select_rows(run.state)) <= SIMPLE_ROWS + 1
 
 
 def test_replay_steps_are_what_clients_send_and_faults():

@@ -2,16 +2,20 @@
 
 from __future__ import annotations
 
+import re
+from itertools import pairwise
 from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, natural_key, pluralize
 from natslab.views.sequence.comparison import find_difference
 from natslab.views.sequence.state import State, Step
 
-MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps
+MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps; the simple level also counts gaps
 IDLE = 0.25  # seconds without a step that are shown as a gap
 OTHERS = "others…"  # the lane of the clients that have no room for their own
+WORD = re.compile(r"\w[\w-]{3,}")
 
+_MAX_NAMED_STEPS = 6
 _MAX_FAULT_STEPS = 6  # a fault has up to two: the arrow that it stopped, and a note
 _AFTERMATH_WEIGHT = 4  # how many times as many steps are shown after a fault's end as beside other key steps
 _DELAY_TOLERANCE = 0.05  # seconds by which the report of a fault may lag behind its start
@@ -29,15 +33,15 @@ class Row(NamedTuple):
 def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     """Return the rows to show: all of a short run, else the steps around faults and the first difference.
 
-    A fault's end and the steps after it are included. Without a fault or a difference, the rows are the
-    latest steps. `idle` adds a gap wherever nothing happened for a while.
+    A fault's end and the steps after it are included. Without a fault or a difference, the rows are those
+    around the messages that the verdict names, or else the latest. `idle` adds a gap wherever nothing
+    happened for a while.
     """
     steps, difference = state.steps, find_difference(state)
     faults = [index for index, step in enumerate(steps) if step.fault] if state.other_name else []
-    limit = MAX_ROWS if state.detail else SIMPLE_ROWS
-    shown = _select_steps(
-        steps, faults[:_MAX_FAULT_STEPS], difference.position if difference else None, limit
-    )
+    limit = MAX_ROWS if state.detail else _count_fitting_steps(steps)
+    evidence = [difference.position] if difference else [] if faults else _find_named_steps(state)
+    shown = _select_steps(steps, faults[:_MAX_FAULT_STEPS], evidence, limit)
     rows: list[Row] = []
     omitted = state.forgotten
     for index in range(len(steps) + 1):
@@ -56,15 +60,37 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     return rows
 
 
-def _select_steps(steps: list[Step], faults: list[int], difference: int | None, limit: int) -> set[int]:
-    """Return the indexes of at most `limit` steps to show, given those of the faults and the difference.
+def _count_fitting_steps(steps: list[Step]) -> int:
+    """Return how many of the latest steps fit in SIMPLE_ROWS rows, together with the gaps between them."""
+    latest = steps[-SIMPLE_ROWS:]
+    while len(latest) + sum(b.t - a.t >= IDLE for a, b in pairwise(latest)) > SIMPLE_ROWS:
+        del latest[0]
+    return len(latest)
 
-    They are the steps nearest to the difference, to each fault and its end, and to the end of a run with
+
+def find_verdict_ids(state: State) -> list[str]:
+    """Return the words of the verdict that look like IDs, such as "order-4f2a"."""
+    return [word for word in WORD.findall(state.verdict) if not word.isalpha() and not word.isdigit()]
+
+
+def _find_named_steps(state: State) -> list[int]:
+    """Return the indexes of the last few steps whose subject and payload have most of the verdict's IDs."""
+    if not (ids := set(find_verdict_ids(state))):
+        return []
+    counts = [len(ids.intersection(WORD.findall(f"{step.subject} {step.detail}"))) for step in state.steps]
+    highest = max([1, *counts])
+    return [index for index, count in enumerate(counts) if count == highest][-_MAX_NAMED_STEPS:]
+
+
+def _select_steps(steps: list[Step], faults: list[int], evidence: list[int], limit: int) -> set[int]:
+    """Return the indexes of at most `limit` steps to show, given those of the faults and other evidence.
+
+    They are the steps nearest to the evidence, to each fault and its end, and to the end of a run with
     faults. The steps after a fault's end get the most room, because that is where the damage is done.
     """
     ends = [end for fault in faults if (end := _find_fault_end(steps, fault)) is not None]
     anchors = [*faults, *ends, len(steps) - 1] if faults else []
-    anchors += [] if difference is None else [difference]
+    anchors += evidence
     if len(steps) <= limit or not anchors:
         return set(range(len(steps))[-limit:])
 
@@ -104,6 +130,8 @@ def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], 
     for row in rows:
         if row.step and row.step.client:
             first.setdefault(row.step.client, row.step)
+    if not state.detail:  # a lane keeps its side when its first step scrolls out of the picture
+        first |= {step.client: step for step in reversed(state.steps) if step.client in first}
     right = [client for client in first if client.partition("+")[0] in state.programs]
     right = right or [client for client, step in first.items() if step.direction == "received"]
     sides = [client for client in first if client not in right], sorted(right, key=natural_key)

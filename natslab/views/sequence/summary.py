@@ -24,7 +24,8 @@ def describe(state: State) -> tuple[str, str]:
     if not state.steps:
         empty = describe_outage(state) or "No client in this lab has sent or received a message yet."
         return empty, _DIRECT if state.direct else ""
-    step = next((step for step in reversed(state.steps[-20:]) if step.fault), state.steps[-1])
+    recent = state.steps[-20:] if state.detail else []  # the simple level may no longer show the fault
+    step = next((step for step in reversed(recent) if step.fault), state.steps[-1])
     if step.direction == "note":
         sentence = (
             f"{short_name(step.client, 44)} was {step.label}." if step.fault else f"Latest: {_quote(step)}."

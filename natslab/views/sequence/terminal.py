@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
-import re
-
 from natslab.drawing.text import short_name
-from natslab.views.sequence.rows import OTHERS, Row, format_step, select_lanes, select_rows, server_name
+from natslab.views.sequence.rows import (
+    OTHERS,
+    WORD,
+    Row,
+    find_verdict_ids,
+    format_step,
+    select_lanes,
+    select_rows,
+    server_name,
+)
 from natslab.views.sequence.state import State, Step
 
 _MAX_LABEL = 44  # characters
 _MAX_NAME = 14
-_WORD = re.compile(r"\w[\w-]{3,}")
 
 
 def as_text(state: State) -> str:
@@ -20,7 +26,7 @@ def as_text(state: State) -> str:
         return ""
     left, right = select_lanes(state, rows, 4)
     sides = dict.fromkeys(left, -1) | dict.fromkeys(right, 1)
-    ids = [word for word in _WORD.findall(state.verdict) if not word.isalpha() and not word.isdigit()]
+    ids = find_verdict_ids(state)
 
     def side_of(client: str) -> int:
         return sides.get(client) or (1 if OTHERS in right else -1)
@@ -50,7 +56,7 @@ def _format_label(step: Step, ids: list[str]) -> str:
     """Return an arrow's shortened label. The first of the verdict's `ids` in its payload stays whole."""
     text = format_step(step)
     label = short_name(text, _MAX_LABEL)
-    words = _WORD.findall(step.detail)
+    words = WORD.findall(step.detail)
     named = next((word for word in ids if word in words), "")
     if named in label:
         return label
