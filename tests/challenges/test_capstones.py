@@ -66,6 +66,18 @@ def test_shop_takes_back_stock_and_money_when_the_reference_compensates(tmp_path
     assert result.status == "passed", result.reason
 
 
+@pytest.mark.live
+def test_shop_rejects_a_release_that_is_never_repeated(tmp_path):
+    (shop,) = (challenge for challenge in CHALLENGES if challenge.folder.name == "ecommerce")
+    # Only one publish per key, even if a slow machine causes a redelivery.
+    publish = """if not os.path.exists(key):
+                os.makedirs(key)
+                await nc.publish("stock.release", json.dumps({"key": key}).encode())"""
+    solution = Solution(shop, "publishes", edits=[('await call(nc, "stock.release", key=key)', publish)])
+    (result,) = solution.grade(tmp_path, stage="timeouts", seed=1).results
+    assert result.status == "failed" and "stock.release" in result.reason, result.reason
+
+
 @pytest.mark.soak
 @each_challenge
 def test_program_that_does_nothing_fails_the_first_stage(challenge, tmp_path):

@@ -1,6 +1,8 @@
 """The workload, the stock and payment services, and the guarantees of the challenge "E-commerce"."""
 
+import asyncio
 import json
+import time
 from collections import Counter
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -18,8 +20,10 @@ STAGE, SEED, SERVERS = "checkout", 0, 1  # the grader replaces these
 ORDERS = {
     "checkout": [(1, ""), (3, ""), (2, ""), (1, "")],
     "compensation": [(2, "card"), (2, ""), (3, "stock"), (1, "stock"), (1, "card")],
+    "timeouts": [(1, ""), (1, "card"), (2, "stock")],  # a program that charges first must undo a step too
 }
 ORDERS_UNDER_FAULTS = [(1, ""), (1, "card")]
+RETRY_WAIT = 8  # seconds: the 6 of the brief, and a margin
 
 invalid_requests: list[str] = []
 
@@ -44,6 +48,8 @@ class Service:
     supply: Counter[str] = field(default_factory=Counter)
     replies: dict[str, bool] = field(default_factory=dict)
     taken: dict[str, tuple[str, str, int]] = field(default_factory=dict)  # key -> order, resource, amount
+    missed_key: str | None = None  # of the one release or refund that the service ignored
+    retry_deadline: float = 0.0
 
     async def take(self, msg: Msg) -> None:
         """Handle a reservation or a charge."""
@@ -63,14 +69,22 @@ class Service:
         return await reply(msg, self.replies[key])
 
     async def undo(self, msg: Msg) -> None:
-        """Handle a release or a refund."""
+        """Handle a release or a refund. The stage "timeouts" loses the first one that has an effect."""
         if not isinstance(key := parse_object(msg.data).get("key"), str):
             return await refuse(msg, "needs the string key")
         self.replies.setdefault(key, False)
         if key in self.taken:
+            if STAGE == "timeouts" and self.missed_key is None:
+                self.missed_key, self.retry_deadline = key, time.monotonic() + RETRY_WAIT
+                return None
             _, resource, amount = self.taken.pop(key)
             self.supply[resource] += amount
         return await reply(msg, True)
+
+    async def wait_for_retry(self) -> None:
+        """Wait until the missed request is repeated or overdue; its order may be acknowledged already."""
+        while self.missed_key in self.taken and time.monotonic() < self.retry_deadline:
+            await asyncio.sleep(0.05)
 
     def held_for(self, order_id: str) -> dict[str, int]:
         """Return how much of each resource has been taken for an order, and not given back."""
@@ -135,6 +149,15 @@ async def workload(nc: Client, folder: Path) -> None:
 async def invariant(nc: Client, folder: Path) -> None:
     """Check the guarantees."""
     assert not invalid_requests, f"Valid requests: {invalid_requests[0]}."
+    for guarantee, subject, service in (
+        ("Money", "payment.refund", payments),
+        ("Stock", "stock.release", stock),
+    ):
+        await service.wait_for_retry()
+        assert service.missed_key not in service.taken, (
+            f"{guarantee} is conserved: the service missed {subject} for {service.missed_key} and did not "
+            "reply, but the request was not repeated."
+        )
     outcomes = await read_stream(nc, "OUTCOMES")
     known = {order.id for order in orders}
     for outcome in outcomes:
