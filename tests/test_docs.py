@@ -104,7 +104,9 @@ def test_every_capability_cites_a_checked_lesson_cell() -> None:
         for path in (ROOT / "notebooks").glob("*.ipynb")
         for cell in json.loads(text_of(path))["cells"]
         if "check" in cell["metadata"].get("tags", [])
-        or "".join(cell["source"]).startswith(("%%natslab answer ", "%natslab challenge check "))
+        or "".join(cell["source"]).startswith(
+            ("%%natslab answer ", "%%natslab check ", "%natslab challenge check ")
+        )
     }
     assert set(rows) <= proofs, set(rows) - proofs
     of_lesson = Counter(name for name, _ in rows)
