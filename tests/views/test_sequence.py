@@ -219,8 +219,7 @@ def test_lanes_keep_their_sides_while_the_simple_level_scrolls():
     run = Run()
     run.state.detail = False
     for seq in range(SIMPLE_ROWS):
-        run.store(seq, b"tea").add(Recv(id="", client="audit", sid=1, subject="jobs"))
-        run.store(seq, b"seen", "audit")
+        run.add(Recv(id="", client="audit", sid=1, subject="jobs")).store(seq, b"tea")
         assert select_lanes(run.state, select_rows(run.state), 2) == (["shop"], ["audit"])
 
 
