@@ -113,8 +113,10 @@ def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     """Return a warning if a cell with NATS commands ran more often than the lesson has it; else "".
 
     Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored. So is a cell
-    that works on other streams than the check, which is the last of `ran`.
+    that works on other streams than the check, which is the last of `ran`, or that ran in an earlier lab.
     """
+    stops = [index for index, cell in enumerate(ran) if "%natslab down" in cell.splitlines()]
+    ran = ran[max(stops, default=0) :]
     checked = set(_STREAM_NAME.findall(ran[-1])) if ran else set()
     expected = Counter(source_of(cell).strip() for cell in lesson.get("cells", []))
     for cell, times in Counter(cell.strip() for cell in ran).items():

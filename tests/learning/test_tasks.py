@@ -75,6 +75,7 @@ def test_a_cell_that_ran_twice_is_named_as_a_cause() -> None:
         assert "ran twice: `%nats pub a b`" in tasks.rerun_warning(["", cell, "x = 1", cell], {})
     assert tasks.rerun_warning(["", pub, pub], book) == "", "it stands there twice"
     assert "ran twice" in tasks.rerun_warning(["", pub, pub, pub], book)
+    assert tasks.rerun_warning(["", pub, pub, "%natslab down\n%natslab up", pub], {}) == ""
     assert tasks.rerun_warning(["", *["%%natslab proves That.\n%js stream ls"] * 2], {}) == ""
     card = TaskCard(
         tasks.parse_task("n", "assert n"), tasks.Verdict("not yet", "no n", warning="A cell ran twice.")

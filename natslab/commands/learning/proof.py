@@ -19,7 +19,10 @@ from natslab.errors import CommandError, NatslabError, NotProved
 from natslab.learning import tasks
 from natslab.session import current_session
 
-_RESTART_HINT = "Restart the kernel, then run the cells from the top, once each."
+_RESTART_HINT = (
+    "A skipped cell or a click in a view can cause this. "
+    "Restart the kernel, then click Resume here or run the cells from the top."
+)
 
 
 class Proof(Result):
