@@ -103,3 +103,13 @@ def test_live_message_is_drawn_although_a_heartbeat_follows_it():
 
 def test_servers_are_drawn_before_the_stream_exists():
     assert {"srv/n1", "srv/n2", "srv/n3"} <= set(keyed(draw(Rig(of=("PAY",)).state)))
+
+
+def test_message_below_a_servers_commit_index_is_not_called_uncommitted():
+    rig = Rig().healthy()
+    rig.publish()
+    rig.beat(1)
+    state = report(rig, 6).state
+    for entry in state.group("ORDERS").entries.values():
+        entry.done = -1  # as for an entry that is first seen after its commit, in a catch-up
+    assert counts(draw(state)) == [(6, 0)] * 3

@@ -15,7 +15,8 @@ def _message_entries(group: Group, name: str) -> list[Entry]:
 
 def count_uncommitted(group: Group, name: str) -> int:
     """Return the number of messages in the log of server `name` that are not known to be committed."""
-    return sum(e.messages for e in _message_entries(group, name) if e.done < 0)
+    entries = _message_entries(group, name)
+    return sum(e.messages for e in entries if e.done < 0 and e.index > group.members[name].commit)
 
 
 def find_stored(state: State, group: Group, name: str) -> Stored | None:
