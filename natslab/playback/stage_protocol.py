@@ -2,13 +2,14 @@
 
 At most 25 frames a second are sent, each with only the changes and at most 64 KB. A full scene, at most 256
 KB, is sent when a renderer asks for one. A browser that falls behind gets fewer frames. Events that leave a
-view's state unchanged cause no frame. While a cell computes, live views are drawn less often. Nothing is
-sent while no browser is present.
+view's state unchanged cause no frame. Live views are drawn less often while a cell computes, and while they
+are off screen. Nothing is sent while no browser is present.
 """
 
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 from collections.abc import Callable
 from typing import Any
@@ -28,6 +29,8 @@ from natslab.playback.steps import find_steps
 from natslab.playback.timeline import shared_timeline
 
 PERIOD = 0.04  # seconds between two frames
+CHECK_PERIOD = 0.01  # seconds from events that changed nothing to the next look at the tape
+OFF_SCREEN_PERIOD = 0.5  # seconds between two frames of a live view that no renderer has on screen
 SMOOTH_PERIOD = 0.15  # seconds between two frames of a single changing view, unless drawing is costly
 CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
 MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
@@ -104,6 +107,7 @@ class FrameSender:
         self._seq = 0
         self._renderers: dict[str, bool] = {}  # renderer id -> whether it is narrow
         self._tables: set[str] = set()  # ids of the renderers that show the table
+        self._off_screen: set[str] = set()  # ids of the renderers that are scrolled away or hidden
         self._detail = True
         self._replay: asyncio.Task[None] | None = None  # finds the steps; kept while they are shown
         self._over = False  # the end of the tape has been sent
@@ -122,7 +126,7 @@ class FrameSender:
         self._drawn_at = 0.0
         self._moving = False  # the last frame changed a mark
         self._compares_states = True
-        self._requested = False  # a frame was requested since the last one began
+        self._requested = asyncio.Event()  # a frame was requested since the last one began
         self._awake = asyncio.Event()
         self._task: asyncio.Task[None] | None = None
         self._unsubscribes: list[Callable[[], None]] = []
@@ -157,7 +161,8 @@ class FrameSender:
         """Carry out a renderer's message by its "op", and wake the task that sends frames.
 
         A message connects or removes a renderer, moves the cursor or sets its mode, speed or selection, opens
-        or closes the table, starts or ends a replay, or runs an action. "behind" halves the frame rate.
+        or closes the table, starts or ends a replay, or runs an action. "behind" halves the frame rate,
+        and "on-screen" reports whether the renderer can be seen.
         """
         op, cursor = message.get("op"), self._cursor
         renderer = str(message.get("stage", ""))[:100]
@@ -194,6 +199,8 @@ class FrameSender:
             cursor.speed = min(1.0, max(0.001, float(message.get("speed", 1))))
         elif op == "table":
             (self._tables.add if message.get("open") else self._tables.discard)(renderer)
+        elif op == "on-screen":
+            (self._off_screen.discard if message.get("visible") else self._off_screen.add)(renderer)
         elif op == "select":
             cursor.select(str(message.get("key", ""))[:300])
         elif op == "act":
@@ -204,13 +211,15 @@ class FrameSender:
 
     def _request_frame(self) -> None:
         """Wake the task that sends frames, and make it send one even if the view's state is unchanged."""
-        self._drawn_state, self._requested = None, True
+        self._drawn_state = None
+        self._requested.set()
         self._awake.set()
 
     def _remove_renderer(self, renderer: str) -> None:
         """Forget a renderer. Stop sending if it was the last one; resend the scene if the width changes."""
         width = self._width
         self._tables.discard(renderer)
+        self._off_screen.discard(renderer)
         if self._renderers.pop(renderer, None) is None:
             return
         if not self._renderers:
@@ -307,6 +316,7 @@ class FrameSender:
             self._task = None
             self._end_replay()
             self._renderers.clear()
+            self._off_screen.clear()
             _open_senders -= 1
             for unsubscribe in self._unsubscribes:
                 unsubscribe()
@@ -338,7 +348,7 @@ class FrameSender:
             if not PRESENCE.may_send(self._send):
                 await self._wait_for_browser()
             self._awake.clear()
-            self._requested = False
+            self._requested.clear()
             started, needed = time.monotonic(), True
             try:
                 started += await self._catch_up()
@@ -356,7 +366,9 @@ class FrameSender:
             if self._period > PERIOD and started - self._period_changed_at > RECOVERY_TIME:
                 self._period = max(PERIOD, self._period / 2)
                 self._period_changed_at = started
-            await asyncio.sleep(max(self._period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            period = self._period if needed else CHECK_PERIOD
+            await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            await self._wait_while_off_screen(started + OFF_SCREEN_PERIOD)
             await self._wait_while_busy(started + _busy_period(cost))
 
     async def _catch_up(self) -> float:
@@ -378,12 +390,22 @@ class FrameSender:
         self._reset()
         self._request_frame()
 
+    async def _wait_while_off_screen(self, until: float) -> None:
+        """Delay the next frame of a live view that nobody sees, at most to the time.monotonic() `until`.
+
+        A request from the user ends the wait, and so does scrolling to the view.
+        """
+        if self._cursor.mode == "live" and self._off_screen >= self._renderers.keys():
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(until - time.monotonic()):
+                    await self._requested.wait()
+
     async def _wait_while_busy(self, until: float) -> None:
         """Delay a live view's next frame while a cell computes, at most to the time.monotonic() `until`.
 
         A request from the user ends the wait.
         """
-        while self._cursor.mode == "live" and not self._requested and _kernel_load.is_busy():
+        while self._cursor.mode == "live" and not self._requested.is_set() and _kernel_load.is_busy():
             if (remaining := until - time.monotonic()) < 0.001:
                 return
             await asyncio.sleep(min(remaining, BUSY_CHECK_PERIOD))

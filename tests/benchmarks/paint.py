@@ -44,7 +44,7 @@ def measure(name, in_pane):
         transport(frame)
     def receive(message):
         if message["op"] == "painted":
-            seen.append((message["seq"], message["at"] / 1000))
+            seen.extend((seq, at / 1000) for seq, at in message["frames"])
         handle(message)
     frames._transport, frames._handle = send, receive
     return None if in_pane else lab.view(name)
@@ -167,7 +167,8 @@ def _measure(in_pane: bool) -> list[Row]:
                     notebook.page.evaluate(MEASURE_PANE)
                     notebook.run(i - len(names))
                 notebook.start(i)
-                pictures[name].scroll_into_view_if_needed()
+                notebook.page.wait_for_timeout(400)  # JupyterLab first scrolls to the cell
+                pictures[name].evaluate("picture => picture.scrollIntoView({ block: 'center' })")
                 told = jupyter.docs / f"{name}.json"
                 end = time.monotonic() + 120
                 while not told.exists():

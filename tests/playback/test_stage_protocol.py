@@ -23,6 +23,7 @@ from natslab.playback.player import Player
 from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.stage_protocol import (
     BUSY_CHECK_PERIOD,
+    CHECK_PERIOD,
     CLOCK_PERIOD,
     PERIOD,
     RECOVERY_TIME,
@@ -249,7 +250,31 @@ def test_large_state_is_drawn_without_comparing_it(clock: Clock, monkeypatch: py
 def test_change_among_unrelated_events_is_drawn_at_once(clock: Clock) -> None:
     pubs = {3: Pub(id="", client="a", subject="x")}
     clock.next_event = lambda: pubs.get(clock.tape.head + 1) or unrelated_event(clock)
-    assert clock.intervals(1) == pytest.approx([3 * PERIOD])
+    assert clock.intervals(1) == pytest.approx([PERIOD + 2 * CHECK_PERIOD])
+
+
+def test_view_waits_while_all_its_renderers_are_off_screen(wire, wait_for, monkeypatch):
+    def publish_and_wait_for_frame():
+        frames = len(wire.at)
+        loop().post(wire.tape.append, Pub(id="", client="a", subject="x"))
+        wait_for(lambda: len(wire.at) > frames)
+
+    monkeypatch.setattr(stage_protocol, "OFF_SCREEN_PERIOD", 3600)
+    wire.frames.receive({"op": "hello", "stage": "second"})
+    wire.frames.receive({"op": "on-screen", "visible": False})
+    for _ in range(4):
+        publish_and_wait_for_frame()
+
+    wire.frames.receive({"op": "on-screen", "stage": "second", "visible": False})
+    wait_for(lambda: len(wire.frames._off_screen) == 2 and wire.frames._requested._waiters)
+    frames = len(wire.at)
+    loop().post(wire.tape.append, Pub(id="", client="a", subject="x"))
+    time.sleep(3 * PERIOD)  # nothing must happen
+    assert len(wire.at) == frames
+
+    wire.frames.receive({"op": "on-screen", "visible": True})
+    wait_for(lambda: len(wire.at) > frames)
+    publish_and_wait_for_frame()
 
 
 @pytest.mark.parametrize(
@@ -271,7 +296,7 @@ def test_request_is_drawn_although_the_state_is_unchanged(
         return unrelated_event(clock)
 
     clock.next_event = next_event
-    assert clock.intervals(1) == pytest.approx([2 * PERIOD])
+    assert clock.intervals(1) == pytest.approx([PERIOD + CHECK_PERIOD])
 
 
 @pytest.mark.parametrize(("others", "paused", "period"), [(0, False, 0.5), (19, False, 2.0), (19, True, 0.5)])

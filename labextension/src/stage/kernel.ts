@@ -9,6 +9,7 @@ const HELLO_TIMEOUT_MS = 1000; // before a hello counts as unanswered
 const SILENCE_MS = 15_000; // without a frame of a live view, after which the kernel may think that the page is gone
 const MAX_LAG = 0.25; // seconds that frames may queue in the browser before the kernel is notified
 const LAG_REPORT_INTERVAL = 0.5; // seconds between two such notifications
+const PAINT_REPORT_MS = 1000;
 
 /** The callbacks through which a KernelConnection updates its stage. */
 export interface KernelListener {
@@ -36,6 +37,7 @@ export class KernelConnection {
   private probeTimer = 0; // fires if the kernel does not answer after a connection change
   private silenceTimer = 0;
   private lagReportedAt = -Infinity; // seconds
+  private painted: [seq: number, at: number][] = []; // not reported yet
 
   constructor(
     private model: Model,
@@ -89,14 +91,22 @@ export class KernelConnection {
     this.send({ op: 'hello', stage: stageId, ...(listener.isNarrow() && { narrow: true }), ...(listener.isSimple?.() && { simple: true }) });
   }
 
-  /** Notify the kernel that it can stop drawing for this stage; errors are ignored. */
-  private sendBye = (): void => {
+  /** Notify the kernel whether the stage is on screen; it draws a view that nobody sees less often. */
+  reportVisibility(visible: boolean): void {
+    this.notify({ op: 'on-screen', stage: this.stageId, visible });
+  }
+
+  /** Notify the kernel that it can stop drawing for this stage. */
+  private sendBye = (): void => this.notify({ op: 'bye', stage: this.stageId });
+
+  /** Send a message that the user did not ask for; errors are ignored. */
+  private notify(message: ToKernel): void {
     try {
-      this.model.send({ op: 'bye', stage: this.stageId });
+      this.model.send(message);
     } catch {
       // The kernel is already gone.
     }
-  };
+  }
 
   /** After a connection change, request a scene, and treat the view as ended if no message arrives in time. */
   private probe(): void {
@@ -160,13 +170,16 @@ export class KernelConnection {
     }
   }
 
-  /** If the model's `measure` is set, send the time at which the current frame is painted (for benchmarks). */
+  /**
+   * If the model's `measure` is set, report the time at which the current frame is painted (for benchmarks). Reports
+   * are batched, because the kernel replies to each message, which would delay the frames that are being measured.
+   */
   private reportPainted(): void {
     if (this.model.get('measure') === true) {
       const { seq } = this;
       requestAnimationFrame(() => {
-        if (!this.signal.aborted) {
-          this.send({ op: 'painted', seq, at: performance.timeOrigin + performance.now() });
+        if (this.painted.push([seq, performance.timeOrigin + performance.now()]) === 1) {
+          setTimeout(() => this.signal.aborted || this.notify({ op: 'painted', frames: this.painted.splice(0) }), PAINT_REPORT_MS);
         }
       });
     }

@@ -5,6 +5,17 @@ import type { StepBar } from './step-bar';
 import type { Cursor } from './wire';
 
 const DETAIL_KEY = 'natslab:more-detail'; // in the browser's storage
+const storage = openStorage();
+
+/** Return the browser's local storage or, where that is blocked, one that lasts as long as the page. */
+function openStorage(): Pick<Storage, 'getItem' | 'setItem'> {
+  try {
+    return localStorage;
+  } catch {
+    const items = new Map<string, string>();
+    return { getItem: key => items.get(key) ?? null, setItem: (key, value) => void items.set(key, value) };
+  }
+}
 
 /** The pane's part of the header. The learner's choice of More detail is remembered for all lessons. */
 export class PaneControls {
@@ -18,7 +29,7 @@ export class PaneControls {
     signal: AbortSignal
   ) {
     const choose = (): void => {
-      localStorage.setItem(DETAIL_KEY, String(!this.detail));
+      storage.setItem(DETAIL_KEY, String(!this.detail));
       this.requireDetail(false);
     };
     this.toggle.addEventListener('click', choose, { signal });
@@ -26,7 +37,7 @@ export class PaneControls {
 
   /** Show the detailed level if the lesson asks for it, and otherwise the one that the learner chose. */
   requireDetail(required: boolean): void {
-    this.detail = required || localStorage.getItem(DETAIL_KEY) === 'true';
+    this.detail = required || storage.getItem(DETAIL_KEY) === 'true';
     this.toggle.setAttribute('aria-pressed', String(this.detail));
     this.onLevelChange();
   }

@@ -10,6 +10,9 @@ import { Zoom } from './zoom';
 
 const MAX_FADING_MARKS = 4; // a delta that removes more marks replaces a part of the picture
 const MAX_ANIMATED_MARKS = 300; // a delta that sets more marks is applied without transitions
+const SHRINK_DELAY_MS = 2000;
+const MAX_SHRINK = 0.7; // a scene that falls below this share of its height is resized at once
+
 /**
  * Return whether the mark `key` is the selection, a part of it, or contains it; false for an empty selection. Mirrors
  * `matches_selection` in natslab/views/_contract.py: the key of a part continues after a `/` or `@`.
@@ -37,6 +40,7 @@ export class Picture {
 
   private bulkUpdate = false;
   private replacedAt = -Infinity; // ms
+  private tallest = { height: 0, at: -Infinity }; // the height shown, and when a scene last had it (ms)
   private dimmed = false;
   private ringLayer = s('g', { class: 'nl-rings', 'aria-hidden': 'true' });
   private message = h('p', { class: 'nl-waiting' });
@@ -65,8 +69,20 @@ export class Picture {
     setText(this.message, text);
   }
 
-  /** Set the SVG's viewBox and aspect ratio from the scene's dimensions. */
-  resize({ width, top, height }: SceneInfo): void {
+  /**
+   * Set the SVG's viewBox and aspect ratio from the scene's dimensions. With `steady`, a scene that has become a little
+   * lower keeps its height for a moment: a picture that is scaled to fit would otherwise pulse with every message.
+   */
+  resize(info: SceneInfo, steady = false): void {
+    const { width, top } = info;
+    const now = performance.now();
+    const { tallest } = this;
+    const keepsHeight =
+      steady && !this.skipTransitions && now - tallest.at < SHRINK_DELAY_MS && info.height < tallest.height && info.height > MAX_SHRINK * tallest.height;
+    if (!keepsHeight) {
+      this.tallest = { height: info.height, at: now };
+    }
+    const { height } = this.tallest;
     const viewBox = `0 ${formatNumber(top)} ${formatNumber(width)} ${formatNumber(Math.max(40, height - top))}`;
     if (this.svg.getAttribute('viewBox') !== viewBox) {
       this.svg.setAttribute('viewBox', viewBox);

@@ -2,7 +2,7 @@
 
 import { createIcon, formatNumber, h, printable, s, setText } from './dom';
 import { Timeline } from './timeline';
-import { bandAt, drawBaseline, drawTrack, formatDuration } from './track';
+import { bandAt, drawBaseline, drawTrack, formatDuration, showTrack } from './track';
 import type { Burst, Cursor, Mode, ToKernel, Track } from './wire';
 
 export const SPEEDS = [1, 1 / 2, 1 / 5, 1 / 10, 1 / 20, 1 / 50, 1 / 100, 1 / 200, 1 / 500, 1 / 1000];
@@ -217,8 +217,8 @@ export class Scrubber {
     this.el.classList.toggle('nl-led', hasBands);
     this.svg.setAttribute('viewBox', `0 0 ${formatNumber(width)} ${hasBands ? 88 : 68}`);
     this.timeline = track && new Timeline(track, width, expandedGaps);
-    this.trackLayer.replaceChildren(...(this.timeline ? drawTrack(this.timeline) : [drawBaseline(width)]));
-    this.fadedAfter = Infinity;
+    showTrack(this.trackLayer, this.timeline ? drawTrack(this.timeline) : [drawBaseline(width)]);
+    this.fadedAfter = NaN; // kept bars may still be faded
     this.updatePlayhead();
   }
 

@@ -323,7 +323,7 @@ export class Stage {
 
   /** Resize the picture, the header and the legend to the scene's dimensions. */
   private fitToScene(): void {
-    this.picture.resize(this.info);
+    this.picture.resize(this.info, this.pane !== null && this.isLive);
     this.header.resize(this.info);
     this.legend.resize(this.info);
   }
@@ -591,7 +591,10 @@ export class Stage {
     const thresholds = { threshold: Array.from({ length: 11 }, (_, i) => i / 10) };
     const visibilityObserver = new IntersectionObserver(entries => {
       const { isIntersecting, boundingClientRect: bounds, intersectionRect: visible } = entries[entries.length - 1];
-      this.onScreen = isIntersecting;
+      if (isIntersecting !== this.onScreen) {
+        this.onScreen = isIntersecting;
+        this.kernel.reportVisibility(isIntersecting);
+      }
       this.mostlyVisible =
         visible.height > MIN_VISIBLE_SHARE * Math.min(bounds.height, innerHeight) &&
         visible.width > MIN_VISIBLE_SHARE * Math.min(bounds.width, innerWidth);

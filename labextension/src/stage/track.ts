@@ -32,6 +32,27 @@ export function drawTrack(timeline: Timeline): SVGElement[] {
   ];
 }
 
+/** Put a track's elements into `layer`. Bars and ticks that look the same are kept, because styling hundreds anew drops frames. */
+export function showTrack(layer: Element, parts: SVGElement[]): void {
+  const shapeOf = (el: Element): string => `${el.getAttribute('x')} ${el.getAttribute('y')} ${el.getAttribute('height')}`;
+  const bars = new Map([...layer.children].filter(el => el.tagName === 'rect').map(el => [shapeOf(el), el]));
+  const wanted = parts.map(part => {
+    const bar = bars.get(shapeOf(part));
+    bar?.setAttribute('data-t', part.getAttribute('data-t') ?? '');
+    return bar ?? part;
+  });
+  const kept = new Set(wanted);
+  [...layer.children].filter(el => !kept.has(el)).forEach(el => el.remove());
+  let next = layer.firstElementChild;
+  for (const el of wanted) {
+    if (el === next) {
+      next = el.nextElementSibling;
+    } else {
+      layer.insertBefore(el, next);
+    }
+  }
+}
+
 /** Return the horizontal line of a track of this width. */
 export function drawBaseline(width: number): SVGElement {
   return s('path', { d: `M0 ${BASELINE_Y}.5H${formatNumber(width)}`, class: 'edge line' });

@@ -198,9 +198,11 @@ export type ToKernel =
   | { op: 'speed'; speed: number }
   | { op: 'slow'; auto: boolean }
   | { op: 'table'; stage: string; open: boolean }
+  /** The stage has come into view or left it. */
+  | { op: 'on-screen'; stage: string; visible: boolean }
   | { op: 'act'; key: string; i: number }
   | { op: 'select'; key: string }
-  | { op: 'painted'; seq: number; at: number }
+  | { op: 'painted'; frames: [seq: number, at: number][] }
   /** Frames arrive faster than this browser can draw them. */
   | { op: 'behind' };
 

@@ -112,11 +112,11 @@ class StagePage:
         self.page.evaluate("all => all.forEach(m => window.m.emit(m))", list(messages))
 
     def sent(self, op: str | None = None) -> list[dict[str, Any]]:
-        """Return the messages that the renderer has sent, without its id. "behind" is included only if it is
-        `op`.
+        """Return the messages that the renderer has sent, without its id. "behind" and "on-screen" are
+        included only as `op`.
         """
         sent: list[dict[str, Any]] = self.page.evaluate("window.m.sent.map(({ stage, ...m }) => m)")
-        return [m for m in sent if (m["op"] != "behind" if op is None else m["op"] == op)]
+        return [m for m in sent if (m["op"] not in ("behind", "on-screen") if op is None else m["op"] == op)]
 
     def forget(self) -> None:
         self.page.evaluate("window.m.sent.length = 0")
@@ -174,6 +174,7 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
         body: str = "data-jp-theme-light='true'",
         setup: str = "",
         measure: bool = False,
+        pane: bool = False,
         system: Literal["light", "dark"] = "light",
         calm: bool = False,
     ) -> StagePage:
@@ -192,14 +193,14 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
         if setup:
             blank.evaluate(f"() => {{ {setup} }}")
         blank.evaluate(
-            """async ([code, measure]) => {
+            """async ([code, attributes]) => {
                  const url = URL.createObjectURL(new Blob([code], { type: 'text/javascript' }));
                  window.stageModule = (await import(url)).default;
-                 window.m = window.model({ measure });
+                 window.m = window.model(attributes);
                  const el = document.getElementById('host');
                  window.end = window.stageModule.render({ model: window.m, el });
                }""",
-            [module.read_text(encoding="utf-8"), measure],
+            [module.read_text(encoding="utf-8"), {"measure": measure, "pane": pane}],
         )
         stage.emit(*messages)
         return stage

@@ -719,3 +719,18 @@ def test_separate_imports_have_distinct_pattern_ids(open_stage):
     )
     ids = stage.page.evaluate("() => [...document.querySelectorAll('pattern')].map(e => e.id)")
     assert len(ids) == 6 == len(set(ids))
+
+
+def test_new_track_keeps_its_unchanged_bars_and_looks_as_if_drawn_anew(open_stage):
+    bars = "[...document.querySelectorAll('.nl-scrubber rect[data-t]')]"
+    looks = f"{bars}.map(bar => ['x', 'height', 'data-t', 'class'].map(name => bar.getAttribute(name)))"
+    picture = Scene(view="test", title="Test", height=200)
+    longer = {**TRACK, "head": 102, "t1": 102.0, "pubs": [*TRACK["pubs"][3:], [101, 101.0, 500]]}
+    paused = cursor("paused", n=20, t=20.0, now=100.0)
+    expected = open_stage(full(picture, at=paused), longer).page.evaluate(looks)
+
+    stage = open_stage(full(picture, at=paused), TRACK)
+    stage.page.evaluate(f"{bars}.forEach(bar => bar.isOld = true)")
+    stage.emit(longer)
+    assert stage.page.evaluate(looks) == expected
+    assert stage.page.evaluate(f"{bars}.some(bar => bar.isOld)")

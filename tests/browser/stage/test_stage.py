@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 from typing import Any
 
 import msgspec
@@ -267,6 +268,29 @@ def test_offscreen_view_is_not_animated(open_stage):
     assert stage.attribute("a", "x") == "450"
 
 
+def test_kernel_is_notified_when_the_view_leaves_the_screen_and_returns(open_stage):
+    stage = open_stage(full(scene(brick("a", 50))), height=400)
+    for padding in (0, 3000, 4000, 0):
+        stage.page.evaluate(f"document.body.style.paddingTop = '{padding}px'; intersectionsReported()")
+    assert [message["visible"] for message in stage.sent("on-screen")] == [False, True]
+
+
+def test_picture_in_a_pane_does_not_pulse_with_its_height(open_stage):
+    stage = open_stage(full(scene(brick("a", 50))), pane=True, setup=SIMULATED_CLOCK)
+    sequence = itertools.count(2)
+
+    def shown_height(height, mode="live"):
+        stage.emit(delta(next(sequence), head={"height": height}, at=cursor(mode)))
+        _, top, _, rest = stage.page.locator(".nl-picture").get_attribute("viewBox").split()
+        return float(top) + float(rest)
+
+    assert [shown_height(height) for height in (280, 320, 290, 150)] == [300, 320, 320, 150]
+    assert shown_height(140) == 150
+    stage.advance(2000)
+    assert shown_height(140) == 140
+    assert shown_height(130, "paused") == 130
+
+
 def test_reduced_motion_shows_numbers_instead_of_travel(open_stage):
     stage = open_stage(full(scene(brick("a", 50))), calm=True)
     two = [flight("late", t0=2.0, t1=2.1, y=250), flight("early")]
@@ -405,10 +429,11 @@ def test_two_renderers_can_share_one_model(open_stage):
 
 def test_painting_is_reported_only_when_measured(open_stage):
     for measure in (False, True):
-        stage = open_stage(full(scene(brick("a", 1))), measure=measure)
+        stage = open_stage(full(scene(brick("a", 1))), measure=measure, setup=SIMULATED_CLOCK)
         stage.emit(delta(2, brick("a", 9)))
         stage.page.evaluate("nextFrame(3)")
-        assert [m["seq"] for m in stage.sent("painted")] == ([1, 2] if measure else [])
+        stage.advance(1000)
+        assert [seq for m in stage.sent("painted") for seq, _ in m["frames"]] == ([1, 2] if measure else [])
 
 
 # --- text -------------------------------------------------------------------------------------
