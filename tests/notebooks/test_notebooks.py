@@ -79,7 +79,9 @@ def test_lesson_has_predictions_and_checks(path: Path) -> None:
     assert sum("assert " in c.source for c in checks) >= 4
     for cell, following in pairwise(notebook.cells):
         if cell in checks and "assert " not in cell.source:  # it prepares a result
-            assert following in checks or following.source.startswith(("%%natslab answer", "%natslab picture")), cell.id
+            assert following in checks or following.source.startswith(
+                ("%%natslab answer", "%natslab picture")
+            ), cell.id
     for cell in notebook.cells:
         if cell.source.startswith("%%natslab proves "):
             assert cell in checks, f"{cell.id} needs the tag check"
@@ -114,7 +116,9 @@ def test_core_and_jetstream_lessons_teach_client_code(path: Path) -> None:
 def test_bet_and_task_ids_are_unique_per_lesson_number() -> None:
     # Progress is stored by lesson number, and two lessons may have the same number.
     keys = [
-        (path.name[:2], exercise.kind, exercise.id) for path in LESSONS for exercise in editions.find_exercises(read(path))
+        (path.name[:2], exercise.kind, exercise.id)
+        for path in LESSONS
+        for exercise in editions.find_exercises(read(path))
     ]
     assert [key for key, count in Counter(keys).items() if count > 1] == []
 
