@@ -1,7 +1,7 @@
 """Two-line messages for interrupts outside a command's own wait, such as while its result is displayed.
 
 An interrupt during the wait raises Cancelled. Others surface in IPython's or the client library's code, where
-a traceback would not help a learner.
+a traceback would not help a learner. Nor does it explain nats-py's error for a second acknowledgement.
 """
 
 from __future__ import annotations
@@ -27,6 +27,7 @@ def install(ip: Any) -> Callable[[], None]:
     def showtraceback(exc_tuple: Any = None, *args: Any, **options: Any) -> None:
         """Show the exception as IPython does, or a short Cancelled message if it is an interrupt."""
         _, error, trace = exc_tuple or sys.exc_info()
+        _explain_second_ack(error)
         cancelled = None if isinstance(error, Cancelled) else _as_cancelled(ip, error, trace)
         original(exc_tuple if cancelled is None else (Cancelled, cancelled, trace), *args, **options)
 
@@ -37,6 +38,15 @@ def install(ip: Any) -> Callable[[], None]:
 
     ip.showtraceback = showtraceback
     return uninstall
+
+
+def _explain_second_ack(error: BaseException | None) -> None:
+    """Add advice to nats-py's MsgAlreadyAckdError, which IPython shows below the traceback."""
+    if error is not None and type(error).__name__ == "MsgAlreadyAckdError":
+        error.add_note(
+            "A delivery takes only one ack, nak or term, and this one has had it: either this cell ran "
+            "before, or the code sends two. Fetch a message again before you acknowledge it."
+        )
 
 
 def _as_cancelled(ip: Any, error: BaseException | None, trace: TracebackType | None) -> Cancelled | None:

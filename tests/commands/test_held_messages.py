@@ -55,6 +55,17 @@ def test_held_messages_are_acked_individually(go: Bench, snapshot) -> None:
     assert go.lab.held[(go.stream, "c", 4)].attempt == 2
 
 
+def test_second_ack_reports_the_first(go: Bench) -> None:
+    go.fill_with(1)
+    go("con add {S} c")
+    go("con next {S} c --hold")
+    go("natslab term {S} c 1")
+    go.lab.settle()
+    with pytest.raises(CommandError) as error:
+        go("natslab ack {S} c 1")
+    assert mentions(error.value.what, "terminated")
+
+
 def test_delayed_nak_postpones_redelivery(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")

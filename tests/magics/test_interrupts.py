@@ -42,6 +42,12 @@ def test_interrupt_has_a_traceback_only_in_user_code(
     assert "Traceback" in capsys.readouterr().out
 
 
+def test_second_ack_in_nats_py_gets_advice(ip: Any, capsys: pytest.CaptureFixture[str]) -> None:
+    ran = ip.run_cell("import nats.errors\nraise nats.errors.MsgAlreadyAckdError")
+    (advice,) = ran.error_in_exec.__notes__
+    assert advice in capsys.readouterr().out
+
+
 def test_interrupted_await_names_the_statement(ip: Any, capsys: pytest.CaptureFixture[str]) -> None:
     async def interrupted() -> None:
         source = "begun.set()\nawait asyncio.sleep(60)"

@@ -18,6 +18,7 @@ from natslab.commands.common.results import Rows, Text, format_message, one_line
 from natslab.commands.jobs.pull import StreamMessage, send_ack
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
+from natslab.tape.event import Ack, Deliver
 
 _ACK_TIMEOUT = 1.0  # seconds for the server to confirm; it needs well below a millisecond
 
@@ -156,6 +157,7 @@ _OUTCOMES = {
     "wpi": "in progress; its ack wait has restarted",
     "term": "terminated; it will not be redelivered",
 }
+_PAST_TENSE = {"ack": "acknowledged", "nak": "negatively acknowledged", "term": "terminated"}
 _SETTLED_REASONS = (
     "it had been acknowledged, terminated or removed from the stream, or had reached max_deliver"
 )
@@ -207,8 +209,22 @@ async def _fetch_consumer(api: Api, lab: Lab, message: StreamMessage) -> dict[st
 
 
 def _not_held_error(lab: Lab, stream: str, consumer: str, seq: int) -> CommandError:
-    """Return the error for a message that is not held, with a hint that lists those that are."""
+    """Return the error for a message that is not held, with a hint that lists those that are.
+
+    If it has been acked or terminated, the error says that instead.
+    """
+    events = reversed(lab.tape.between(0, lab.tape.head))
+    key = stream, consumer, seq
+    last = next(
+        (e for e in events if isinstance(e, Ack | Deliver) and (e.stream, e.consumer, e.seq) == key), None
+    )
     stream, consumer = one_line(stream, 60), one_line(consumer, 60)
+    if isinstance(last, Ack) and last.verb in _PAST_TENSE and not last.ignored:
+        return CommandError(
+            f"Message {seq} in stream {stream} was already {_PAST_TENSE[last.verb]} for consumer {consumer}.",
+            "A delivery takes only one ack, nak or term. To list the messages that still need one, run: "
+            "%natslab held",
+        )
     keys = sorted(lab.held)
     listing = ", ".join(f"{s} {c} {n}" for s, c, n in keys[:10]) + (", …" if len(keys) > 10 else "")
     return CommandError(
