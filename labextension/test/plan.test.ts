@@ -1,7 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import type { ICell } from '@jupyterlab/nbformat';
-import { neededCells, solutionIndex } from '../src/resume/plan';
+import { RunHistory } from '../src/resume/history';
+import { cellsToResume, neededCells, solutionIndex } from '../src/resume/plan';
 
 const text = (id: string, source: string, metadata = {}) => ({ id, cell_type: 'markdown', source, metadata });
 const code = (id: string, source = 'pass', metadata = {}) => ({ id, cell_type: 'code', source, metadata });
@@ -57,4 +58,29 @@ test('a check belongs to the solution above it in its section', () => {
 test('grading and exploring use labs of their own, so they are not repeated', () => {
   const cells = [code('load'), code('grade', '%natslab challenge check a -- b'), code('search', '%natslab explore a -- b'), code('next')];
   assert.deepEqual(neededCells(cells as ICell[], 3), [0]);
+});
+
+test('resuming also runs what later sections need, unless they only stop the lab', () => {
+  const resumed = (...ending: object[]) => {
+    const cells = [...lesson.slice(0, at('end')), ...ending] as ICell[];
+    return cellsToResume(cells, at('gap')).map(i => cells[i].id);
+  };
+  assert.deepEqual(resumed(text('end', '## End'), code('more')), ['load', 'publish', 'proof', 'setup']);
+  assert.deepEqual(resumed(text('end', '## End', { natslab: { needs: ['optional', 'gap'] } }), code('more')), ['load', 'optional', 'setup']);
+  assert.deepEqual(resumed(text('end', '## End'), code('down', '%natslab down')), ['load', 'setup']);
+});
+
+test('a failure is traced to a skipped or a repeated cell, but not in code of the learner', () => {
+  const history = new RunHistory();
+  const diagnose = (id: string, cells = lesson) => history.diagnose(cells, at(id, cells), '', 1);
+  const reloaded = lesson.map(cell => ({ ...cell, execution_count: 1 })) as ICell[];
+  assert.deepEqual(diagnose('publish', reloaded), { kind: 'changed' }, 'the page may have missed the runs');
+  history.clear();
+  assert.deepEqual(diagnose('publish', reloaded), { kind: 'skipped', index: at('load') });
+  history.record('load', 2);
+  assert.deepEqual(diagnose('publish'), { kind: 'changed' });
+  assert.deepEqual(diagnose('check'), { kind: 'skipped', index: at('setup') });
+  ['publish', 'setup', 'gap'].forEach(id => history.record(id, 2));
+  assert.deepEqual(diagnose('publish'), { kind: 'repeated' });
+  assert.deepEqual([diagnose('gap'), diagnose('check')], [null, null]);
 });

@@ -38,6 +38,7 @@ class Command:
     verb: the command's full name without aliases, such as "publish" or "server list".
     values: the values of its arguments and its own flags by name, including defaults.
     is_offline: whether it is a nats command that has no use for connection flags.
+    is_read_only: whether it leaves its target unchanged, and so is not recorded on the tape.
     warnings: after `run`, the warnings about its input, such as flags without effect.
 
     Examples
@@ -54,6 +55,7 @@ class Command:
         self.verb = parsed.path.partition(" ")[2]
         self.values = parsed.values
         self.is_offline = parsed.is_offline
+        self.is_read_only = parsed.verb is None or not parsed.verb.records
         self.warnings: list[str] = []
         self._raw_text = line
         self._parsed = parsed

@@ -61,17 +61,38 @@ def questions(notebook: dict[str, Any], name: str) -> list[Question]:
 def stored_result(notebook: dict[str, Any], question: Question) -> list[str]:
     """Return the options of a lesson's own `question` that its stored answer names; [] if there is none."""
     bet = question.bet
+    result = _stored_line(notebook, bet.id)
+    named = sorted((option for option in bet.options if option in result), key=result.index)
+    for values in [*([option] for option in named), named]:
+        if bets.parse_answer(bet, values, question.answer).describe_result() == result:
+            return values
+    return []
+
+
+def stored_verdict(notebook: dict[str, Any], answer: bets.Answer) -> str:
+    """Return the verdict that a lesson has stored for the bet of `answer`.
+
+    Returns "" if it has none, or if it words the question or the result differently, as another edition may.
+    """
+    body, text, _ = find_bet(notebook, answer.bet.id)
+    try:
+        bet = bets.parse_bet(answer.bet.id, body)
+    except CommandError:
+        return ""
+    wording = bet.text, bet.options, bets.parse_answer(bet, answer.seen, text).sentence
+    is_same = wording == (answer.bet.text, answer.bet.options, answer.sentence)
+    return _stored_line(notebook, bet.id) if is_same else ""
+
+
+def _stored_line(notebook: dict[str, Any], name: str) -> str:
+    """Return the first line of the stored output of a bet's `answer` cell; "" if there is none."""
     for cell in notebook["cells"]:
-        if re.match(rf"%%natslab answer\s.*?\b{re.escape(bet.id)}\b", source_of(cell)):
+        if re.match(rf"%%natslab answer\s+(--\S+[ =]\S+\s+)*{re.escape(name)}(?!\S)", source_of(cell)):
             texts = [
                 "".join(output.get("data", {}).get("text/plain", "")) for output in cell.get("outputs", [])
             ]
-            result = "".join(texts[-1:]).partition("\n")[0]
-            named = sorted((option for option in bet.options if option in result), key=result.index)
-            for values in [*([option] for option in named), named]:
-                if bets.parse_answer(bet, values, question.answer).describe_result() == result:
-                    return values
-    return []
+            return "".join(texts[-1:]).partition("\n")[0]
+    return ""
 
 
 def parse_variants(source: str) -> list[Question]:

@@ -27,6 +27,7 @@ TRIES_BEFORE_SOLUTION = 2
 
 _DIRECTIVE = re.compile(r"^#[ \t]*(done|hint|click):[ \t]*(.+?)[ \t]*$", re.MULTILINE)
 _RELEASED_GAP = "# your lines here"  # in copies made by 0.1.0
+_ONLY_LOOKS = ("%%natslab check", "%natslab picture")
 _STREAM_NAME = re.compile(r"\b[A-Z][A-Z0-9_]{2,}\b")  # by convention, in capitals
 
 
@@ -84,6 +85,8 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
     solve the task: then its first assert tells whether the learner has tried anything.
     """
     namespace = dict(names)
+    if task.click:  # running the check again, or its picture, is no attempt
+        ran = [*(cell for cell in ran[:-1] if not cell.startswith(_ONLY_LOOKS)), *ran[-1:]]
     is_untouched = _is_untouched(ran)
     first_assert = next((node for node in task.code.body if isinstance(node, ast.Assert)), None)
     if is_untouched and not task.click:
@@ -110,7 +113,16 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
 
 
 def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
-    """Return a warning if a cell with NATS commands ran more often than the lesson has it; else "".
+    """Return the sentence of `describe_rerun`, followed by the remedy for a task; "" if no cell ran twice."""
+    cause = describe_rerun(ran, lesson)
+    return (
+        cause
+        and f"{cause} If that is the cause, reset this task, or restart the kernel and run each cell once."
+    )
+
+
+def describe_rerun(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
+    """Return a sentence about a cell with NATS commands that ran more often than the lesson has it, or "".
 
     Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored. So is a cell
     that works on other streams than the check, which is the last of `ran`, or that ran in an earlier lab.
@@ -127,11 +139,7 @@ def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
         if streams and checked and streams.isdisjoint(checked):
             continue
         if commands and times > max(1, expected[cell]) and not cell.startswith("%%natslab"):
-            reset = "reset this task, or " if ran[-1].lstrip().startswith("%%natslab check") else ""
-            return (
-                f"A cell ran twice: `{commands[0].strip()}`. If that is the cause, {reset}"
-                "restart the kernel and run each cell above once."
-            )
+            return f"A cell ran twice: `{commands[0].strip()}`."
     return ""
 
 

@@ -412,9 +412,16 @@ def unload(ip: Any) -> None:
 def run_action(command: str) -> Any:
     """Run the command behind a button, without evaluating `{=expr}`, and return its result.
 
-    An escaped `{=` in a name is restored first.
+    An escaped `{=` in a name is restored first. A command that changes the lab is noted in `LatestClicks`.
     """
     from natslab._util.text import ESCAPED_BRACE
-    from natslab.commands import parse
+    from natslab.commands.learning.interference import LatestClicks
+    from natslab.commands.run import Command, parse
+    from natslab.session import current_session
 
-    return parse(command.replace(ESCAPED_BRACE, "{="), python=False).run()
+    session, parsed = current_session(), parse(command.replace(ESCAPED_BRACE, "{="), python=False)
+    lab = None if session.remote else session.lab
+    result = parsed.run()
+    if lab is not None and isinstance(parsed, Command) and not parsed.is_read_only:
+        session.state(LatestClicks)[lab] = parsed.line
+    return result

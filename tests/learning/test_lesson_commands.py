@@ -8,6 +8,7 @@ from natslab.commands import parse
 from natslab.commands.learning import bet, task
 from natslab.errors import CommandError
 from natslab.learning import editions, lessons, progress
+from natslab.magics.register import run_action
 from natslab.session import current_session
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
@@ -48,6 +49,24 @@ def test_wrong_bet_is_recorded_and_listed_as_shaky(lesson_folder):
     (note,) = progress.read_records(lesson_folder)
     assert (note.lesson, note.kind, note.id, note.right, note.said) == ("01", "bet", "copies", False, "1")
     assert [(row[0], row[2]) for row in go("natslab progress").rows] == [("01", "prediction")]
+
+
+def test_bet_is_scored_only_if_the_experiment_gave_the_lessons_result(lesson_folder):
+    question, explanations, _ = editions.find_bet(lessons.read_author_edition(LESSON), "copies")
+    go("natslab predict copies", question).say("1")
+    assert go("natslab answer copies 6", explanations).json()["right"] is None
+    assert progress.read_records(lesson_folder) == []
+    assert go("natslab answer copies 5", explanations).json()["right"] is False
+
+
+def test_wrong_guess_without_a_stored_result_is_not_scored_after_a_click(lab):
+    go("natslab predict copies", BET).say("1")
+    run_action("nats server list")
+    assert go("natslab answer copies 5").json()["right"] is False
+    run_action("nats pub news extra")
+    result = go("natslab answer copies 5")
+    assert result.json()["right"] is None and mentions(result.text(), "pub news extra")
+    assert go("natslab answer copies 1").json()["right"] is True
 
 
 def test_unanswered_bet_is_not_recorded(lesson_folder):

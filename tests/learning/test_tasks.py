@@ -112,9 +112,11 @@ def test_task_with_a_click_is_judged_although_its_cell_is_empty() -> None:
     states = [tasks.run_check(task, {"acks": acks}, [GAP, "check"]).state for acks in ([], [5], [3])]
     assert states == ["nothing tried", "not yet", "done"]
     assert tasks.run_check(task, {"acks": []}, ["x = 1", "check"]).state == "not yet"
+    rerun = [GAP, "%%natslab check floor", "%natslab picture acks", "%%natslab check floor"]
+    assert tasks.run_check(task, {"acks": []}, rerun).state == "nothing tried"
 
 
 def test_only_a_task_is_advised_to_reset() -> None:
     twice = ["%nats pub a b"] * 2
     assert "reset" in tasks.rerun_warning([*twice, "%%natslab check a\nassert a"], {})
-    assert "reset" not in tasks.rerun_warning([*twice, "%%natslab proves A.\nassert a"], {})
+    assert "reset" not in tasks.describe_rerun([*twice, "%%natslab proves A.\nassert a"], {})

@@ -6,7 +6,7 @@ import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterl
 import { runInBackground } from '../background';
 import { COMMANDS } from '../ids';
 import { isLesson, sourceOf } from '../panel/progress';
-import { cellsOf, describeCell } from '../resume/run';
+import { cellsOf, describeCell, isUnscored } from '../resume/run';
 import { IWorkbench } from '../tokens';
 import { addLabel } from './label';
 import { Prediction } from './prediction';
@@ -59,11 +59,11 @@ function decorateCells(panel: NotebookPanel, stepper: Stepper, { trans, links }:
   content.model?.cells.changed.connect(decorate, panel);
 }
 
-/** Lock a prediction when its result appears, and ask again when its own cell is rerun after that. */
-function followResults(panel: NotebookPanel, { predictions }: Stepper): void {
-  NotebookActions.executionScheduled.connect((_, { cell }) => predictions.get(cell)?.reopen(), panel);
+/** Lock a prediction when it is scored, and ask again when the learner reruns its own cell after that. */
+function followResults(panel: NotebookPanel, { predictions }: Stepper, { lessons }: IWorkbench): void {
+  NotebookActions.executionScheduled.connect((_, { cell }) => lessons.replaying.has(panel) || predictions.get(cell)?.reopen(), panel);
   NotebookActions.executed.connect((_, { notebook, cell, success }) => {
-    if (notebook === panel.content && success && roleOf(describeCell(cell)) === 'answer') {
+    if (notebook === panel.content && success && roleOf(describeCell(cell)) === 'answer' && !isUnscored(cell)) {
       const { widgets } = notebook;
       const cells = cellsOf(panel);
       widgets.filter((other, i) => predictions.has(other) && widgets[answerIndex(cells, i)] === cell).forEach(other => predictions.get(other)?.lock());
@@ -86,7 +86,7 @@ export const lessonPlugin: JupyterFrontEndPlugin<void> = {
         steppers.set(panel, stepper);
         panel.content.addClass(STEPPING_CLASS);
         decorateCells(panel, stepper, workbench);
-        followResults(panel, stepper);
+        followResults(panel, stepper, workbench);
       }
     };
     tracker.forEach(panel => runInBackground(present(panel)));

@@ -53,3 +53,9 @@ export function followersOf(cells: ICell[], start: number): number[] {
   }
   return followers;
 }
+
+/** Return the index of the experiment that the cell at `index` runs together with; `index` itself if there is none. */
+export function experimentIndex(cells: ICell[], index: number): number {
+  const start = cells.slice(0, index + 1).map(roleOf).lastIndexOf('code');
+  return start >= 0 && followersOf(cells, start).includes(index) ? start : index;
+}

@@ -6,6 +6,7 @@ import { sourceOf } from '../panel/progress';
 const EXERCISE = /^\s*%%natslab (predict|answer|check)\s+(?:--\S+\s+)*([\w-]+)/;
 const NOT_REPEATED = /^%natslab (recall|class|lesson|challenge|explore)\b/m; // these act outside the lab
 const LAB_COMMAND = /^(?:\w+ = )?%%?natslab (up|super|leaf|down)\b/gm;
+const ONLY_STOPS = /^\s*(%natslab down( -q)?)?\s*$/;
 const FENCED = /^(```|~~~)[\s\S]*?^\1/gm;
 
 /** Return whether a cell has a heading of level 1 or 2, which begins a section. */
@@ -28,6 +29,12 @@ export function solutionIndex(cells: ICell[], index: number): number {
   return index;
 }
 
+/** Return the ids that a section's heading lists as `natslab.needs`; null without a list, or if one of them was deleted. */
+function listedNeeds(cells: ICell[], heading: number): unknown[] | null {
+  const needs = (cells[heading]?.metadata.natslab as { needs?: unknown } | undefined)?.needs;
+  return Array.isArray(needs) && needs.every(id => cells.some(cell => cell.id === id)) ? needs : null;
+}
+
 /**
  * Return the indexes of the code cells to run, in order, before the cell at `target`.
  *
@@ -37,11 +44,8 @@ export function solutionIndex(cells: ICell[], index: number): number {
  * that the learner added are left out.
  */
 export function neededCells(cells: ICell[], target: number, idPrefix = ''): number[] {
-  const prefix = cells.some(({ id }) => String(id).startsWith(idPrefix)) ? idPrefix : '';
   const start = cells.slice(0, target + 1).map(beginsSection).lastIndexOf(true);
-  const needs = (cells[start]?.metadata.natslab as { needs?: unknown } | undefined)?.needs;
-  // The learner may have deleted or replaced one of the listed cells.
-  const listed = Array.isArray(needs) && needs.every(id => cells.some(cell => cell.id === id)) ? needs : null;
+  const listed = listedNeeds(cells, start);
   const exerciseOf = (cell: ICell): string[] => EXERCISE.exec(sourceOf(cell))?.slice(1) ?? [];
   const unanswered = cells.slice(target).map(exerciseOf).flatMap(([kind, id]) => (kind === 'answer' ? [id] : []));
   let skippable = false;
@@ -51,8 +55,32 @@ export function neededCells(cells: ICell[], target: number, idPrefix = ''): numb
     }
     const [kind, id] = exerciseOf(cell);
     const needed = kind ? kind === 'predict' && unanswered.includes(id) : i > start || (listed ? listed.includes(cell.id) : !skippable);
-    return cell.cell_type === 'code' && needed && String(cell.id).startsWith(prefix) && !NOT_REPEATED.test(sourceOf(cell)) ? [i] : [];
+    return cell.cell_type === 'code' && needed && isOriginal(cells, i, idPrefix) && !NOT_REPEATED.test(sourceOf(cell)) ? [i] : [];
   });
+}
+
+/** Return whether the cell at `index` came with the lesson. In a lesson without ids that start with `idPrefix`, all did. */
+export function isOriginal(cells: ICell[], index: number, idPrefix: string): boolean {
+  const hasPrefix = ({ id }: ICell): boolean => String(id).startsWith(idPrefix);
+  return hasPrefix(cells[index]) || !cells.some(hasPrefix);
+}
+
+/**
+ * Return the indexes of the cells that a new kernel runs so that the lesson can go on from `target` to its end: those
+ * above `target` that it or any later section needs. A section that only stops the lab needs nothing.
+ */
+export function cellsToResume(cells: ICell[], target: number, idPrefix = ''): number[] {
+  const needed = new Set(neededCells(cells, target, idPrefix));
+  let heading = -1;
+  cells.forEach((cell, i) => {
+    if (i > target && beginsSection(cell)) {
+      heading = i;
+    } else if (heading >= 0 && cell.cell_type === 'code' && !ONLY_STOPS.test(sourceOf(cell))) {
+      neededCells(cells, heading, idPrefix).forEach(earlier => earlier < target && needed.add(earlier));
+      heading = -1;
+    }
+  });
+  return [...needed].sort((a, b) => a - b);
 }
 
 /**

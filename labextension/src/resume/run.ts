@@ -1,15 +1,53 @@
 // Brings a lesson's kernel into the state that a cell needs.
 
-import type { Cell } from '@jupyterlab/cells';
+import { CodeCell, type Cell } from '@jupyterlab/cells';
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { followersOf } from '../lesson/roles';
 import { revealCell } from '../lesson/scrolling';
 import { idPrefixOf, positionOf, ranAsExpected, type Position } from '../panel/progress';
-import { isSolution, neededCells } from './plan';
+import { cellsToResume, isSolution } from './plan';
 
 /** Return a cell without its outputs, which may be large. */
-export function describeCell({ model }: Cell): ICell {
-  return { id: model.id, cell_type: model.type, source: model.sharedModel.getSource(), metadata: model.metadata } as ICell;
+export function describeCell(cell: Cell): ICell {
+  const { id, type, sharedModel, metadata } = cell.model;
+  const count = cell instanceof CodeCell ? cell.model.executionCount : null;
+  return { id, cell_type: type, source: sharedModel.getSource(), metadata, execution_count: count } as ICell;
+}
+
+/** Return the text of a cell's last output in one MIME type; '' if it has none. */
+function lastOutput(cell: Cell, mime: string): string {
+  const outputs = cell instanceof CodeCell ? cell.model.outputs : null;
+  return String((outputs?.length && outputs.get(outputs.length - 1).data[mime]) || '');
+}
+
+/** Return whether a cell shows a check's card that found no lab to judge. A check never fails its cell. */
+export function foundNoLab(cell: Cell): boolean {
+  return lastOutput(cell, 'text/html').includes('nl-no-lab');
+}
+
+/** Return whether a cell shows a result that did not judge its prediction. */
+export function isUnscored(cell: Cell): boolean {
+  return lastOutput(cell, 'text/html').includes('nl-unscored');
+}
+
+/** Return whether a cell shows the card of a task that is not solved; see SIGNS in natslab/learning/tasks.py. */
+export function isUnsolved(cell: Cell): boolean {
+  return /^\[[ /!]\] /.test(lastOutput(cell, 'text/plain'));
+}
+
+/** Clear what the discarded kernel reported as wrong, and the outputs of the experiment at `target`, which is to run next. */
+function clearStaleOutputs({ content }: NotebookPanel, cells: ICell[], target: number): void {
+  const step = [target, ...followersOf(cells, target)];
+  content.widgets.forEach((cell, i) => {
+    if (cell instanceof CodeCell) {
+      const { outputs } = cell.model;
+      const hasError = Array.from({ length: outputs.length }, (_, n) => outputs.get(n).type).includes('error');
+      if (step.includes(i) || !ranAsExpected(!hasError, cells[i].metadata.tags) || foundNoLab(cell) || isUnscored(cell)) {
+        cell.model.clearExecution();
+      }
+    }
+  });
 }
 
 /** Return a notebook's cells without their outputs. */
@@ -37,16 +75,17 @@ export function selectCell({ content }: NotebookPanel, index: number): void {
 }
 
 /**
- * Run the cells that the cell at `target` needs, then select it and return true. With `restart`, restart the kernel
- * first; a missing kernel is started. If a cell fails, select that one and return false. Errors in the learner's own
- * solutions are ignored.
+ * Clear old errors, and run the cells that the lesson needs from `target` on; then select that cell and return true.
+ * With `restart`, restart the kernel first; a missing kernel is started. If a cell fails, select that one and return
+ * false. Errors in the learner's own solutions are ignored.
  */
 export async function runUpTo(panel: NotebookPanel, target: number, restart: boolean, onProgress: (done: number, total: number) => void): Promise<boolean> {
   const { content, sessionContext, context } = panel;
   const cells = cellsOf(panel);
-  const steps = neededCells(cells, target, idPrefixOf(context.path)).map(i => ({ cell: cells[i], widget: content.widgets[i] }));
+  const steps = cellsToResume(cells, target, idPrefixOf(context.path)).map(i => ({ cell: cells[i], widget: content.widgets[i] }));
   const targetWidget = content.widgets[target];
   onProgress(0, steps.length);
+  clearStaleOutputs(panel, cells, target);
   const kernel = sessionContext.session?.kernel;
   if (!kernel || kernel.status === 'dead') {
     sessionContext.session?.dispose(); // the server has deleted a culled kernel's session, so it cannot be changed

@@ -16,6 +16,7 @@ from natslab.commands.common.shell_words import find_expressions
 from natslab.commands.learning import attendance, evidence
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.evidence import Evidence
+from natslab.commands.learning.interference import explain_unscored
 from natslab.commands.learning.lessons import current_author_edition
 from natslab.commands.learning.stopped_lab import refuse_stopped_lab
 from natslab.errors import CommandError
@@ -28,6 +29,12 @@ if TYPE_CHECKING:
 
 _PICTURE_ACTION = "\tpicture"  # no option begins with a tab
 _GUESS_ACTION = "\tguess"  # followed by the whole guess, one choice per line
+
+# Only the workbench can restart the kernel, so it alone shows this button and handles its click.
+_REPEAT = (
+    '<button class="nl-reset" title="Restart the kernel, and rerun the cells that set up this experiment. '
+    'Your prediction stays.">Reset this experiment</button>'
+)
 
 _INSTRUCTIONS = {
     "one": "Choose one answer, then run the next cell.",
@@ -212,6 +219,33 @@ class AnswerCard(Card):
         return row + (f'<div class="nl-proof">{self.seen_in.svg()}</div>' if self.opened else "")
 
 
+class UnscoredCard(AnswerCard):
+    """The result of an experiment that did not run as its question assumes. It does not judge the guess."""
+
+    def __init__(self, bet_card: BetCard, answer: Answer, cause: str) -> None:
+        """Create the card; `cause` is a sentence about what may have interfered."""
+        super().__init__(bet_card, answer)
+        self.reason = f"The lab was not in the state that the question assumes. {cause}"
+
+    def text(self) -> str:
+        """Return the verdict, and why it does not count."""
+        return f"{self.answer.verdict()}\nNot scored. {self.reason}"
+
+    def json(self) -> dict[str, object]:
+        """Return the bet's JSON with the result; "right" is None."""
+        return {**self.bet_card.json(), "seen": self.answer.seen, "right": None}
+
+    def html(self, live: bool) -> str:
+        """Return the card's HTML, without the explanations, which describe the intended experiment."""
+        verdict = inline_markdown(self.answer.verdict())
+        row = f'<p class="nl-row">{_REPEAT}</p>' if live else ""
+        return (
+            f'{heading_html("Result")}<p class="nl-main nl-unscored">'
+            f'<strong class="nl-outcome">Not scored.</strong> {verdict}</p>'
+            f"<p>{inline_markdown(self.reason)}</p>{row}"
+        )
+
+
 class BetCards(dict[str, BetCard]):
     """A session's bet cards, by the bet's name."""
 
@@ -268,7 +302,8 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
 
     Pass the result as one or more values, such as `{=view.state.last.receivers}`. The cell body may contain a
     sentence in which {} is replaced by the result, followed by one explanation per option, such as `1: One
-    copy leaves the publisher.`
+    copy leaves the publisher.` The prediction is not scored if a click or another cell has changed the
+    result.
     """
     cards = context.session.state(BetCards)
     if name not in cards:
@@ -289,7 +324,10 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
         )
     # The previous cell may have computed the result.
     refuse_stopped_lab(context, *find_expressions(context.raw_text), *context.session.cells()[-2:-1])
-    card.answer = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
+    observed = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
+    if cause := explain_unscored(context.session, observed):
+        return UnscoredCard(card, observed, cause)
+    card.answer = observed
     card.has_answer_card = True
     card.again()
     result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))

@@ -13,16 +13,12 @@ from natslab._util.missing_packages import suggest_installation
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result
-from natslab.commands.learning.lessons import current_author_edition
+from natslab.commands.learning.interference import UNKNOWN_CAUSE, find_interference
 from natslab.commands.learning.stopped_lab import refuse_stopped_lab
 from natslab.errors import CommandError, NatslabError, NotProved
-from natslab.learning import tasks
 from natslab.session import current_session
 
-_RESTART_HINT = (
-    "A skipped cell or a click in a view can cause this. "
-    "Restart the kernel, then click Resume here or run the cells from the top."
-)
+_REMEDY = "Choose NATS > Resume here in JupyterLab, or restart the kernel and run each cell above once."
 
 
 class Proof(Result):
@@ -55,11 +51,10 @@ class Proof(Result):
             self.holds = True
             print(self)
         elif isinstance(error, Exception) and not isinstance(error, NatslabError):
-            cells = current_session().cells()
-            cause = suggest_installation(str(error), cells) or tasks.rerun_warning(
-                cells, current_author_edition()
-            )
-            raise NotProved(_describe_failure(error, trace), cause or _RESTART_HINT) from error
+            session = current_session()
+            hint = suggest_installation(str(error), session.cells())
+            hint = hint or f"{find_interference(session) or UNKNOWN_CAUSE} {_REMEDY}"
+            raise NotProved(_describe_failure(error, trace), hint) from error
 
 
 def _describe_failure(error: Exception, trace: TracebackType | None) -> str:

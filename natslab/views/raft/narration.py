@@ -133,7 +133,7 @@ def narrate(state: State, group: Group, change: Change) -> Summary:
         waiting = _find_waiting(state, group)
         seconds = state.now - max(group.members[name].heard for name in waiting)
         return (
-            f"No heartbeat from {group.leader} has reached {join_names(waiting)} for {seconds:.1f} s.",
+            f"No heartbeat from {group.leader} has reached {join_names(waiting)} for {seconds:.1f} s so far.",
             f"A follower cannot tell a dead leader from a slow one, so it waits {TIMEOUT_MIN:g} to "
             f"{TIMEOUT_MAX:g} s before it starts an election.",
         )
