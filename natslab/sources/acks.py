@@ -76,6 +76,24 @@ class _TrackedConsumer:
         self.last_ack_at = -math.inf  # time of the latest ack, tape seconds
         self.checked_until = -math.inf  # acks up to this time were checked for loss
         self.unreported: dict[int, float] = {}  # pending but reported by no client: seq -> first noticed
+        self.first_delivery: Deliver | None = None  # the one with consumer seq 1
+        self.reported_cseq = 0  # in the present leader's latest report since a reset
+        self.delivered_at = math.inf  # of that leader's first observed delivery since a reset, tape seconds
+        self.reset_at = -math.inf  # tape seconds
+
+    def starts_over(self, attempt: Attempt, client: str) -> bool:
+        """Return whether a delivery to `client` has consumer seq 1, which another delivery has had before."""
+        first = self.first_delivery
+        if attempt.cseq != 1 or first is None:
+            return False
+        if first.seq != attempt.seq or first.client == client:
+            return True
+        # A client may report an inferred delivery late, and a push consumer may have several subscribers.
+        return first.how == "observed" and not (self.report.get("config") or {}).get("deliver_subject")
+
+    def forget_progress(self) -> None:
+        """Forget the consumer's progress that the next report would be compared with to detect a reset."""
+        self.reported_cseq, self.delivered_at = 0, math.inf
 
     def count_ack(self, now: float) -> bool:
         """Count an ack at unix time `now`; return whether its window is still within MAX_PER_WINDOW."""
@@ -113,6 +131,8 @@ class AckSource:
     Each ack, nak, term and wpi that a client sends becomes an Ack. A consumer with more than 2 000 of them a
     second is throttled (not subscribed to) until it slows down; `singly` is then False in its Snap "pending".
     That Snap holds the consumer's state file, and is appended when the file changes.
+
+    No server announces `consumer reset`. The Snap "reset" is appended when consumer sequences start over.
 
     Two events are inferred: an Ack "expired" when ack_wait (or backoff) has passed, and a Deliver that only
     the state file or an ack reveals, because its client is external or too fast to report singly. A client
@@ -286,8 +306,14 @@ class AckSource:
     def before_delivery(self, attempt: Attempt, delivery: Delivered) -> None:
         """Before a redelivery goes on the tape, append the previous attempt's buffered Ack or expiry.
 
-        Does nothing for a first delivery.
+        Before a message's first delivery, append only a Snap "reset", if the delivery reveals one.
         """
+        if attempt.cseq == 1:
+            self._emit_until(delivery.at)
+            self._read_tape()
+            key = attempt.stream, attempt.consumer
+            if self._track(*key).starts_over(attempt, delivery.client):
+                self._emit_reset(key, attempt.seq, delivery.at - self._tape.started)
         if attempt.attempt < 2:
             return
         self._read_tape()
@@ -300,6 +326,25 @@ class AckSource:
             return
         if previous.due <= at + GRACE:  # otherwise it was nak'd, and the nak has yet to arrive
             self._emit_expiry(attempt.stream, attempt.consumer, tracked, previous.seq, min(previous.due, at))
+
+    def _emit_reset(self, key: _Key, seq: int, t: float) -> None:
+        """Forget a consumer's deliveries, and append a Snap "reset": from tape time `t` it resumes at `seq`.
+
+        Its state file is emitted again at the next read.
+        """
+        tracked = self._consumers[key]
+        tracked.attempts = AttemptTracker()
+        tracked.attempts.configure(tracked.report.get("config") or {})
+        tracked.emitted_cseqs.clear()
+        tracked.unreported.clear()
+        tracked.forget_progress()
+        tracked.floor, tracked.state, tracked.first_delivery, tracked.reset_at = (0, 0), None, None, t
+        if tracked.file is not None:
+            tracked.file.invalidate()
+        data = {"stream": key[0], "consumer": key[1], "seq": seq}
+        self._tape.append(
+            Snap(t=t, source="acks", place=tracked.leader, how="inferred", what="reset", data=data)
+        )
 
     def _emit_earlier_acks(self, attempt: Attempt) -> None:
         """Move the buffered acks for earlier attempts of this message to the tape."""
@@ -450,6 +495,10 @@ class AckSource:
         for event in events:
             if isinstance(event, Deliver):
                 tracked = self._track(event.stream, event.consumer)
+                if event.cseq == 1:
+                    tracked.first_delivery = event
+                if event.how == "observed":
+                    tracked.delivered_at = min(tracked.delivered_at, event.t)
                 if tracked.throttled:
                     continue
                 if event.cseq == 1 and event.how == "observed":
@@ -505,6 +554,7 @@ class AckSource:
             tracked.file = self._find_state_file(asset)
         elif (tracked.leader, tracked.leader_since) != (asset.leader, asset.leader_since):
             self._change_leader(tracked, asset)
+        self._check_reset(key, tracked, asset.requested)
         self._check_lost_acks(key, tracked)
         if tracked.file is None and not info.get("num_ack_pending"):
             tracked.attempts.discard_before(self._tape.now() - FORGET_AFTER)
@@ -514,6 +564,16 @@ class AckSource:
             and tracked.reported_throttled
         ):
             tracked.throttled = False
+
+    def _check_reset(self, key: _Key, tracked: _TrackedConsumer, requested: float) -> None:
+        """Append a Snap "reset" if the report that was requested at this tape time has gone backwards."""
+        if requested < tracked.reset_at:
+            return
+        self._read_tape()
+        cseq = _sequences(tracked.report, "delivered")[0]
+        if cseq < tracked.reported_cseq or (not cseq and tracked.delivered_at < requested):
+            self._emit_reset(key, _sequences(tracked.report, "ack_floor")[1] + 1, requested)
+        tracked.reported_cseq = cseq
 
     def _change_leader(self, tracked: _TrackedConsumer, asset: AssetReport) -> None:
         """Switch a consumer to its newly elected leader's state file, and reset it as after a restart.
@@ -526,6 +586,8 @@ class AckSource:
             time.monotonic(),
         )
         tracked.file = self._find_state_file(asset)
+        self._read_tape()
+        tracked.forget_progress()  # a new leader may remember less
         if asset.leader_since < math.inf:
             self._reset_after_restart(tracked, asset.leader_since - self._tape.started)
 
@@ -772,8 +834,10 @@ class AckSource:
         if change.name in self._frozen:
             self._frozen.discard(change.name)
             return
+        self._read_tape()
         for tracked in self._consumers.values():
             if tracked.leader == change.name:
+                tracked.forget_progress()  # it may not have saved all of it
                 self._reset_after_restart(tracked, now)
 
     def is_settled(self) -> bool:

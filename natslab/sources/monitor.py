@@ -14,7 +14,6 @@ import asyncio
 import contextlib
 import functools
 import time
-import zlib
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
@@ -35,7 +34,7 @@ from natslab.sources.leader_reports import DomainMerger, JszReply, Key, MergedRe
 from natslab.sources.load import LoadSource
 from natslab.sources.server_links import ServerLinkReports
 from natslab.sources.stored_subjects import StreamInput, find_stored_subjects, find_stream_account
-from natslab.tape.event import Conn, How, Snap, Sub
+from natslab.tape.event import Conn, How, Snap, Sub, numeric_sid
 from natslab.tape.subject import matches
 from natslab.tape.tape import Tape
 
@@ -625,7 +624,7 @@ class Monitor:
             cid, name = int(conn["cid"]), str(conn.get("name") or conn.get("mqtt_client", ""))
             # The server's order varies; sort so that a Snap differs only after a real change.
             subs = sorted(
-                conn.get("subscriptions_list_detail") or [], key=lambda sub: _numeric_sid(sub.get("sid", 0))
+                conn.get("subscriptions_list_detail") or [], key=lambda sub: numeric_sid(sub.get("sid", 0))
             )
             if not self._registry.is_managed(server, cid):
                 present.add((server, cid))
@@ -678,7 +677,7 @@ class Monitor:
                 )
             )
         current: dict[int, tuple[str, str, int]] = {
-            _numeric_sid(sub.get("sid", 0)): (
+            numeric_sid(sub.get("sid", 0)): (
                 str(sub["subject"]),
                 str(sub.get("qgroup", "")),
                 int(sub.get("max", 0)),
@@ -789,9 +788,3 @@ def _changes_by_itself(stream: dict[str, Any]) -> bool:
     return any(map(config.get, _STREAM_TIMERS)) or any(
         consumer.get(field) for consumer in consumers for field in _CONSUMER_TIMERS
     )
-
-
-def _numeric_sid(sid: object) -> int:
-    """Return a subscription id as an int; a non-numeric one, as some clients use, becomes its CRC-32."""
-    text = str(sid)
-    return int(text) if text.isdecimal() else zlib.crc32(text.encode())

@@ -13,7 +13,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
-from natslab.tape.event import How
+from natslab.tape.event import LOST, How
 from natslab.tape.subject import matches
 
 MAX_TRACKED = 5_000  # messages tracked individually; older ones are only counted
@@ -186,6 +186,20 @@ class StreamLedger:
         """Record that message `seq` was removed, if the stream held it; `settle` reports it with a reason."""
         if seq in self.tracked or (len(self.tracked) < self.messages and self.first <= seq):
             self._erased.setdefault(seq, time.time())
+
+    def truncate(self, first: int) -> Removal:
+        """Remove the messages from sequence `first` on, which a crash has lost, and return that removal."""
+        lost = [seq for seq in self.tracked if seq >= first]
+        complete = len(self.tracked) == self.messages
+        removal = Removal(
+            first, self.last, len(lost) if complete else self.last - first + 1, LOST, "inferred"
+        )
+        for seq in lost:
+            self._untrack(seq)
+            self.acked.pop(seq, None)
+            self._erased.pop(seq, None)
+        self.messages, self.last = max(len(self.tracked), self.messages - removal.number), first - 1
+        return removal
 
     def settle(self, grace: float = 0.0) -> list[Removal]:
         """Remove the erased and missed messages from the ledger, and return them as merged removals.

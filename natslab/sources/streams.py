@@ -28,7 +28,7 @@ from natslab.sources.stream_files import (
     decode_message,
 )
 from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger
-from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
+from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.tape.tape import Tape
 
 POLL_INTERVAL = 0.1  # seconds between reads of the block files
@@ -106,6 +106,8 @@ class StreamSource:
         # A Snap older than a client's latest event proves nothing, so it is emitted again with a newer time.
         self._emitted_at: dict[Key, float] = {}  # time of each snap, tape seconds
         self._active_at: dict[Key, float] = {}  # consumer -> time of its last Deliver or Ack
+        self._reset_at: dict[Key, float] = {}  # consumer -> time of its last reset
+        self._started_at: dict[str, float] = {}  # server -> time of its latest start
         self._streams: dict[str, _TrackedStream] = {}
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
         self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
@@ -234,6 +236,8 @@ class StreamSource:
         for key, asset in present.items():
             if len(key) > 1 and key[:1] not in self._emitted:
                 continue  # its stream was deleted while this report was made
+            if asset.requested < self._reset_at.get(key, -math.inf):
+                continue  # it may show the deliveries that were discarded
             data = _consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
             if self._emitted.get(key) != data or self._leaders.get(key) != asset.leader or outdated:
@@ -282,8 +286,27 @@ class StreamSource:
             # The leader counts those consumers that are on its own server (measured).
             consumers = {key for key in (*self._emitted, *present) if key[0] == name and len(key) > 1}
             data["state"]["consumer_count"] = max(data["state"]["consumer_count"], len(consumers))
+        self._check_lost_tail(name, tracked, asset)
         self._reconcile(name, tracked, data["state"])
         return data
+
+    def _check_lost_tail(self, name: str, tracked: _TrackedStream, asset: AssetReport) -> None:
+        """Append a Drop "lost" if a restarted leader's report lacks messages from before its restart.
+
+        A report may lag behind newer messages, but a leader has applied all older ones before it reports.
+        """
+        started = self._started_at.get(asset.leader, math.inf)
+        first = int((asset.info.get("state") or {}).get("last_seq", 0)) + 1
+        message = tracked.ledger.tracked.get(first)
+        if message is not None and message.at - self._tape.started < started < asset.requested:
+            self._emit_lost(name, tracked, first)
+
+    def _emit_lost(self, name: str, tracked: _TrackedStream, first: int) -> None:
+        """Append a Drop "lost" for the messages from `first` on, whose sequences the stream will reuse."""
+        self._emit_drops(name, tracked, [tracked.ledger.truncate(first)])
+        tracked.last, tracked.base = min(tracked.last, first - 1), min(tracked.base, first - 1)
+        tracked.start_seq = min(tracked.start_seq, first - 1)
+        tracked.ahead = {seq for seq in tracked.ahead if seq < first}
 
     def _emit_gone(self, key: Key, by: float = math.inf) -> None:
         """Forget a stream or consumer, and append its "gone" Snap, dated no later than tape time `by`.
@@ -296,6 +319,7 @@ class StreamSource:
         place = self._leaders.pop(key)
         self._emitted_at.pop(key, None)
         self._active_at.pop(key, None)
+        self._reset_at.pop(key, None)
         if len(key) == 1:
             data = {"name": key[0], "gone": True}
             if (tracked := self._streams.pop(key[0], None)) and self._fleet.topology.meta_members:
@@ -454,9 +478,23 @@ class StreamSource:
                 key = event.stream, event.consumer
                 if key in self._emitted:
                     self._active_at[key] = max(self._active_at.get(key, 0.0), event.t)
+            elif isinstance(event, Snap) and event.what == "reset":
+                key = event.data["stream"], event.data["consumer"]
+                if key in self._emitted:
+                    self._reset_at[key] = event.t
+                    self._emitted_at[key], self._active_at[key] = -math.inf, event.t  # repeat its report
+            elif isinstance(event, Server) and event.state == "starting":
+                self._on_server_start(event)
             events.append(event)
         self._tape_position = head
         self._apply_events(events)
+
+    def _on_server_start(self, event: Server) -> None:
+        """Record when a server starts, and read its streams' last blocks again: their ends may be lost."""
+        self._started_at[event.name] = event.t
+        for tracked in self._streams.values():
+            if tracked.leader == event.name and tracked.blocks is not None:
+                tracked.blocks.seek(tracked.ledger.last)
 
     def _apply_events(self, events: list[Event]) -> None:
         """Apply clients' Stores in sequence order, then acks and removal advisories, to the ledgers.
@@ -564,6 +602,8 @@ class StreamSource:
             return
         if not records:
             return
+        if reused := _find_reused_seq(tracked.ledger, records):
+            self._emit_lost(name, tracked, reused)
         top = max(tracked.ledger.last, tracked.start_seq)
         new = [raw for raw in records if raw.kind == MESSAGE and raw.seq > top]
         singles = tracked.take_allowance(len(new))
@@ -667,6 +707,15 @@ class StreamSource:
                     count=removal.number,
                 )
             )
+
+
+def _find_reused_seq(ledger: StreamLedger, records: list[RawRecord]) -> int:
+    """Return the first sequence under which a record replaces an older message of the ledger; 0 if none."""
+    for raw in records:
+        known = ledger.tracked.get(raw.seq) if raw.kind == MESSAGE else None
+        if known is not None and raw.at / 1e9 > known.at:
+            return raw.seq
+    return 0
 
 
 def _removal_stream(event: Event) -> str:

@@ -13,6 +13,7 @@ of one lab use that name at once. A message that one of the lab's clients publis
 
 from __future__ import annotations
 
+import zlib
 from typing import Any, Literal, TypeAlias
 
 import msgspec
@@ -24,6 +25,9 @@ _REMOVED = ("Unacknowledged message was deleted", "Message deleted by stream lim
 SENT, INBOXES = 0, -1
 #: `Conn.why` of a connection that already existed when natslab first polled it.
 FOUND = "was there"
+
+#: `Drop.why` of a stream's newest messages that a crash has lost. Later messages reuse their sequences.
+LOST = "lost"
 
 #: `Ack.client` of the nak with which `explore` skips a consumer's ack wait.
 SKIPPED_WAIT = "skipped wait"
@@ -328,7 +332,7 @@ class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
     why: the reason; "" if unknown. For a stream one of: max_age, max_msgs, max_bytes, max_msgs_per_subject,
         ttl, rollup, acked, terminated, no interest, consumer deleted (the last consumer that still needed
         it), deleted, purged, marker, new max_msgs, new max_bytes, new max_msgs_per_subject (a limit that was
-        lowered).
+        lowered), lost (in a crash; later messages reuse their sequences).
     id: the message's id, if known.
     client: the label of the client concerned, or "".
     stream: the stream that they left, or "".
@@ -438,6 +442,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         ([[seq, deliveries - 1], ...]). Both lists are ordered by seq; if truncated, `left_out` and
         `left_out_again` count the rest. singly=False while the consumer is too fast for an event per attempt.
         A consumer in memory has only stream, consumer and singly.
+    reset: a `consumer` of `stream` has discarded its delivery state, and resumes at the sequence `seq`. It is
+        inferred, because the consumer counts its deliveries from 1 again.
     group: a RAFT group: group, type (meta, stream or consumer), stream, consumer ("" until known), peers
         (server names), and `by`, how its messages are observed: "wire" (on the links between the servers),
         "system account" (received at the servers) or "monitoring" (not at all, only reports). Or group and
@@ -600,3 +606,9 @@ Event: TypeAlias = (
     | Snap
     | Mark
 )
+
+
+def numeric_sid(sid: object) -> int:
+    """Return the `Sub.sid` for a server's subscription id; a non-numeric one, as in MQTT, is its CRC-32."""
+    text = str(sid)
+    return int(text) if text.isdecimal() else zlib.crc32(text.encode())

@@ -26,7 +26,12 @@ def stream_account(state: ViewState, label: str) -> str:
 
 def find_arrivals(state: ViewState, publisher: str, subject: str) -> list[tuple[str, str]]:
     """Return each (account, subject) under which a client's message appears, directly or by imports."""
-    arrivals = [(client_account(state, publisher), strip_domain(subject))]
+    return follow_imports(state, client_account(state, publisher), strip_domain(subject))
+
+
+def follow_imports(state: ViewState, account: str, subject: str) -> list[tuple[str, str]]:
+    """Return (account, subject), followed by each pair under which imports make that message appear."""
+    arrivals = [(account, subject)]
     for origin, sent in arrivals:
         for source, target, destination in state.crossings.get(origin, ()):
             if len(arrivals) < _MAX_ARRIVALS and matches(template_pattern(source), sent):

@@ -713,3 +713,33 @@ def test_real_mirror_of_missing_stream_shows_error(lab: Lab) -> None:
 
 def test_simple_level_keeps_the_interleaved_sources() -> None:
     assert {"braid/ALL/thread", "omission"} <= simple_marks(mirrors, two_sources().state).keys()
+
+
+@pytest.mark.live
+@pytest.mark.live_pictures
+@pytest.mark.parametrize(("owner", "reader", "origin"), [("SHOP", "A", "SALES@SHOP"), ("A", "SHOP", "SALES")])
+def test_a_real_mirror_finds_its_origin_in_another_account(owner: str, reader: str, origin: str) -> None:
+    users = {"A": "", "SHOP": "--user ann"}
+    with Lab.up() as lab:
+        lab.run("natslab account add SHOP")
+        lab.run("natslab user add ann --account SHOP")
+        for account, count in ((owner, 3), (reader, 7)):  # the reader's own SALES is not the origin
+            lab.run(f"js stream add SALES --subjects sales --defaults {users[account]}")
+            lab.run(f"nats pub sales tea --count {count} -J {users[account]}")
+        create = "API.CONSUMER.CREATE.SALES"
+        lab.run(f"natslab account export {owner} '$JS.{create}' --service")
+        lab.run(f"natslab account export {owner} 'copy.>'")
+        lab.run(f"natslab account import {reader} '$JS.{create}' --from {owner} --local THEIR.{create}")
+        lab.run(f"natslab account import {reader} 'copy.>' --from {owner}")
+
+        async def add_mirror() -> None:
+            client = await lab.connect("reader", **(lab.login_of("ann") if users[reader] else {}))
+            external = ExternalStream(api="THEIR.API", deliver="copy")
+            await client.jetstream().add_stream(name="COPY", mirror=StreamSource("SALES", external=external))
+
+        lab.do(add_mirror())
+        until(lab, "", lambda s: s.streams[s.links[0].copy].messages == 3)
+        lab.run(f"js stream rmm SALES 2 -f {users[owner]}")
+        state = until(lab, "", lambda s: s.streams[origin].messages == 2 and s.stream_imports)
+        (link,) = state.links
+        assert (link.origin, behind(state, link), spared(state, link)) == (origin, 0, 1)

@@ -12,7 +12,7 @@ from natslab.lab import Lab
 from natslab.loop import run
 from natslab.views import queue
 from natslab.views.queue import State
-from tests.kit.waiting import TIMEOUT, until
+from tests.kit.waiting import TIMEOUT, until, wait_until
 from tests.kit.watching import watching
 from tests.kit.wording import mentions
 from tests.views.pictures import check
@@ -141,3 +141,22 @@ def test_external_member_is_counted_without_fairness_test() -> None:
     assert "chance" not in sentence + note
     assert mentions(note, "theirs")
     check(queue, state)
+
+
+def test_buttons_publish_for_and_add_a_member_to_the_same_group() -> None:
+    with Lab.up() as lab:
+        lab.run("nats sub jobs --queue workers")
+        lab.run("nats sub 'labels.*' --queue printers")
+        lab.run("nats pub labels.new first")
+        lab.run("nats pub jobs second")
+        lab.settle(TIMEOUT)
+        controls = queue.draw(lab.view("queue").state).controls
+        assert all(mentions(action.label, "printers") for action in controls)
+        lab.run(controls[-1].line)
+        lab.run(controls[0].line)
+        wait_until(lambda: sum(group.total for group in lab.view("queue").state.groups.values()) == 12)
+        groups = lab.view("queue").state.groups
+        assert {name: (len(g.alive), g.total) for name, g in groups.items()} == {
+            "workers": (1, 1),
+            "printers": (2, 11),
+        }

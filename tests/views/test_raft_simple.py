@@ -5,6 +5,7 @@ import itertools
 import pytest
 from msgspec.structs import replace
 
+from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import NARROW
 from natslab.tape.event import Snap
 from natslab.views import raft
@@ -113,3 +114,24 @@ def test_message_below_a_servers_commit_index_is_not_called_uncommitted():
     for entry in state.group("ORDERS").entries.values():
         entry.done = -1  # as for an entry that is first seen after its commit, in a catch-up
     assert counts(draw(state)) == [(6, 0)] * 3
+
+
+@pytest.mark.parametrize("isolated", ["n1", "n2", "n3"])
+def test_the_detailed_level_of_three_replicas_fits_the_pane_throughout_a_partition(isolated):
+    rig = Rig().healthy()
+    rig.elect(isolated, 5)
+    rig.isolate(isolated)
+    rig.publish(answer=False)
+    rig.wait(6)
+    rig.elect("n2" if isolated == "n1" else "n1", 6)
+    rig.publish()
+    state = raft.start(("ORDERS",))
+    for event in rig.events:
+        raft.fold(state, event)
+        scene = raft.draw(replace(state, width=NARROW))
+        assert scene.height <= 620 and legend_height(legend_marks(scene)) <= 100
+        assert_legible(scene)
+        assert_inside(scene)
+    assert {"quorum", "log/n1", "log/n2", "log/n3", f"line/{state.group('ORDERS').story[-1].id}"} <= set(
+        keys(scene)
+    )

@@ -27,8 +27,9 @@ from natslab.tape.event import (
 from natslab.tape.subject import matches
 from natslab.views import routing
 from natslab.views.routing import State
+from natslab.views.routing.verdicts import UNKNOWN_PUBLISHER, active_publishers, select_shown
 from tests.kit.streams import Bench
-from tests.kit.waiting import TIMEOUT
+from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.watching import Watched, watching
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted
@@ -372,7 +373,7 @@ def test_messages_from_external_publishers_are_counted() -> None:
         state = asyncio.run(go())
     sentence, _ = routing.describe(state)
     assert mentions(snapshotted(sentence), 5)
-    assert routing.table(state).rows[0] == ["billing", "orders.*", "", "", "5", ""]
+    assert routing.table(state).rows[0] == ["billing", "orders.*", "", "yes", "5", "+5"]
 
 
 def test_bulk_in_flight_is_not_reported_as_external() -> None:
@@ -457,3 +458,69 @@ def test_filtered_view_shows_only_matching_publishers() -> None:
     drawn = {m.key for m in walk(routing.draw(state).marks)}
     assert "pub/you" in drawn
     assert not any("talker" in key for key in drawn)
+
+
+# --- messages that no lab client published under their subject --------------------------------
+
+
+def reached(lab: Lab, *of: str) -> tuple[str, list[str], list[str]]:
+    """Check the routing view, and return the shown subject, its publishers and the clients that got it."""
+    lab.settle(TIMEOUT)
+    state = lab.view("routing", *of).state
+    check(routing, state)
+    shown = select_shown(state)
+    return shown.subject, active_publishers(shown), sorted(v.sub.client for v in shown.verdicts if v.got)
+
+
+@pytest.mark.live
+@pytest.mark.live_pictures
+def test_a_republished_message_is_shown_with_its_stream_as_the_publisher() -> None:
+    with Lab.up() as lab:
+        flags = "--republish-source 'orders.>' --republish-destination 'live.>'"
+        lab.run(f"js stream add ALL --subjects 'orders.>' {flags} --defaults")
+        screen = lab.run("nats sub 'live.>' --as screen")
+        lab.run("nats sub 'orders.>' --as audit")
+        lab.run("nats pub orders.us tea --count 3 -J --as shop")
+        screen.wait(count=3, timeout=TIMEOUT)
+        assert reached(lab) == reached(lab, "live.>") == ("live.us", ["ALL"], ["screen"])
+        assert select_shown(lab.view("routing").state).burst.count == 3
+        assert reached(lab, "orders.>") == ("orders.us", ["shop"], ["audit"])
+
+
+@pytest.mark.live
+@pytest.mark.live_pictures
+@pytest.mark.parametrize("stored", [False, True])
+def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -> None:
+    with Lab.up() as lab:
+        lab.run("natslab account add SHOP")
+        lab.run("natslab user add ann --account SHOP")
+        lab.run("natslab account export SHOP 'sales.>'")
+        lab.run("natslab account import A 'sales.>' --from SHOP --prefix shop")
+        if stored:  # and therefore not traced
+            lab.run("js stream add SALES --subjects 'sales.>' --defaults --user ann")
+        lab.run("nats sub 'shop.>' --as books")
+        lab.run("nats sub 'sales.>' --as packer --user ann")
+        lab.run(f"nats pub sales.new tea --user ann --as till {'-J' * stored}")
+        for of in ("shop.>", "sales.>"):
+            wait_until(lambda of=of: reached(lab, of)[1:] == (["till"], ["books", "packer"]))
+
+
+@pytest.mark.live
+@pytest.mark.live_pictures
+def test_messages_from_and_to_mqtt_clients_are_shown_and_counted() -> None:
+    with Lab.up(mqtt=True) as lab:
+        sign, kettle = (lab.do(lab.mqtt.connect(name)) for name in ("sign", "kettle"))
+        lab.do(sign.subscribe("menu/+"))
+        kitchen = lab.run("nats sub 'menu.*' --as kitchen")
+        lab.refresh()
+        lab.run("nats pub menu.today mint")
+        lab.do(kettle.publish("menu/tomorrow", "sage", qos=1))
+        kitchen.wait(count=2, timeout=TIMEOUT)
+        lab.do(sign.received(2))
+        assert reached(lab) == ("menu.tomorrow", [UNKNOWN_PUBLISHER], ["kitchen"])
+        lab.refresh()
+        state = lab.view("routing").state
+        assert select_shown(state).unknown == ["sign"]
+        assert (state.received["sign"], state.received["kitchen"]) == (2, 2)
+        for client in (sign, kettle):
+            lab.do(client.close())

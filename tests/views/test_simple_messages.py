@@ -2,6 +2,7 @@
 
 from itertools import groupby
 
+import pytest
 from msgspec.structs import replace
 
 from natslab.drawing.scene import NARROW, Text, walk
@@ -129,3 +130,51 @@ def test_clicks_publish_fetch_and_ack_on_a_real_server(lab):
         expected = {"ack floor": floor, "ack pending": unacked, "pending": 8}
         lab.run(keyed(scene("acks", selection))["reply/ack"].actions[0].line)
         wait_until(lambda expected=expected: keyed(scene("acks"))["lane/ORDERS/billing"].state == expected)
+
+
+def test_the_detailed_acks_view_has_buttons_for_the_selected_or_first_held_message(lab):
+    def click(label, selection=""):
+        lab.settle(TIMEOUT)
+        controls = Player(lab.tape, "acks", ("PARCELS",)).scene(width=NARROW, selection=selection).controls
+        (action,) = (action for action in controls if label in action.line.split())
+        lab.run(action.line)
+
+    lab.run("js stream add PARCELS --subjects parcels --defaults")
+    lab.run("js consumer add PARCELS post --pull --wait 30m --defaults")
+    lab.run("nats pub parcels box --count 3 -J")
+    for _ in range(3):
+        click("next")
+    click("term", "msg/PARCELS/3@post")
+    click("ack")
+    click("nak")
+    info = lab.run("js consumer info PARCELS post")
+    assert (info.ack_floor.stream_seq, info.num_ack_pending) == (1, 1)
+    cells = lab.view("acks").state.consumer("PARCELS", "post").cells
+    assert [cell.state for cell in cells.values()] == ["acked", "nak", "terminated"]
+
+
+@pytest.mark.parametrize("storage", ["file", "memory"])
+@pytest.mark.parametrize(("seq", "looks_between"), [(2, True), (2, False), (1, False), (6, True)])
+def test_views_follow_a_consumer_reset(lab, storage, seq, looks_between):
+    def assert_position(delivered, held):
+        lab.settle(TIMEOUT)
+        state = lab.view("acks", "JOBS").state
+        consumer, totals = state.consumer("JOBS", "report"), state.totals("JOBS", "report")
+        assert (consumer.floor, consumer.delivered) == (seq - 1, delivered)
+        assert (totals.ack_pending, totals.stored) == (len(held), 6 - delivered)
+        assert [n for n in consumer.cells if n >= seq] == held
+        assert all(consumer.cells[n].last.held for n in held)
+        reader = lab.view("stream", "JOBS").state.streams["JOBS"].readers["report"]
+        assert (reader.floor, reader.delivered, reader.out) == (seq - 1, delivered, len(held))
+        draw(acks, state)
+
+    lab.run(f"js stream add JOBS --subjects jobs --storage {storage} --defaults")
+    lab.run("js consumer add JOBS report --pull --wait 30m --defaults")
+    lab.run("nats pub jobs job --count 6 -J")
+    lab.run("js consumer next JOBS report --count 3")
+    lab.run("js consumer next JOBS report --hold")
+    lab.run(f"js consumer reset JOBS report --sequence {seq} -f")
+    if looks_between:
+        assert_position(seq - 1, [])
+    lab.run("js consumer next JOBS report --hold")
+    assert_position(seq, [seq])

@@ -3,7 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import shutil
 from collections.abc import Callable, Iterator
+from pathlib import Path
 from typing import Any
 
 import pytest
@@ -16,6 +18,7 @@ from natslab.tape.event import Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream
 from natslab.views.stream.state import MAX_SLOTS
+from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
@@ -337,3 +340,43 @@ def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], sna
         assert orders.kept == [4, 5, 6, 7]
         lab.servers["n1"].restart()
         assert desk.until(lambda s: s.messages == 4).kept == [4, 5, 6, 7]
+
+
+@pytest.mark.live
+@pytest.mark.live_pictures
+@pytest.mark.parametrize(("servers", "looks_between"), [(3, True), (1, True), (1, False)])
+def test_messages_lost_in_a_power_cut_are_shown_and_their_sequences_reused(
+    servers: int, looks_between: bool, tmp_path: Path
+) -> None:
+    with Lab.up(servers=servers) as lab:
+
+        def look() -> stream.Stream:
+            lab.settle(TIMEOUT)
+            state = lab.view("stream").state
+            check(stream, state)
+            return state.streams["RENT"]
+
+        stores = {name: lab.fleet.folder / name / "store" for name in lab.servers}
+        lab.run(f"js stream add RENT --subjects rent --replicas {servers} --defaults")
+        lab.run("nats pub rent synced --count 5 -J")
+        if servers > 1:
+            lab.run("natslab wait replicas RENT")
+        for name, store in stores.items():
+            shutil.copytree(store, tmp_path / name)
+        lab.run("nats pub rent cached --count 3 -J")
+        assert look().messages == 8
+        for name, store in stores.items():
+            lab.run(f"natslab kill {name} -f")
+            shutil.rmtree(store)
+            shutil.copytree(tmp_path / name, store)
+        for name in stores:
+            lab.run(f"natslab restart {name}")
+        if servers > 1:
+            lab.run("natslab wait replicas RENT")
+        if looks_between:
+            rent = look()
+            assert (rent.messages, rent.came, rent.removed) == (5, 8, dict.fromkeys((6, 7, 8), "lost"))
+        lab.run("nats pub rent new --count 4 -J --timeout 30s")
+        rent = look()
+        assert [slot.text for slot in rent.slots.values()] == ["synced"] * 5 + ["new"] * 4
+        assert (rent.messages, rent.came, rent.gap_reasons(), rent.removed) == (9, 12, {"lost": 3}, {})

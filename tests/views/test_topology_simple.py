@@ -4,7 +4,7 @@ import pytest
 
 from natslab.views import topology
 from tests.views.pictures import check_simple, simple_marks
-from tests.views.topologies import accounts, bridge_cut, busy, cluster, killed, leafs, partition, texts
+from tests.views.topologies import Story, accounts, bridge_cut, busy, cluster, killed, leafs, partition, texts
 
 
 @pytest.mark.parametrize("story", [busy, killed, partition, bridge_cut, leafs, accounts])
@@ -32,3 +32,10 @@ def test_a_failover_has_one_step_for_the_fault_and_one_for_the_clients():
     assert topology.step(story.state) == fault
     first, second = (topology.step(story.conn(client, "n2").state) for client in ("shop", "w1"))
     assert first == second and len({before, fault, first}) == 3
+
+
+def test_servers_that_are_numbered_after_their_cluster_keep_their_names():
+    names = ["nats-0", "nats-1", "nats-2"]
+    state = Story().server(*names, cluster="nats").mesh(names).leader("nats-1").state
+    for scene in (check_simple(topology, state), topology.draw(state)):
+        assert set(names) <= set(texts(scene))

@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
-from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
+from natslab.tape.event import LOST, Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.acks.report import (
     on_advisory,
     on_consumer_report,
     on_file_report,
+    on_reset,
     on_stream_report,
     remove_purged,
 )
@@ -52,6 +53,8 @@ def fold(state: State, event: Event) -> None:
             on_consumer_report(state, event)
         elif event.what == "pending":
             on_file_report(state, event)
+        elif event.what == "reset":
+            on_reset(state, event)
         elif event.what == "advisory":
             on_advisory(state, event)
     elif isinstance(event, Server) and event.state in ("down", "up"):
@@ -92,7 +95,9 @@ def _on_drop(state: State, event: Drop) -> None:
     """
     stream = state.streams[event.stream]
     stream.active = stream.dropped = event.t
-    if event.seq:  # 0: the removed sequence is unknown
+    if event.why == LOST:
+        stream.last = event.seq - 1  # no gap: these sequences will be assigned again
+    elif event.seq:  # 0: the removed sequence is unknown
         remove_range(stream, event.seq, max(event.seq, event.last))
     if event.why in _SETTLED_REASONS or not event.seq:
         return

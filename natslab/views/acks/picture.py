@@ -10,6 +10,7 @@ from natslab.views._contract import blank_scene
 from natslab.views.acks import margin
 from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.card import build_card
+from natslab.views.acks.controls import build_controls
 from natslab.views.acks.lanes import Lanes
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.simple import draw_simple
@@ -70,6 +71,7 @@ def draw(state: State) -> Scene:
         bottom += 22
         marks.append(_draw_other_stream(state, plan.width, name, bottom))
     scene.marks, scene.height, scene.legend = marks, bottom + 22, legend(state, plan)
+    scene.controls = build_controls(state, consumers[::-1])
     if any(mark.key.startswith("pending/") and mark.key.endswith("/feet") for mark in walk(content)):
         scene.legend.append(Legend("edge ink", "line", "bracket: ack pending (of max_ack_pending)"))
     return scene

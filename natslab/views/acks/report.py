@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Any
 
+from msgspec.structs import replace
+
 from natslab.tape.event import Snap
 from natslab.views.acks.settle import (
     add_cell,
@@ -378,6 +380,27 @@ def _resolve_doubts(state: State, consumer: Consumer, t: float) -> None:
 def _count_attempts(consumer: Consumer, count: int) -> int:
     """Return the deliveries of a message with `count` redeliveries: count + 1, capped at max_deliver."""
     return min(count + 1, consumer.max_deliver) if consumer.max_deliver > 0 else count + 1
+
+
+def on_reset(state: State, event: Snap) -> None:
+    """Discard a reset consumer's deliveries, except the settled ones before its new position."""
+    old, seq = state.consumers.get(f"{event.data['stream']}/{event.data['consumer']}"), int(event.data["seq"])
+    if old is None or not old.dseq:
+        return  # it was recreated instead
+    state.consumers[old.key] = replace(
+        old,
+        cells={n: cell for n, cell in old.cells.items() if n < seq and cell.state in SETTLED},
+        first=min(old.first, seq),
+        floor=seq - 1,
+        delivered=seq - 1,
+        resumes=seq,
+        changed=max(old.changed, event.t),
+        runs=[],
+        doubts={},
+        **dict.fromkeys(("dseq", "repeats", "told", "waiting", "beyond", "horizon", "again"), 0),
+        **dict.fromkeys(("file_pending", "file_dseq"), 0),
+    )
+    state.change.record("reset", old.name, event.t, seq)
 
 
 def on_advisory(state: State, event: Snap) -> None:

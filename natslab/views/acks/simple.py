@@ -2,20 +2,21 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_elapsed, format_int, pluralize
+from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW, RECENTLY, Action, Flight, Group, Path, Scene
+from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, short_name, text_width
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._contract import describe_outage, describe_staleness
 from natslab.views.acks import analysis
+from natslab.views.acks.controls import REPLIES, fetch_actions, find_target, reply_action
 from natslab.views.acks.lanes import Lanes, ack_actions
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import Consumer, State, Stream, compute_totals
 from natslab.views.acks.steps import describe_step
-from natslab.views.acks.summary import describe, format_counts, format_messages
+from natslab.views.acks.summary import describe, describe_reset, format_counts, format_messages
 
 LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
 MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
@@ -35,7 +36,6 @@ _CAPTIONS = {
 }
 #: The glyphs differ in size, which would distract when they are this large.
 _SCALES = {"stored": 1.3, "removed": 1.3, "flight": 1, "acked": 0.95, "settled": 0.95}
-_REPLIES = {"ack": "it is processed", "nak": "deliver it again", "term": "never deliver it again"}
 
 
 def draw_simple(state: State, scene: Scene) -> bool:
@@ -52,10 +52,7 @@ def draw_simple(state: State, scene: Scene) -> bool:
             if scene.height <= MAX_HEIGHT:
                 break
         scene.marks, scene.flights = canvas.pen.marks, canvas.flights
-        # Commands cannot address NAME@ACCOUNT.
-        if len(ranked) == 1 and not ranked[0].push and "@" not in stream.name:
-            line = command("js consumer next", stream.name, ranked[0].name, flags="--hold")
-            scene.controls = [Action(line, "Fetch a message")]
+        scene.controls = fetch_actions(ranked)
     sentence, note = _summarize(state, stream, plan)
     scene.sentence, scene.note = [(sentence, "")], [(note, "")] if note else []
     return True
@@ -87,6 +84,8 @@ def _describe_consumer(state: State, consumer: Consumer, *, named: bool) -> tupl
     name, totals = short_name(consumer.name), compute_totals(state, consumer)
     floor = f"The ack floor{f' of {name}' if named else ''} is {format_int(consumer.floor)}."
     pending = f"{pluralize(totals.stored, 'message is', 'messages are')} pending: not delivered yet."
+    if reset := describe_reset(state, consumer):
+        return reset
     if not consumer.dseq and totals.stored:
         return f"{name} has not delivered any message yet.", "A message is pending until it is delivered."
     if not consumer.pending:
@@ -136,7 +135,7 @@ class _Canvas:
         self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
         self.r = self.box / 2 - (2 if self.box > 40 else 0)
         self.held = [(c, seq) for c in consumers for seq in self.seqs if ack_actions(c, c.cells.get(seq))]
-        self.target = self.find_target()
+        self.target = find_target(state, self.held) if state.mode == "live" else None
 
     def x(self, seq: float) -> float:
         """Return the x of the centre of a sequence's column."""
@@ -148,14 +147,6 @@ class _Canvas:
             analysis.find_mismatches(self.state, c) or (c.beyond and self.seqs[-1] > c.horizon)
             for c in self.consumers
         )
-
-    def find_target(self) -> tuple[Consumer, int] | None:
-        """Return the held message to which the buttons apply: the selected one, or else the first."""
-        selection = analysis.parse_selection(self.state)
-        selected = [
-            (c, seq) for c, seq in self.held if selection and selection[1:] in ((seq, c.name), (seq, ""))
-        ]
-        return next(iter(selected or self.held), None) if self.state.mode == "live" else None
 
     def draw(self) -> float:
         """Draw everything into `pen` and `flights`, and return the scene's height."""
@@ -311,10 +302,10 @@ class _Canvas:
         self.pen.label("reply/to", LEFT + 12, y + 22, f"Reply to message {seq}", "t13 w6", max_width=215)
         hint = "Or click another unacked message." if len(self.held) > 1 else "A click runs the command."
         self.pen.label("reply/hint", LEFT + 12, y + 40, hint, "t12 ink2")
-        for i, (verb, meaning) in enumerate(_REPLIES.items()):
+        for i, (verb, meaning) in enumerate(REPLIES.items()):
             pen, x = Pen(f"reply/{verb}"), RIGHT - 196 + 64 * i
             pen.rect("box", x, y + 10, 58, 32, "edge ink3 base-raised" if i else "ink fill", 6)
             pen.label("word", x + 29, y + 30.5, verb, "t13 middle" if i else "t13 middle ground")
-            action = Action(command(f"natslab {verb}", consumer.stream, consumer.name, seq), f"{verb} {seq}")
+            action = reply_action(verb, consumer, seq)
             self.pen.add(pen.group(f"{verb} message {seq}: {meaning}.", classes="button", actions=[action]))
         return y + 52

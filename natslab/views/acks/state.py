@@ -127,6 +127,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     file_dseq: int = 0  # deliveries counted by the state file
     doubts: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
     clients: dict[str, int] = {}  # client -> deliveries
+    resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
     changed: float = -9.0  # tape seconds of the newest event about it
 
     @property

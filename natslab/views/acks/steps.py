@@ -12,6 +12,7 @@ MAX_NAMED = 4  # replies in one burst that are a step each
 _TEXTS = {
     "created": ("consumer created", "Consumer {owner} is created."),
     "deleted": ("consumer deleted", "Consumer {owner} is deleted."),
+    "reset": ("consumer reset", "Consumer {owner} is reset, and resumes at {messages}."),
     "stored": ("messages stored", "{owner} stores {messages}."),
     "removed": ("messages removed", "{owner} removes {messages}."),
     "delivered": ("messages delivered", "{owner} delivers {messages}."),

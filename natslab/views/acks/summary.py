@@ -58,7 +58,7 @@ def _summarize(state: State, *, timed: bool) -> tuple[str, str]:
     stale_note = describe_staleness(state, [c.place for c in consumers], names)
     if stale_note:
         return _describe_stale(state, plan, consumers, stale_note)
-    for check in (_describe_blocked, _describe_mismatch, _describe_stuck, _describe_full):
+    for check in (_describe_blocked, _describe_mismatch, _describe_stuck, _describe_full, describe_reset):
         for consumer in consumers:
             problem = check(state, consumer)
             if problem is not None:
@@ -165,6 +165,16 @@ def _describe_full(state: State, consumer: Consumer) -> tuple[str, str] | None:
         f"{short_name(consumer.name)} has reached max_ack_pending, with {format_int(consumer.pending)} of "
         f"{pluralize(consumer.limit, 'ack')} pending.",
         f"New deliveries resume after the next ack{backlog}.",
+    )
+
+
+def describe_reset(state: State, consumer: Consumer) -> tuple[str, str] | None:
+    """Return (headline, note) if the consumer has delivered nothing since it was reset, else None."""
+    if not consumer.resumes or consumer.dseq:
+        return None
+    return (
+        f"{short_name(consumer.name)} was reset, so its ack floor is {format_int(consumer.floor)}.",
+        "It has forgotten its deliveries and acks, and resumes with the message after the ack floor.",
     )
 
 

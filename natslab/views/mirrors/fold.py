@@ -8,7 +8,8 @@ from typing import Any
 from natslab._util.name_hash import hash_name
 from natslab.drawing.text import sanitize_text
 from natslab.tape import event as events
-from natslab.tape.event import Drop, Event, Server, Snap, Store
+from natslab.tape.event import LOST, Drop, Event, Server, Snap, Store
+from natslab.views._accounts import follow_imports, stream_account
 from natslab.views._contract import fold_common
 from natslab.views.mirrors.state import (
     MAX_BOUNCES,
@@ -25,6 +26,8 @@ from natslab.views.mirrors.state import (
     parse_domain,
 )
 
+_CREATE_CONSUMER = "CONSUMER.CREATE"  # the API request with which a copy starts to read its origin
+
 
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
@@ -39,6 +42,8 @@ def fold(state: State, event: Event) -> None:
             _handle_drop(state.streams[event.stream], event)
     elif isinstance(event, Snap) and event.what == "stream":
         _apply_stream_report(state, event.data, event.t, event.place)
+    elif isinstance(event, Snap) and event.what == "accounts":
+        _resolve_origins(state)
     elif isinstance(event, Server):
         state.domains[event.name] = event.domain or state.domains.get(event.name, "")
     elif isinstance(event, events.Link):
@@ -149,6 +154,9 @@ def _handle_drop(stream: Stream, event: Drop) -> None:
 
     Only the newest MAX_MISSING are kept.
     """
+    if event.why == LOST:  # no gap: these sequences will be assigned again
+        stream.last, stream.messages = event.seq - 1, max(0, stream.messages - event.count)
+        return
     last = max(event.last, event.seq)
     if last - event.seq < MAX_MISSING:
         for seq in range(event.seq, last + 1):
@@ -178,8 +186,7 @@ def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: st
             if copy.mirror and copy.links[0].origin == name:
                 copy.links[0].skips = copy.last
     if "@" in name:
-        for link in (li for s in state.streams.values() for li in s.links if li.external):
-            link.origin = _origin_name(state, link.origin, link.external)
+        _resolve_origins(state)
     config, stats = data.get("config") or {}, data.get("state") or {}
     old_last = stream.last
     stream.known, stream.place = True, place
@@ -218,7 +225,7 @@ def _update_links(
         external = str((source.get("external") or {}).get("api", ""))
         fresh = Link(
             copy=stream.name,
-            origin=_origin_name(state, str(source.get("name", "")), external),
+            origin=str(source.get("name", "")),
             mirror=is_mirror,
             index=index,
             filter=str(source.get("filter_subject") or ""),
@@ -229,11 +236,11 @@ def _update_links(
         link = next((li for li in stream.links if _same_link(li, fresh) and li.cut == math.inf), fresh)
         link.index = index
         for report in reports:
-            if _same_link(_link_from_report(state, fresh, report), fresh):
+            if _same_link(_link_from_report(fresh, report), fresh):
                 _apply_link_report(link, report, t)
                 break
         links.append(link)
-        _ensure_stream(state, link.origin)
+        _resolve_origin(state, link)
     for link in stream.links:
         if link not in links:
             link.cut = min(link.cut, t)
@@ -247,18 +254,40 @@ def _parse_transforms(source: dict[str, Any]) -> list[tuple[str, str]]:
     return [(str(t.get("src", "")), str(t.get("dest", ""))) for t in source.get("subject_transforms") or []]
 
 
-def _origin_name(state: State, name: str, external: str) -> str:
-    """Return an origin's key in `state.streams`: NAME@DOMAIN if that exists, otherwise `name`."""
-    qualified = f"{name}@{parse_domain(external)}"
-    return qualified if qualified in state.streams else name
+def _resolve_origins(state: State) -> None:
+    """Look up the origin of every external link again, because a stream or an import may be new."""
+    for link in [li for stream in state.streams.values() for li in stream.links if li.external]:
+        _resolve_origin(state, link)
 
 
-def _link_from_report(state: State, link: Link, report: dict[str, Any]) -> Link:
+def _resolve_origin(state: State, link: Link) -> None:
+    """Add the origin's account or domain to `link.origin` where known, and the origin to `state.streams`."""
+    name = link.origin.partition("@")[0]
+    if account := _find_exporter(state, link, name):
+        link.origin, link.imported = name if account == state.default_account else f"{name}@{account}", True
+    elif (qualified := f"{link.origin}@{parse_domain(link.external)}") in state.streams:
+        link.origin = qualified
+    _ensure_stream(state, link.origin)
+
+
+def _find_exporter(state: State, link: Link, name: str) -> str:
+    """Return the account whose JetStream API a link's prefix imports for stream `name`; "" if none does."""
+    # The request's subject may go on with the consumer's name and filter.
+    for suffix in ("", ".consumer", f".consumer.{link.filter or '>'}") if link.external else ():
+        request = f"{_CREATE_CONSUMER}.{name}{suffix}"
+        arrivals = follow_imports(state, stream_account(state, link.copy), f"{link.external}.{request}")
+        for account, subject in arrivals[1:]:
+            if subject == f"$JS.API.{request}":
+                return account
+    return ""
+
+
+def _link_from_report(link: Link, report: dict[str, Any]) -> Link:
     """Return a new Link with the identity in a mirror or source report, for comparison with `link`."""
     external = str((report.get("external") or {}).get("api", ""))
     return Link(
         copy=link.copy,
-        origin=_origin_name(state, str(report.get("name", "")), external),
+        origin=str(report.get("name", "")),
         mirror=link.mirror,
         filter=str(report.get("filter_subject") or ""),
         transforms=_parse_transforms(report),
@@ -273,7 +302,7 @@ def _same_link(a: Link, b: Link) -> bool:
 
 def _identity(link: Link) -> tuple[object, ...]:
     """Return the fields that identify a link: origin, mirror, filter, transforms and API prefix."""
-    return link.origin, link.mirror, link.filter, link.transforms, link.external
+    return link.origin.partition("@")[0], link.mirror, link.filter, link.transforms, link.external
 
 
 def _apply_link_report(link: Link, report: dict[str, Any], t: float) -> None:

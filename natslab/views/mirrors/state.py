@@ -25,6 +25,7 @@ class Link(msgspec.Struct, omit_defaults=True):
     transforms: list[tuple[str, str]] = []  # (source subject, destination subject)
     late: bool = False  # it starts at a configured sequence or time
     external: str = ""  # the API prefix of another domain or account
+    imported: bool = False  # that prefix leads through a service import to the account of `origin`
     lag: int = 0  # messages not copied yet, as the server reports
     peak: int = 0  # the highest lag seen
     error: str = ""  # the server's error description
@@ -146,9 +147,9 @@ def parse_domain(external: str) -> str:
 def origin_of(state: State, link: Link) -> Stream | None:
     """Return a link's origin stream, or None if it is not tracked.
 
-    An external origin must be in the JetStream domain of its API prefix; other prefixes give None.
+    An external origin must be in the JetStream domain or the account that its API prefix leads to.
     """
-    if not link.external:
+    if not link.external or link.imported:
         return state.streams.get(link.origin)
     domain, origin = parse_domain(link.external), state.streams.get(link.origin)
     if not domain or origin is None:

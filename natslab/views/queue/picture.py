@@ -9,6 +9,7 @@ from natslab.drawing.pen import Pen, path
 from natslab.drawing.scene import RECENTLY, Action, Flight, Legend, Mark, Path, Scene
 from natslab.drawing.shapes import points_path
 from natslab.drawing.text import short_name, text_width
+from natslab.tape.subject import matches
 from natslab.views._contract import blank_scene
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.lanes import Lanes
@@ -47,26 +48,33 @@ def draw(state: State) -> Scene:
 
 
 def _controls(state: State) -> list[Action]:
-    """Return buttons that publish a few or many messages, and one that adds a member to the first group.
+    """Return buttons that publish a few or many messages for one group, and one that adds a member to it.
 
-    Return [] without a group in the default account, where the buttons act. Publishing needs a subject that
-    was published to, or a subscription without wildcards.
+    That is the newest drawn group in the default account, where the buttons act, preferably one with members;
+    return [] if there is none. Publishing needs a subject of that group that was published to, or a
+    subscription without wildcards. If there are several groups, the labels name it.
     """
-    group = next((group for group in state.groups.values() if not group.account), None)
-    if group is None:
+    groups = [group for group in split_groups(state)[0] if not group.account]
+    if not groups:
         return []
-    patterns = [p for lane in group.lanes.values() for p in lane.patterns]
-    published = [p.subjects[-1] for p in state.publishers.values() if p.client not in state.tenants]
+    group = max(reversed(groups), key=lambda group: bool(group.alive))
+    lanes = group.lanes.values()
+    patterns = [p for lane in lanes if lane.alive for p in lane.subs.values()]
+    patterns = patterns or [p for lane in lanes for p in lane.patterns]
+    published = [s for p in state.publishers.values() if p.client not in state.tenants for s in p.subjects]
     literal = [p for p in patterns if "*" not in p and ">" not in p]
+    subjects = [s for s in (*literal, *published) if any(matches(p, s) for p in patterns)]
+    name = short_name(group.name, 20) if len(state.groups) > 1 else ""
     actions = []
-    for subject in (published or literal)[-1:]:
+    for subject in subjects[-1:]:
+        patterns = [p for p in patterns if matches(p, subject)]  # the new member must get these messages
         actions += [
-            Action(command("nats pub", subject, flags=f"--count {n}"), f"Publish {n}")
+            Action(command("nats pub", subject, flags=f"--count {n}"), f"Publish {n}{name and ' for '}{name}")
             for n in ((10, 100, 1000) if state.detail else (1, 10, 100))
         ]
     for pattern in patterns[:1]:
-        flags = f"--queue {quoted(group.queue)}"
-        actions.append(Action(command("nats sub", pattern, flags=flags), "Add a member"))
+        line = command("nats sub", pattern, flags=f"--queue {quoted(group.queue)}")
+        actions.append(Action(line, f"Add a member{name and ' to '}{name}"))
     return actions
 
 

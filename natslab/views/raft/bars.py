@@ -7,7 +7,7 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.text import text_width
 from natslab.views.raft import analysis
 from natslab.views.raft.placer import abbreviate_names
-from natslab.views.raft.plan import LINE, Plan
+from natslab.views.raft.plan import Plan
 from natslab.views.raft.state import Group, Line, State, leader_of
 
 MIN_DURATION = 0.1  # seconds; a story line that lasts this long shows a time range
@@ -28,10 +28,12 @@ def draw_quorum(state: State, group: Group, plan: Plan) -> list[Mark]:
     x0 = plan.grid
     quorum_x = x0 + pitch * group.quorum - 1.5
     pen = Pen(key)
-    pen.label("needed", quorum_x, plan.bars - 20, "quorum", "t12 ink2 middle")
-    pen.label("head", plan.names, plan.bars + 4, "peers", "t11 ink3")
+    if not plan.is_tight:
+        pen.label("needed", quorum_x, plan.bars - 20, "quorum", "t12 ink2 middle")
+    pen.label("head", plan.names, plan.bars + 4, "quorum" if plan.is_tight else "peers", "t11 ink3")
     for i, side in enumerate(sides):
-        pen.add(*_draw_bar(state, group, side, f"{key}/{i}", plan, plan.bars + 34 * i, width, quorum_x))
+        y = plan.bars + plan.spacing.next_bar * i
+        pen.add(*_draw_bar(state, group, side, f"{key}/{i}", plan, y, width, quorum_x))
     text = "; ".join(format_verdict(state, group, s) for s in sides)
     return [pen.group(f"{text[:1].upper()}{text[1:]}.", state={"needed": group.quorum})]
 
@@ -59,7 +61,8 @@ def _draw_bar(
         if short and text_width(short, "t12 w6") <= width:
             classes = "t12 w6 ground middle" if reachable else "t12 ink3 middle"
             pen.label(f"{k}/name", x + width / 2, y + 4.5, short, classes)
-    pen.path("line", f"M{quorum_x:g} {y - 14:g}V{y + 14:g}", "edge ink none", 2)
+    half = 11.5 if plan.is_tight else 14
+    pen.path("line", f"M{quorum_x:g} {y - half:g}V{y + half:g}", "edge ink none", 2)
     x = plan.grid + (width + 3) * len(group.peers) + 12
     text = format_verdict(state, group, side)
     classes = "t12 w6" if side.enough else "t12"
@@ -91,11 +94,11 @@ def draw_story(group: Group, plan: Plan) -> list[Mark]:
     shown = group.story[-plan.lines :]
     times = [format_time(line) for line in shown]
     x = plan.names + max([66.0, *(text_width(t, "mono t11") + 12 for t in times)])
-    if shown:
+    if shown and not plan.is_tight:
         marks.append(label("story/time", plan.names, plan.story - 20, "time (s)", "t11 ink3"))
         marks.append(label("story/event", x, plan.story - 20, "event", "t11 ink3"))
     for i, line in enumerate(shown):
-        y = plan.story + LINE * i
+        y = plan.story + plan.spacing.next_line * i
         newest = i == len(shown) - 1
         key = f"line/{line.id}"
         pen = Pen(key)

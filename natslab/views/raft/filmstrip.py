@@ -187,6 +187,7 @@ def _plan_frame(state: State, group: Group) -> Plan:
     """Return the group's layout with the ring centred in a frame, in unscaled coordinates."""
     peers, width = group.peers, FRAME_WIDTH / SCALE
     plan = plan_group(state, group)
+    plan.flat = False
     radius = RADIUS if len(peers) <= 5 else LARGE_RADIUS
     middle = (width / 2, radius + 52)
     start = -90.0 if len(peers) != 2 else 180.0

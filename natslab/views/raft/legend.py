@@ -60,6 +60,11 @@ f"{', '.join(sorted(matrix.kinds))}."),
     if matrix.plan.columns:
         title = "Each box is a log entry, labelled with the term in which a leader created it."
         cells.append(Legend("fill ink3", "number", "number in a box: the entry's term", title=title))
+    if matrix.plan.is_tight:  # captions explain the other signs; the most important entries come first
+        entries = [*(entry for entry in transient if entry.count), *cells]
+        entries += [entry for sign, entry in signs[:1] if any(sign in key for key in keys)]
+        entries += _message_entries(flights, group, live=matrix.state.mode == "live")
+        return [replace(entry, count=None) for entry in (*entries, *_lost_entries(flights, group, wires))]
     return [
         *cells,
         *(entry for sign, entry in signs if any(sign in key for key in keys)),

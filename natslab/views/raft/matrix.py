@@ -88,7 +88,7 @@ class LogMatrix:
         is_stream = self.group.type == "stream"
         pen = Pen()
         for i, (server, entries) in enumerate(self.plan.lanes):
-            y = self.plan.head + 25 + 28 * i
+            y = self.plan.head + self.plan.spacing.lane + self.plan.spacing.next_lane * i
             heading = "publish" if is_stream else "entry"
             if i == 0 and (entries or is_stream):
                 pen.label("lane/head", self.plan.names, y + 4, heading, "t11 ink3")
@@ -96,7 +96,7 @@ class LogMatrix:
                 pen.add(*self.draw_entry(entry, y))
             if server:
                 pen.label(f"lane/{i}/at", self.plan.verdict, y + 4, f"on {server}", "t12 ink2", max_width=100)
-        return [*pen.marks, *self.draw_failures(self.plan.head + 25)]
+        return [*pen.marks, *self.draw_failures(self.plan.head + self.plan.spacing.lane)]
 
     def draw_entry(self, entry: Entry, y: float) -> list[Mark]:
         """Return a list with an entry's mark: internal, acked, in flight or unanswered.
@@ -365,6 +365,7 @@ class LogMatrix:
     def draw_notes(self) -> list[Mark]:
         """Return the captions under the rows (term start, unreplicated tail, triangle key) that fit."""
         y = self.plan.notes
+        lines = (y,) if self.plan.is_tight else (y, y + 17)
         wanted: list[tuple[str, float, str, str]] = []
         boundary = self.find_term_start()
         if boundary is not None:
@@ -381,7 +382,7 @@ class LogMatrix:
             width = text_width(text, "t12")
             spots = [x - width / 2 if align else x, self.plan.grid, self.plan.end - width]
             for left, base in (
-                (max(self.plan.names, min(s, self.plan.end - width)), b) for s in spots for b in (y, y + 17)
+                (max(self.plan.names, min(s, self.plan.end - width)), b) for s in spots for b in lines
             ):
                 if all(base != b or left + width + 10 <= a or left >= c + 10 for b, a, c in taken):
                     taken.append((base, left, left + width))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import join_names, natural_key, pluralize
+from natslab.drawing.legend import LEGEND_HEIGHT, LINE_HEIGHT, legend_height, legend_marks
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Burst, Mark, Scene
 from natslab.drawing.text import fit, text_width
@@ -25,6 +26,7 @@ SOURCE_LABELS = {
     "system account": "from each server, via the system account",
     "monitoring": "from server reports; no RAFT messages visible",
 }
+MAX_TIGHT_LEGEND = LEGEND_HEIGHT + 2 * LINE_HEIGHT  # a pane shrinks a longer one until it is illegible
 MIN_SILENCE = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
 
 
@@ -63,8 +65,10 @@ def draw(state: State) -> Scene:
     ]
     other_rows, bottom = listing.draw_other_groups(state, group, plan.bottom)
     scene.marks += other_rows
-    scene.height = bottom + 18
+    scene.height = bottom + (2 if plan.is_tight else 18)
     scene.legend = build_legend(matrix, scene.marks, scene.flights, group, wires)
+    while plan.is_tight and legend_height(legend_marks(scene)) > MAX_TIGHT_LEGEND:
+        scene.legend.pop()  # its marks still have their tooltips
     scene.leads = group.name
     scene.burst = find_burst(group)
     return scene
@@ -72,7 +76,10 @@ def draw(state: State) -> Scene:
 
 def draw_title(state: State, group: Group, plan: Plan) -> Mark:
     """Return the heading: the group's name and the servers it is and is not on."""
-    name = fit(group.title if group.type != "meta" else "Meta group", 190, "t14 w6")
+    is_beside_server = plan.flat and len(group.peers) == 3
+    name = fit(
+        group.title if group.type != "meta" else "Meta group", 165 if is_beside_server else 190, "t14 w6"
+    )
     text = label("group/title", LEFT, 128, name, "t14 w6")
     max_width = plan.right - LEFT - text_width(name, "t14 w6") - 10
     detail = "tracks streams and their placement"
@@ -85,7 +92,10 @@ def draw_title(state: State, group: Group, plan: Plan) -> Mark:
                 f"{detail}, not on {pluralize(len(others), 'other')}",
             )
             detail = next((m for m in variants if text_width(m, "t12") <= max_width), variants[1])
-    text.runs.append((f"\u2002{fit(detail, max_width, 't12')}", "t12 ink3"))
+    if is_beside_server:
+        text.title = f"{name}: {detail}."
+    else:
+        text.runs.append((f"\u2002{fit(detail, max_width, 't12')}", "t12 ink3"))
     return text
 
 

@@ -17,11 +17,33 @@ from natslab.views.raft.state import Entry, Group, State, is_up
 RADIUS = 146.0
 LEFT, NAMES, GRID, END = 24.0, 456.0, 504.0, 876.0  # x of the ring, row names, first column, right edge
 RING_END, NARROW_END = 436.0, NARROW - 24.0  # right edge of the ring; of a narrow picture
-HEAD, LANE, ROW, FIRST, PARTITION_GAP = 137.0, 28.0, 32.0, 206.0, 10.0
+HEAD = 137.0  # baseline of the indexes in a wide picture
 CELL, PITCH, GAP = 22.0, 31.0, 20.0  # cell size, column pitch, width of an omitted range
 MAX_COLUMNS = 8
 MAX_NAME_WIDTH = 118.0  # px
-LINES, NARROW_LINES, LINE = 8, 5, 22.0  # story lines when wide, when narrow, and their pitch
+LINES = 8  # of the story in a wide picture
+#: A narrow picture's story ends above this y if it can, so that the picture fits a lesson's pane on a laptop.
+NARROW_BOTTOM = 596.0
+MAX_FLAT = 3  # up to this many peers, a narrow picture flattens the ring
+
+
+class Spacing(msgspec.Struct, frozen=True):
+    """The vertical distances below the ring, in pixels; each is measured from the part above it."""
+
+    lane: float  # the first publish lane
+    next_lane: float
+    row: float  # the first log
+    next_row: float
+    partition: float  # added between the logs of two partitions
+    notes: float
+    bar: float  # the first quorum bar
+    next_bar: float
+    story: float  # its first line
+    next_line: float
+
+
+ROOMY = Spacing(25, 28, 44, 32, 10, 35, 56, 34, 54, 22)
+TIGHT = Spacing(20, 23, 26, 30, 5, 33, 22, 25, 30, 19)
 
 
 class Column(msgspec.Struct, array_like=True):
@@ -52,6 +74,13 @@ class Plan(msgspec.Struct):
     story: float  # baseline of the first story line
     lines: int  # number of story lines
     bottom: float
+    spacing: Spacing
+    flat: bool  # the ring is flattened, and its top server is level with the title
+
+    @property
+    def is_tight(self) -> bool:
+        """Whether the parts below the ring are packed closely, without their headings."""
+        return self.spacing is TIGHT
 
     def x(self, index: int) -> float | None:
         """Return the centre x of the column for `index`, or None if that index is not shown."""
@@ -61,12 +90,13 @@ class Plan(msgspec.Struct):
 def plan_group(state: State, group: Group) -> Plan:
     """Return a group's layout: logs to the right of the ring, or below it in a narrow picture."""
     peers, narrow = group.peers, state.width != WIDTH
-    places, r, centre = place_on_ring(peers, 14.0 if narrow else 0.0)
+    flat, spacing = narrow and len(peers) <= MAX_FLAT, TIGHT if narrow else ROOMY
+    places, r, centre = _place_flat(peers) if flat else place_on_ring(peers, 14.0 if narrow else 0.0)
     ring_bottom = max([places[p][1] for p in peers], default=300.0) + r + 90
     right, left, end, head = (RING_END, NAMES, END, HEAD)
     if narrow:
         # with three peers the votes go in a corner, otherwise below the ring
-        ring_bottom += -18 if len(peers) == 3 else 16
+        ring_bottom += -44 if len(peers) == 3 else 16
         right, left, end, head = NARROW_END, LEFT, NARROW_END, ring_bottom + 20
     grid = grid_left(peers) + left - NAMES
     columns = choose_columns(state, group)
@@ -76,21 +106,23 @@ def plan_group(state: State, group: Group) -> Plan:
         column.x = round(x + width / 2 - (PITCH - CELL) / 2, 2)
         x += width
     lanes = build_lanes(state, group, columns)
-    y = head + FIRST - HEAD + LANE * (len(lanes) - 1)
+    y = head + spacing.lane + spacing.next_lane * (len(lanes) - 1) + spacing.row
     rows: dict[str, float] = {}
     breaks = _partition_breaks(state, group)
     for i, name in enumerate(peers):
         rows[name] = y
-        y += ROW + (PARTITION_GAP if i + 1 in breaks else 0)
-    last = y - ROW
-    notes = last + 35
-    bars = notes + 56
-    story = bars + (34 if len(peers) > 1 else 0) + 54
-    count = NARROW_LINES if narrow else LINES
+        y += spacing.next_row + (spacing.partition if i + 1 in breaks else 0)
+    notes = y - spacing.next_row + spacing.notes
+    bars = notes + spacing.bar
+    has_second_bar = len(analysis.find_partitions(state, group)) > 1 if narrow else len(peers) > 1
+    story = bars + spacing.next_bar * has_second_bar + spacing.story
+    count = LINES
+    if narrow:
+        count = max(1, int((NARROW_BOTTOM - story) // spacing.next_line) + 1) if flat else LINES // 2
     return Plan(
         places, r, centre, right, left, end, head, columns, grid, lanes, rows,
         round(max(x, grid + 2 * PITCH) + 8, 2), notes, bars, story, count,
-        max(story + LINE * (count - 1) + 8, ring_bottom),
+        max(story + spacing.next_line * (count - 1) + 8, ring_bottom), spacing, flat,
     )  # fmt: skip
 
 
@@ -122,6 +154,19 @@ def place_on_ring(peers: list[str], shift: float = 0.0) -> tuple[dict[str, Point
             round(centre[1] + RADIUS * math.sin(angle), 2),
         )
     return places, r, centre
+
+
+def _place_flat(peers: list[str]) -> tuple[dict[str, Point], float, Point]:
+    """Return what `place_on_ring` does, for up to three peers in as little height as their labels need."""
+    x = NARROW / 2
+    if len(peers) == 3:
+        return (
+            dict(zip(peers, ((x, 154.0), (x + 140, 260.0), (x - 140, 260.0)), strict=True)),
+            25.0,
+            (x, 225.0),
+        )
+    offsets = (-110, 110) if len(peers) == 2 else (0,)
+    return {name: (x + dx, 200.0) for name, dx in zip(peers, offsets, strict=False)}, 25.0, (x, 200.0)
 
 
 def _partition_breaks(state: State, group: Group) -> set[int]:

@@ -63,7 +63,7 @@ class Ring:
         # draw the votes in the top left corner
         self.votes_in_corner = state.width != WIDTH and len(group.peers) == 3
         if self.votes_in_corner and self.election is not None:
-            placer.reserve(LEFT, 140, 176, 232)
+            placer.reserve(LEFT, 134, 168, 206)
         for x, y in plan.places.values():
             placer.reserve(x - plan.r - 13, y - plan.r - 13, x + plan.r + 13, y + plan.r + 13)
 
@@ -195,7 +195,7 @@ class Ring:
             (fit(name, 120, "t15 w6"), f"t15 w6{' ink3' if dimmed else ''}"),
             (f"\u2002{role}", "t12 ink2"),
         ]
-        side = len(group.peers) == 3 and y < self.plan.centre[1] - 100
+        side = len(group.peers) == 3 and y < self.plan.centre[1] - 50
         if role == "stale leader, old term":
             runs[1] = ("\u2002stale leader", "t12 ink2")
             detail = "old term" + (f", {detail}" if detail else "")
@@ -205,6 +205,8 @@ class Ring:
             spot = (x + r + 20, y - 3, "")
         elif above:
             spot = (x, y - r - (39 if detail else 22), "middle")
+        elif self.plan.flat:
+            spot = (x, y + r + 29, "middle")
         else:
             spot = (x, y + r + (46 if len(group.peers) < 6 else 34), "middle")
         return self.placer.place_with_detail(f"srv/{name}/name", runs, detail, spot)
@@ -240,7 +242,7 @@ class Ring:
         under = len(peers) <= 3 and y0 > self.plan.centre[1] - 20 and not self.votes_in_corner
         x, y = (x0, y0 + self.plan.r + 80) if under else (self.plan.centre[0], self.bottom_y() + 62)
         if self.votes_in_corner:
-            x, y = 98.0, 180.0
+            x, y = 96.0, 164.0
         pitch = 44.0 if len(peers) <= 5 else 40.0
         left = min(
             max(x - pitch * (len(peers) - 1) / 2, 44.0), self.plan.right - 6 - pitch * (len(peers) - 1)
@@ -409,7 +411,7 @@ def link_ends(plan: Plan, a: str, b: str, side: float = 0.0) -> tuple[Point, Poi
     dx, dy = x1 - x0, y1 - y0
     length = math.hypot(dx, dy) or 1.0
     ux, uy = dx / length, dy / length
-    margin = plan.r + 22
+    margin = plan.r + (16 if plan.flat else 22)
     px, py = uy * side, -ux * side
     return (
         (round(x0 + ux * margin + px, 2), round(y0 + uy * margin + py, 2)),

@@ -29,7 +29,7 @@ from natslab.views.raft.state import (
 
 VISIBLE_TIME = 0.5  # seconds for which a message stays in the picture
 LANE_OFFSET = 5.0  # px between a message and the centre line of its link
-WALL_OVERHANG = 70.0  # px by which a wall extends past the links it crosses
+WALL_OVERHANG, FLAT_OVERHANG = 70.0, 22.0  # px by which a wall extends past the links it crosses
 WALL_MARGIN = 9.0  # px before a wall at which lost messages stop
 
 
@@ -482,7 +482,8 @@ def find_chord(plan: Plan, part: list[str], wires: list[Wire]) -> tuple[Point, P
     for link in wires:
         (pa, sa), (pb, sb) = projected[link.a], projected[link.b]
         crossings.append(sa + (sb - sa) * (offset - pa) / (pb - pa) if abs(pb - pa) > 1 else (sa + sb) / 2)
-    low, high = min(crossings) - WALL_OVERHANG, max(crossings) + WALL_OVERHANG
+    overhang = FLAT_OVERHANG if plan.flat else WALL_OVERHANG
+    low, high = min(crossings) - overhang, max(crossings) + overhang
     first, last = min(crossings), max(crossings)
     for along, side in projected.values():
         if abs(along - offset) < plan.r + 16:

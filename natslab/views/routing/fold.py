@@ -7,13 +7,29 @@ from typing import Any
 import msgspec
 
 from natslab._util.jetstream_protocol import strip_domain
-from natslab.tape.event import Base, Conn, End, Event, Hop, Many, Pub, Recv, Server, Snap, Store, Sub
+from natslab._util.subjects import template_pattern
+from natslab.tape.event import (
+    Base,
+    Conn,
+    End,
+    Event,
+    Hop,
+    Many,
+    Pub,
+    Recv,
+    Server,
+    Snap,
+    Store,
+    Sub,
+    numeric_sid,
+)
 from natslab.tape.subject import matches
-from natslab.views._accounts import stream_account
+from natslab.views._accounts import client_account, reaches, stream_account
 from natslab.views._contract import fold_common
 from natslab.views.routing.state import (
     GAP,
     MAX_MESSAGES,
+    Arrival,
     Burst,
     Message,
     Publisher,
@@ -198,9 +214,10 @@ def _on_pub(state: State, event: Pub) -> None:
     if not event.dry:
         _count_published(state, event.client, event.subject, 1)
     if not event.traced:
-        if state.wants(event.subject):
+        if state.wants_from(event.client, event.subject):
             _extend_burst(state, event)
             _add_to_burst(state.burst, event.client, event.subject, 1)
+            _claim_arrival(state, event)
         return
     message = state.pending.get(event.id)
     if message is None:
@@ -337,7 +354,7 @@ def _finish(state: State, message: Message) -> None:
     if publisher is not None:
         publisher.mapped = bool(message.mapped_to) or message.lost
     _count_branch(state, message)
-    if not state.wants(message.published_as, message.subject):
+    if not state.wants_from(message.publisher, message.published_as, message.subject):
         return
     state.messages.append(message)
     del state.messages[:-MAX_MESSAGES]
@@ -383,7 +400,10 @@ def _count_branch(state: State, message: Message) -> None:
 
 
 def _on_recv(state: State, event: Recv) -> None:
-    """Count one received message for its subscription and client, unless it is a status or hidden."""
+    """Count one received message for its subscription and client, unless it is a status or hidden.
+
+    An untraced message that no lab client has published also becomes the `arrival`.
+    """
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
@@ -391,6 +411,40 @@ def _on_recv(state: State, event: Recv) -> None:
         _count_received(state, event.client, sub, got=1)
     else:
         _count_received(state, event.client, sub, bulk=1, t=event.t)
+        if sub is not None and _is_unreported(state, sub, event):
+            arrival, account = state.arrival, client_account(state, event.client)
+            if (arrival.subject, arrival.account) != (event.subject, account) or event.t - arrival.t > GAP:
+                state.arrival = Arrival(subject=event.subject, account=account)
+            _add_to_arrival(state.arrival, sub, event, 1)
+
+
+def _is_unreported(state: State, sub: Subscription, event: Recv) -> bool:
+    """Return whether the view shows a received message's subject, but the current burst cannot explain it."""
+    if event.reply.startswith("$JS.ACK.") or not matches(sub.subject, event.subject):
+        return False  # a consumer delivered it from a stream
+    if not state.wants(event.subject) or event.t - state.rush <= GAP:
+        return False
+    burst = state.burst
+    if sub.burst > burst.count and event.t - burst.t > GAP:
+        return True
+    if event.subject in burst.subjects or len(burst.subjects) >= MAX_MESSAGES:
+        return False
+    sources = (source for rules in state.rules.values() for source in rules)
+    is_mapped = any(matches(source, subject) for source in sources for subject in burst.subjects)
+    return not is_mapped and not state.burst_reaches(client_account(state, event.client), [event.subject])
+
+
+def _add_to_arrival(arrival: Arrival, sub: Subscription, event: Base, count: int) -> None:
+    """Add the messages that a subscription received to `arrival`, and move that to this event."""
+    arrival.n, arrival.t = event.n, max(event.t, arrival.t)
+    arrival.copies[sub.key] = arrival.copies.get(sub.key, 0) + count
+
+
+def _claim_arrival(state: State, event: Pub | Many) -> None:
+    """Forget the arrival if these messages may have caused it: a fast publisher reports them late."""
+    arrival = state.arrival
+    if arrival.n and reaches(state, event.client, event.subject, arrival.account, [arrival.subject]):
+        state.arrival = Arrival()
 
 
 def _count_received(
@@ -434,13 +488,16 @@ def _on_many(state: State, event: Many) -> None:
         if event.t - state.burst.t > GAP:
             _extend_burst(state, event)
         state.rush = event.t
+        if sub is not None and sub.key in state.arrival.copies and event.t - state.arrival.t <= GAP:
+            _add_to_arrival(state.arrival, sub, event, event.count)
         _count_received(state, event.client, sub, bulk=event.count, t=event.t)
         return
     if state.hides(event.subject):
         return
     _count_published(state, event.client, event.subject, event.count)
-    if state.wants(event.subject):
+    if state.wants_from(event.client, event.subject):
         _extend_burst(state, event)
+        _claim_arrival(state, event)
         state.burst.bulk = True
         _add_to_burst(state.burst, event.client, event.subject, event.count)
 
@@ -470,7 +527,7 @@ def _add_to_burst(burst: Burst, client: str, subject: str, count: int) -> None:
 
 
 def _on_snapshot(state: State, event: Snap) -> None:
-    """Apply a monitoring report: mappings (accountz), streams (jsz), or clients (traffic, connz)."""
+    """Apply a monitoring report: mappings (accountz), streams (jsz, stream) or clients (traffic, connz)."""
     if event.what == "accountz":
         detail = event.data.get("account_detail") or event.data
         if isinstance(detail, dict):
@@ -480,6 +537,11 @@ def _on_snapshot(state: State, event: Snap) -> None:
             _set_rules(state, str(detail.get("account_name", "")), merged | local)
     elif event.what == "jsz":
         _update_streams(state, event.place, event.data.get("streams") or [])
+    elif event.what == "stream":
+        name = str(event.data.get("name", ""))
+        state.republishes.pop(name, None)
+        if republish := (event.data.get("config") or {}).get("republish"):
+            state.republishes[name] = template_pattern(str(republish.get("dest") or ">"))
     elif event.what == "traffic":
         _on_traffic(state, event)
     elif event.what == "connz" and not state.foreign:
@@ -582,7 +644,7 @@ def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) 
     Also adjust its total in `state.received`. Unknown and hidden subscriptions are skipped.
     """
     for report in subs:
-        sub = state.subs.get(f"sub/{client}/{report.get('sid')}")
+        sub = state.subs.get(f"sub/{client}/{numeric_sid(report.get('sid'))}")
         if sub is not None and not state.hides(sub.subject):
             _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
 

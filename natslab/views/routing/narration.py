@@ -16,6 +16,8 @@ def step(state: State) -> str:
     if _find_changed(state) is not None:
         return "subscriptions change"
     last = state.last
+    if state.arrival.n > max(state.burst.n, last.n if last else 0):
+        return f"{short_name(state.arrival.subject, 24)} arrives"
     if state.burst.count and (last is None or state.burst.n > last.n):
         subjects = set(state.burst.subjects)
     elif last is None:
@@ -31,7 +33,7 @@ def step(state: State) -> str:
 def _find_changed(state: State) -> Subscription | None:
     """Return the subscription that last opened or closed, unless a message was published since."""
     sub = state.subs.get(state.changed)
-    published = max(state.last.n if state.last else 0, state.burst.n)
+    published = max(state.last.n if state.last else 0, state.burst.n, state.arrival.n)
     return sub if sub is not None and max(sub.spans[-1]) > published else None
 
 

@@ -23,7 +23,7 @@ from natslab.views.routing.rules import shown_rules
 from natslab.views.routing.simple import fill_scene
 from natslab.views.routing.state import Message, Publisher, State, Stream, is_delivery
 from natslab.views.routing.strip import draw_strip
-from natslab.views.routing.summary import build_headline, build_note
+from natslab.views.routing.summary import build_headline, build_note, describe_arrival
 from natslab.views.routing.switches import draw_mappings
 from natslab.views.routing.verdicts import Shown, active_publishers, select_shown
 
@@ -276,7 +276,8 @@ MAX_PUBLISHERS = 5  # publishers drawn individually
 def _publisher_names(state: State, shown: Shown) -> list[str]:
     """Return the publishers relevant to the view, including that of the shown message."""
     names = state.speakers
-    return [*names, *(n for n in active_publishers(shown) if n not in names and shown.message is not None)]
+    unlisted = active_publishers(shown) if shown.message is not None or shown.unreported else []
+    return [*names, *(name for name in unlisted if name not in names)]
 
 
 def _place_publishers(state: State, shown: Shown, plan: Plan) -> list[tuple[str, float]]:
@@ -353,6 +354,8 @@ def _draw_publishers(
             )
             if state.foreign:
                 tooltip = f"{title}: its last traced message went to {sanitize_text(subject)}."
+            elif shown.unreported and active:
+                second, tooltip = _wrap_subject(shown.subject, plan.at.pub - 33), describe_arrival(state)[0]
             elif name not in state.publishers and name in state.sent:
                 second = ["counted only"]
                 sent = pluralize(state.sent[name], "message")

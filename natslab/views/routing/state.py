@@ -11,7 +11,7 @@ from natslab._util.subjects import template_pattern
 from natslab._util.text import natural_key
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
-from natslab.views._accounts import client_account, reaches
+from natslab.views._accounts import client_account, find_arrivals, reaches, stream_account
 from natslab.views._contract import ViewState, qualify_name
 from natslab.views._traffic.state import Traffic
 
@@ -219,6 +219,19 @@ class Burst(msgspec.Struct, omit_defaults=True):
         return {name: now - before for name, (before, now) in sorted(self.streams.items())}
 
 
+class Arrival(msgspec.Struct, omit_defaults=True):
+    """A run of messages on one subject that lab clients received, but that no lab client published.
+
+    A stream republished them, or they came from an MQTT or external client. Only their receivers report them.
+    """
+
+    n: int = 0  # event number of the newest of them
+    t: float = 0.0
+    subject: str = ""
+    account: str = ""
+    copies: dict[str, int] = {}  # key of a subscription -> how many of them it received
+
+
 class State(ViewState, kw_only=True):
     """The state of the routing view.
 
@@ -230,6 +243,7 @@ class State(ViewState, kw_only=True):
     `subscriptions`   the open subscriptions sorted by client: `.client .subject .queue .received`
     `received`        client label -> messages delivered to it, untraced ones included
     `published`       messages published, untraced ones included
+    `arrival`         the newest messages that no lab client published: `.subject .copies`
     `branches`        source of a mapping -> destination ("" = lost) -> traced messages that took it
     `reached(subject)`  labels of the clients that got the newest message to `subject`
 
@@ -248,6 +262,8 @@ class State(ViewState, kw_only=True):
     pending: dict[str, Message] = {}
     messages: list[Message] = []
     burst: Burst = msgspec.field(default_factory=Burst)
+    arrival: Arrival = msgspec.field(default_factory=Arrival)
+    republishes: dict[str, str] = {}  # stream -> the pattern of the subjects on which it republishes
     rules: dict[str, Rules] = {}  # by account; if servers differ, those of the last one to map
     rules_at: dict[str, Rules] = {}  # by server
     clusters: dict[str, str] = {}  # server -> its cluster
@@ -301,6 +317,11 @@ class State(ViewState, kw_only=True):
             for subject in self.burst.subjects
         )
 
+    def find_republishers(self, account: str, subject: str) -> list[str]:
+        """Return the sorted streams of an account that may have republished a message on `subject`."""
+        names = (name for name, pattern in self.republishes.items() if matches(pattern, subject))
+        return sorted(name for name in names if stream_account(self, name) == account)
+
     def queue_of(self, sub: Subscription) -> str:
         """Return the name of a subscription's queue group, as NAME@ACCOUNT outside the default account."""
         return qualify_name(self, sub.queue, sub.client)
@@ -312,7 +333,7 @@ class State(ViewState, kw_only=True):
 
     def concerns(self, pattern: str) -> bool:
         """Return whether a subscription to `pattern` could get a message that this view shows."""
-        return not self.of or any(overlaps(o, pattern) for o in (*self.of, *self.onward))
+        return not self.of or any(overlaps(o, pattern) for o in (*self.of, *self.onward, *self.across))
 
     @property
     def onward(self) -> list[str]:
@@ -323,9 +344,18 @@ class State(ViewState, kw_only=True):
         return [template_pattern(to) for to in targets]
 
     @property
+    def across(self) -> list[str]:
+        """The patterns on the other side of each import that concerns the filtered subjects."""
+        pairs = {(ours, theirs) for crossings in self.crossings.values() for ours, _, theirs in crossings}
+        pairs = {(template_pattern(a), template_pattern(b)) for pair in pairs for a, b in (pair, pair[::-1])}
+        return sorted(b for a, b in pairs if a != b and any(overlaps(o, a) for o in self.of))
+
+    @property
     def speakers(self) -> list[str]:
         """The labels of publishers whose last subject is shown; without filters, external senders too."""
-        names = [name for name, publisher in self.publishers.items() if self.wants(publisher.subject)]
+        names = [
+            name for name, publisher in self.publishers.items() if self.wants_from(name, publisher.subject)
+        ]
         return names if self.of else [*names, *(name for name in self.sent if name not in self.publishers)]
 
     def wants(self, *subjects: str) -> bool:
@@ -333,6 +363,13 @@ class State(ViewState, kw_only=True):
         if any(self.hides(s) for s in subjects):
             return False
         return not self.of or any(matches(o, s) for o in self.of for s in subjects)
+
+    def wants_from(self, publisher: str, *subjects: str) -> bool:
+        """Return what `wants` does for a client's message, also trying the subjects that imports give it."""
+        if not self.of or not self.crossings:
+            return self.wants(*subjects)
+        imported = (name for subject in subjects for _, name in find_arrivals(self, publisher, subject)[1:])
+        return self.wants(*subjects, *(name for name in imported if not self.hides(name)))
 
 
 def start(of: tuple[str, ...] = ()) -> State:

@@ -146,6 +146,8 @@ def build_note(state: State, shown: Shown) -> list[Run]:
             pieces.append([("This view follows each message from its publisher to its subscribers.", "")])
         subject = sanitize_text(example(state.of[0])) if state.of else "orders.new"
         pieces.append([("To publish a message: ", ""), (command("%nats pub", subject, "hello"), "mono")])
+    elif shown.unreported:
+        pieces += [[(text, "")] for text in describe_arrival(state)]
     elif shown.burst is not None:
         stored = _describe_stored(shown.burst)
         if shown.burst.bulk:
@@ -190,6 +192,16 @@ def build_note(state: State, shown: Shown) -> list[Run]:
             runs = [(fit("".join(t for t, _ in piece), available, "t13"), "")]
             available = 0
     return runs
+
+
+def describe_arrival(state: State) -> list[str]:
+    """Return sentences on where the messages of `state.arrival` came from, and on what cannot be known."""
+    streams = state.find_republishers(state.arrival.account, state.arrival.subject)
+    if streams:
+        names = " or ".join(short_name(name, 24) for name in streams[:3])
+        return [f"Stream {names} republishes on this subject.", "Republished messages are not traced."]
+    kind = "an MQTT or external client" if state.mqtt else "an external client or the server"
+    return [f"No client in this lab reported publishing it; it may be from {kind}.", "It was not traced."]
 
 
 def _describe_stored(burst: Burst) -> str:

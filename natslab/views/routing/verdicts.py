@@ -6,6 +6,7 @@ to the subscriptions that existed at publish time. A verdict records where the t
 
 from __future__ import annotations
 
+from collections import Counter
 from dataclasses import dataclass, field
 
 from natslab._util.text import format_int, pluralize
@@ -18,6 +19,8 @@ Run = tuple[str, str]
 
 #: Seconds in which a subscribe may be overtaken by a publish on another connection.
 RACE = 0.1
+#: Stands for the publisher of an arrival that no single stream has republished.
+UNKNOWN_PUBLISHER = "unknown"
 
 
 @dataclass
@@ -64,6 +67,7 @@ class Shown:
     subject: str
     verdicts: list[Verdict]
     hidden: int  # number of internal subscriptions not shown
+    unreported: bool = False  # `burst` stands for `State.arrival`, which no lab client published
 
     @property
     def there(self) -> int:
@@ -98,9 +102,9 @@ class Shown:
 
 
 def select_shown(state: State) -> Shown:
-    """Return what to show, with its verdicts: the selected message, else the newest message or burst.
+    """Return the selected message, else the newest message, burst or arrival, with its verdicts.
 
-    If there is neither, the result has only a verdict for each open subscription.
+    If there is none, the result has only a verdict for each open subscription.
     """
     message, burst = state.last, None
     chosen = next((m for m in state.messages if f"msg/{m.id}" == state.selection), None)
@@ -110,6 +114,8 @@ def select_shown(state: State) -> Shown:
         message, burst = None, state.burst
     hidden = sum(1 for s in state.subs.values() if s.open and state.hides(s.subject))
     subs = [s for s in state.subs.values() if not state.hides(s.subject) and state.concerns(s.subject)]
+    if chosen is None and state.arrival.n > max(state.burst.n, message.n if message else 0):
+        return _select_arrival(state, subs, hidden)
     if message is not None and state.foreign:  # there may be thousands: keep the matching ones
         candidates = build_verdicts(state, message, _matching_subs(message, subs))
         complete = len(message.hops) < state.most_hops  # a truncated trace cannot show who was missed
@@ -149,6 +155,35 @@ def select_shown(state: State) -> Shown:
                 v.unknown, v.note = True, "external client"
                 v.why, v.short, v.fail = [], [], -1
     return Shown(None, burst, subject, verdicts, hidden)
+
+
+def _select_arrival(state: State, subs: list[Subscription], hidden: int) -> Shown:
+    """Return `state.arrival` as a burst, with the verdicts that follow from what the lab clients received."""
+    arrival, verdicts = state.arrival, []
+    copies: Counter[str] = Counter()  # by subscription, or by queue group
+    for sub in subs:
+        count = arrival.copies.get(sub.key, 0)
+        if not sub.open and not count:
+            continue
+        copies[state.queue_of(sub) or sub.key] += count
+        v = Verdict(
+            sub, bool(count) or sub.there(arrival.n), matches(sub.subject, arrival.subject), count > 0
+        )
+        if v.got:
+            v.note = f"+{format_int(count)}"
+        elif not v.matched:
+            _explain_mismatch(v, arrival.subject)
+        elif not v.there:
+            v.matched, v.why = False, [("subscribed later", "")]
+        elif (account := client_account(state, sub.client)) != arrival.account:
+            _mark_other_account(v, account)
+        elif sub.foreign:
+            v.unknown, v.note = True, "external client"
+        verdicts.append(v)
+    streams = state.find_republishers(arrival.account, arrival.subject)
+    count, publisher = max([1, *copies.values()]), streams[0] if len(streams) == 1 else UNKNOWN_PUBLISHER
+    burst = Burst(arrival.n, arrival.t, count, {arrival.subject: count}, {publisher: count})
+    return Shown(None, burst, arrival.subject, verdicts, hidden, unreported=True)
 
 
 def active_publishers(shown: Shown) -> list[str]:

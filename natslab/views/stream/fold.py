@@ -7,7 +7,7 @@ from typing import Any
 
 from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
-from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
+from natslab.tape.event import LOST, Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.stream.overlaps import find_uncounted, remove_unnamed
 from natslab.views.stream.reasons import guess_reason
@@ -66,7 +66,8 @@ def fold(state: State, event: Event) -> None:
         _on_snapshot(state, event)
     elif isinstance(event, Server) and event.state == "up":
         for stream in state.streams.values():
-            stream.again = stream.again or (stream.limits.replicas == 1 and stream.place in ("", event.name))
+            if stream.limits.replicas == 1 and stream.place in ("", event.name):
+                stream.again, stream.restarted = True, event.t
 
 
 def _is_wanted(state: State, name: str) -> bool:
@@ -111,13 +112,28 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
     if event.seq <= 0:
         return
     stream.exists, stream.lost = True, False
-    if event.seq > stream.last_seq or stream.missing > 0:  # several sources report each message
+    reused = LOST in stream.reasons and _reuse_lost(stream, event)
+    if reused or event.seq > stream.last_seq or stream.missing > 0:  # several sources report each message
         record_change(state, "stored", stream.name, event.seq, event.count)
     if event.count > 1:
         _store_batch(stream, event)
     else:
         _store_one(state, stream, event)
     _compact_slots(state, stream)
+
+
+def _reuse_lost(stream: Stream, event: Store) -> bool:
+    """Forget the lost messages whose sequences the stored ones take over; return whether there were any."""
+    before = stream.reused
+    for gone in [g for g in stream.gone if g.why == LOST and g.seq <= event.seq]:
+        if event.client and event.t < gone.t:
+            continue  # the PubAck may be that of the lost message
+        count = min(gone.last, event.seq) - gone.seq + 1
+        stream.reused += count
+        gone.seq, gone.count = gone.seq + count, gone.count - count
+        if gone.count <= 0:
+            stream.gone.remove(gone)
+    return stream.reused > before
 
 
 def _record_answer(stream: Stream, event: Store) -> None:
@@ -479,7 +495,7 @@ def _on_ack(stream: Stream, event: Ack) -> None:
 
 
 def _on_snapshot(state: State, event: Snap) -> None:
-    """Apply a stream, consumer or state file report, or a stream deletion advisory, to the state."""
+    """Apply a stream, consumer or state file report, a consumer reset, or a stream deletion advisory."""
     data = event.data
     if event.what == "stream" and _is_wanted(state, str(data.get("name", ""))):
         _on_stream_report(state, event, str(data["name"]))
@@ -491,6 +507,10 @@ def _on_snapshot(state: State, event: Snap) -> None:
         ):
             # Do not wait for the report: by then the stream may have been recreated.
             _end_stream(state, str(data["stream"]), event.t)
+    elif event.what == "reset" and data["stream"] in state.streams:
+        if reader := state.streams[data["stream"]].readers.get(data["consumer"]):
+            reader.delivered = reader.floor = int(data["seq"]) - 1
+            reader.began, reader.out, reader.hands = min(reader.began, reader.floor), 0, {}
     elif event.what in ("consumer", "pending") and str(data.get("stream", "")) in state.streams:
         stream = state.streams[str(data["stream"])]
         name = str(data.get("name" if event.what == "consumer" else "consumer", ""))
@@ -534,9 +554,11 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     stream.reported = event.t
     if stream.again:
         stream.again = False
-        for slot in [s for s in stream.slots.values() if s.seq > last and s.t < event.t]:
+        # The report may predate messages that were stored since the restart.
+        for slot in [s for s in stream.slots.values() if s.seq > last and s.t < stream.restarted]:
             _infer_removal(stream, slot, "restart", event.t)
-        stream.last_seq = min(stream.last_seq, max(last, *stream.slots, 0)) if stream.slots else last
+        known = [*stream.slots, *(gone.last for gone in stream.gone if gone.why == LOST)]
+        stream.last_seq = min(stream.last_seq, max(last, *known)) if known else last
     counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for slot in [s for s in stream.slots.values() if s.seq < stream.first_seq]:
         _infer_removal(stream, slot, guess_reason(stream, slot, event.t), event.t)

@@ -23,6 +23,7 @@ SHORT_REASONS = {
     "new max_bytes": "new limit",
     "new max_msgs_per_subject": "new limit",
     "restart": "restart",
+    "lost": "lost",
 }
 #: Phrases that complete "4 messages ...".
 LONG_REASONS = {
@@ -43,6 +44,7 @@ LONG_REASONS = {
     "new max_bytes": "discarded by the new max_bytes",
     "new max_msgs_per_subject": "discarded by the new per-subject limit",
     "restart": "lost from memory",
+    "lost": "lost in a crash",
     "": "removed for an unknown reason",
 }
 LIMITS = ("max_age", "max_msgs", "max_bytes", "max_msgs_per_subject")

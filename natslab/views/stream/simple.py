@@ -206,9 +206,9 @@ class _Strip:
         if why not in SHORT_REASONS:
             return "removed"
         reason = "≈ " * any(g.guessed for g in records) + SHORT_REASONS[why]
-        return (
-            reason if why in ("deleted", "purged") else f"removed{' by' if why in LIMITS else ':'}\n{reason}"
-        )
+        if why in ("deleted", "purged", "lost"):
+            return reason
+        return f"removed{' by' if why in LIMITS else ':'}\n{reason}"
 
     def draw_column(self, column: Column, y: float) -> None:
         """Draw one column centred on `y`, with the key, tooltip and actions of the detailed level."""

@@ -167,6 +167,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     changed: float = -1.0  # tape seconds of the latest store or removal
     first_seq: int = 0  # of the newest report
     last_seq: int = 0  # highest sequence ever assigned
+    reused: int = 0  # sequences that were assigned again, after a crash had lost their messages
     ids: bool = False  # some message had a Nats-Msg-Id
     by_events: bool = False  # its messages are known from events alone
     exists: bool = True
@@ -175,6 +176,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     renewed: bool = False  # messages were stored after that deletion
     hint: str = ""  # the reason for removals whose sequences are unknown
     again: bool = False  # its only server restarted after the latest report
+    restarted: float = 0.0  # tape seconds of that restart
 
     @property
     def counted(self) -> int:
@@ -201,8 +203,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     @property
     def came(self) -> int:
-        """The number of messages ever stored, computed from sequences, which are never reused."""
-        return max(0, self.last_seq - self.limits.first + 1)
+        """The number of messages ever stored, computed from the sequences that were assigned."""
+        return max(0, self.last_seq - self.limits.first + 1) + self.reused
 
     @property
     def kept(self) -> list[int]:

@@ -6,6 +6,7 @@ from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
+from natslab.views._contract import strip_cluster
 from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 from natslab.views.topology.visible import Seen, hub_of
@@ -23,7 +24,7 @@ def format_names(names: list[str], limit: int = 4) -> str:
 
 def local_name(group: Group, name: str) -> str:
     """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1"."""
-    return sanitize_text((name.removeprefix(f"{group.name}-") if group.cluster else name) or name)
+    return strip_cluster(name, group.name if group.cluster else "")
 
 
 def server_versions(nodes: Iterable[Node]) -> list[str]:
