@@ -217,11 +217,11 @@ class StreamLedger:
             removals.append(Removal(seq, seq, 1, why, how))
         for seq, at in tuple(self._unread.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why == "deleted":
-                if now - at < grace:
-                    continue
-                if 0 < _seconds(self.config.get("max_age")) <= RECENT and self._find_evidence(seq) is None:
-                    why = "max_age"  # so short that a message can expire between two reads
+            if how == "inferred" and why in ("deleted", "no interest") and now - at < grace:
+                continue
+            is_brief = 0 < _seconds(self.config.get("max_age")) <= RECENT  # it can expire between two reads
+            if how == "inferred" and why == "deleted" and is_brief and self._find_evidence(seq) is None:
+                why = "max_age"
             del self._unread[seq]
             removals.append(Removal(seq, seq, 1, why, how))
         return merge_removals(sorted(removals))

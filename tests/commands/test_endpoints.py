@@ -64,6 +64,7 @@ def test_routing_view_does_not_show_mqtt_as_missed(snapshot) -> None:
     lab.look()
     go("pub menu mint")
     assert lab.do(sign.received(1))
+    lab.look()
     picture = repr(go("%natslab picture routing"))
     assert stable(picture) == snapshot
     assert "\nsign " in picture

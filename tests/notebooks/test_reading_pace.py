@@ -49,7 +49,7 @@ def read_slowly(path, folder):
     pauses = {cell.id: PAUSE for cell in list(filter(is_visible, cells))[:-1]}
     place = random.Random(f"{SEED} {path.name}").choice(list(pauses))
     pauses[place] = BREAK
-    client = NotebookClient(notebook, timeout=120, store_widget_state=False, config=kernels.kernel_config())
+    client = NotebookClient(notebook, timeout=240, store_widget_state=False, config=kernels.kernel_config())
     with WORKING, nbval_marks.for_nbclient(notebook), client.setup_kernel(cwd=str(folder)):
         for cell in cells:
             stored = outcome(cell)

@@ -192,3 +192,11 @@ def test_ledger_accepts_a_higher_count_from_the_server():
     for _ in range(2):
         assert book.reconcile(report(5, 1, 3)) == []
     assert book.is_settled(5, 3)
+
+
+def test_a_message_that_was_gone_before_it_was_read_waits_for_its_ack():
+    book = ledger("", retention="interest")
+    book.note_missed(2)
+    assert book.settle(HOUR) == []
+    book.note_ack(1, "billing", time.time())
+    assert reasons(book.settle()) == {1: "acked", 2: "no interest"}

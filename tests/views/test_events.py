@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab import server_version
-from natslab.drawing.scene import Scene, Text, walk
+from natslab.drawing.scene import NARROW, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.lab import Lab
 from natslab.tape.event import Ack, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
@@ -512,3 +512,10 @@ def test_real_stream_and_consumer_events_are_listed(wait_for: Callable[..., floa
             snapshotted([format_entry(entry) for entry in kept]), "JOBS", "dd", "broken", "--for 50ms"
         )
         assert listed_items(lab, "JOBS")[0] == ("stream", "created", "JOBS")
+
+
+def test_a_narrow_picture_wraps_the_reason_for_a_disconnect() -> None:
+    story = started_cluster().conn("thermometer", "n1").after(2)
+    story.conn("thermometer", "n1", "closed", "Maximum Payload Violation")
+    story.state.width = NARROW
+    assert "Maximum Payload Violation" in " ".join(" ".join(texts(events.draw(story.state))).split())

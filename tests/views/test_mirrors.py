@@ -720,7 +720,7 @@ def test_simple_level_keeps_the_interleaved_sources() -> None:
 @pytest.mark.parametrize(("owner", "reader", "origin"), [("SHOP", "A", "SALES@SHOP"), ("A", "SHOP", "SALES")])
 def test_a_real_mirror_finds_its_origin_in_another_account(owner: str, reader: str, origin: str) -> None:
     users = {"A": "", "SHOP": "--user ann"}
-    with Lab.up() as lab:
+    with Lab.start() as lab:
         lab.run("natslab account add SHOP")
         lab.run("natslab user add ann --account SHOP")
         for account, count in ((owner, 3), (reader, 7)):  # the reader's own SALES is not the origin
@@ -743,3 +743,14 @@ def test_a_real_mirror_finds_its_origin_in_another_account(owner: str, reader: s
         state = until(lab, "", lambda s: s.streams[origin].messages == 2 and s.stream_imports)
         (link,) = state.links
         assert (link.origin, behind(state, link), spared(state, link)) == (origin, 0, 1)
+
+
+def test_a_rejected_write_is_mentioned_only_where_its_mirror_is_shown() -> None:
+    story = Story(("ARCHIVE",))
+    story.snap("ORDERS", last=2)
+    story.snap("COPY", last=2, mirror={"name": "ORDERS"})
+    story.snap("JOBS", last=1)
+    story.snap("ARCHIVE", last=1, mirror={"name": "JOBS"})
+    headers = [("Nats-Expected-Stream", "COPY")]
+    story.tell(Store(stream="", subject="orders.new", client="shop", headers=headers, code=10060))
+    assert story.state.bounces and not mentions(summary(mirrors, story.state), "COPY")

@@ -475,7 +475,7 @@ def reached(lab: Lab, *of: str) -> tuple[str, list[str], list[str]]:
 @pytest.mark.live
 @pytest.mark.live_pictures
 def test_a_republished_message_is_shown_with_its_stream_as_the_publisher() -> None:
-    with Lab.up() as lab:
+    with Lab.start() as lab:
         flags = "--republish-source 'orders.>' --republish-destination 'live.>'"
         lab.run(f"js stream add ALL --subjects 'orders.>' {flags} --defaults")
         screen = lab.run("nats sub 'live.>' --as screen")
@@ -491,7 +491,7 @@ def test_a_republished_message_is_shown_with_its_stream_as_the_publisher() -> No
 @pytest.mark.live_pictures
 @pytest.mark.parametrize("stored", [False, True])
 def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -> None:
-    with Lab.up() as lab:
+    with Lab.start() as lab:
         lab.run("natslab account add SHOP")
         lab.run("natslab user add ann --account SHOP")
         lab.run("natslab account export SHOP 'sales.>'")
@@ -508,7 +508,7 @@ def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -
 @pytest.mark.live
 @pytest.mark.live_pictures
 def test_messages_from_and_to_mqtt_clients_are_shown_and_counted() -> None:
-    with Lab.up(mqtt=True) as lab:
+    with Lab.start(mqtt=True) as lab:
         sign, kettle = (lab.do(lab.mqtt.connect(name)) for name in ("sign", "kettle"))
         lab.do(sign.subscribe("menu/+"))
         kitchen = lab.run("nats sub 'menu.*' --as kitchen")

@@ -178,3 +178,19 @@ def test_views_follow_a_consumer_reset(lab, storage, seq, looks_between):
         assert_position(seq - 1, [])
     lab.run("js consumer next JOBS report --hold")
     assert_position(seq, [seq])
+
+
+def test_many_changes_of_client_share_one_caption():
+    story = acks_story.Story(8)
+    for seq in range(1, 9):
+        story.deliver(seq, client=("ann", "bob")[seq % 2])
+    captions = text(draw(acks, story.state), "captions/ORDERS/billing/to/")
+    assert captions.count("ann") == captions.count("bob") == 1
+
+
+@pytest.mark.parametrize("outcome", [{"duplicate": True}, {"code": 10071, "error": "wrong last sequence"}])
+def test_stream_headline_counts_the_messages_that_were_not_stored(outcome):
+    story = test_stream.Story()
+    story.store(1, 2, 3, 4, 5)
+    story.store(*[5 * ("duplicate" in outcome)] * 3, client="shop", **outcome)
+    assert mentions(draw(stream, story.state).sentence[0][0], 5, 3)

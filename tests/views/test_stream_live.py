@@ -348,7 +348,7 @@ def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], sna
 def test_messages_lost_in_a_power_cut_are_shown_and_their_sequences_reused(
     servers: int, looks_between: bool, tmp_path: Path
 ) -> None:
-    with Lab.up(servers=servers) as lab:
+    with Lab.start(servers=servers) as lab:
 
         def look() -> stream.Stream:
             lab.settle(TIMEOUT)

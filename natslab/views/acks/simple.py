@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_elapsed, format_int, pluralize
+from itertools import groupby
+
+from natslab._util.text import format_elapsed, format_int, join_names, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
@@ -20,6 +22,7 @@ from natslab.views.acks.summary import describe, describe_reset, format_counts, 
 
 LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
 MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
+MAX_RECEIVERS = 5  # captions that name a client; more would be a jumble
 MAX_HEIGHT = 500
 
 _CAPTIONS = {
@@ -110,6 +113,13 @@ def _format_timer(seconds: float) -> str:
     if seconds >= 99 * 3600:
         return f"{seconds / 86_400:.0f}d"
     return format_elapsed(seconds, hours=True).replace(" min", "m").replace(" ", "")
+
+
+def _merge_receivers(captions: list[Caption]) -> list[Caption]:
+    """Return the captions with one text for all clients, such as "shared by quick and slow"."""
+    clients = sorted({caption.text.removeprefix("to\n") for caption in captions if caption.text})
+    text = f"shared by\n{join_names(clients) if len(clients) < 3 else pluralize(len(clients), 'client')}"
+    return [c._replace(text=text) if c.text and len(clients) > 1 else c for c in captions]
 
 
 class _Canvas:
@@ -210,6 +220,8 @@ class _Canvas:
         line = self.x(consumer.floor + 0.5) if visible else 0
         low = draw_captions(pen, states, self.pitch, top + 2 * self.r + 5, line)
         if len(self.consumers) == 1:
+            if sum(bool(text) for text, _ in groupby(c.text for c in receivers)) > MAX_RECEIVERS:
+                receivers = _merge_receivers(receivers)
             low = draw_captions(pen, receivers, self.pitch, low + 2, line)
             low = max(low + 6, top + 2 * self.r + 49)  # the buttons stay put when a caption wraps
         low = self.draw_floor(consumer, line, top - 4, low)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from natslab._util.text import command, format_elapsed, format_int, join_names, pluralize
+from natslab._util.text import command, format_elapsed, format_int, join_names, natural_key, pluralize
 from natslab.drawing.text import first_fitting, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
 from natslab.views.acks import analysis
@@ -239,7 +239,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
             if not first.push
             else "Delivery starts as soon as a client subscribes.",
         )
-    names = [short_name(c.name) for c in consumers]
+    names = sorted((short_name(c.name) for c in consumers), key=natural_key)
     owner = join_names(names) if len(names) <= 3 else "the consumers"
     if len(owner) > 45:
         owner = "the consumers"

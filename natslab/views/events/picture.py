@@ -1,11 +1,11 @@
-"""Draw the events picture: one line per entry, newest last, with its time and its servers."""
+"""Draw the events picture: one row per entry, newest last, with its time and its servers."""
 
 from __future__ import annotations
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Legend, Mark, Scene
-from natslab.drawing.text import fit, text_width
+from natslab.drawing.text import fit, isolate, sanitize_text, wrap_runs
 from natslab.views._contract import REPORT_SOURCES, blank_scene
 from natslab.views.events.icons import draw_icon
 from natslab.views.events.lanes import (
@@ -19,14 +19,16 @@ from natslab.views.events.lanes import (
     spans_clusters,
 )
 from natslab.views.events.state import KINDS, Entry, State
-from natslab.views.events.summary import count_older, describe, entry_key, visible_entries
+from natslab.views.events.summary import MAX_ROWS, count_older, describe, entry_key, visible_entries
 from natslab.views.events.text import Run, entry_runs, format_detail, format_sentence, importance_of
 
 TITLE = "Events"
 SOURCES = "from servers, clients and links"
-ROW, GAP_HEIGHT = 24.0, 26.0  # row pitch; extra height of an idle gap
+ROW, LINE, GAP_HEIGHT = 24.0, 15.0, 26.0  # row pitch; extra height of a second line, and of an idle gap
 MIN_GAP = 5.0  # idle seconds that are drawn as a gap
 RELATIVE_WITHIN = 1.0  # seconds; a row this close to the previous one shows a relative time
+
+Lines = list[list[Run]]
 
 
 def draw(state: State) -> Scene:
@@ -45,7 +47,9 @@ def draw(state: State) -> Scene:
     lanes, left = build_lanes(state)
     head = 142.0 if spans_clusters(state, lanes) else 128.0
     top = head + 24
-    rows, gaps, y = _layout_rows(shown, top, bool(count_older(state)))
+    x = max(left, cols.axis + 8) + cols.gap
+    texts = _wrap_entries(shown, cols, cols.end - x - 20)
+    rows, gaps, y = _layout_rows(shown, texts, top, bool(count_older(state)))
     bottom = y + 4
     filters = fit(join_names(list(state.of)), 300, "t11") if state.of else ""
     pen = Pen()
@@ -56,23 +60,14 @@ def draw(state: State) -> Scene:
     first, top = top, top - 16
     pen.add(*draw_lifelines(state, lanes, shown, rows, top, bottom))
     pen.path("axis", f"M{cols.axis:g} {top:g}V{bottom:g}", "edge hair")
-    x = max(left, cols.axis + 8) + cols.gap
     if count_older(state):
         pen.label("more/", x + 16, first + 4, f"{format_int(count_older(state))} earlier", "t12 ink3")
     for key, row_y, seconds in gaps:
         pen.add(_draw_gap(key, cols, row_y, seconds))
     previous: Entry | None = None
-    for entry, row_y in zip(shown, rows, strict=True):
-        pen.add(
-            _draw_entry(
-                entry,
-                cols,
-                row_y,
-                x,
-                _format_time(entry, previous),
-                draw_lane_dots(entry_key(entry), entry, lanes, row_y),
-            )
-        )
+    for entry, lines, row_y in zip(shown, texts, rows, strict=True):
+        dots = draw_lane_dots(entry_key(entry), entry, lanes, row_y)
+        pen.add(_draw_entry(entry, lines, cols, row_y, x, _format_time(entry, previous), dots))
         previous = entry
     scene.marks = pen.marks
     scene.height = bottom + 16
@@ -81,7 +76,7 @@ def draw(state: State) -> Scene:
 
 
 def _layout_rows(
-    shown: list[Entry], top: float, older: bool
+    shown: list[Entry], texts: list[Lines], top: float, older: bool
 ) -> tuple[list[float], list[tuple[str, float, float]], float]:
     """Return each entry's y, the idle gaps as (key, y, seconds), and the y below the last row."""
     y = top + (ROW if older else 0.0)
@@ -92,7 +87,7 @@ def _layout_rows(
             gaps.append((f"gap/{entry.n}/{entry.kind}", y - ROW / 2 + GAP_HEIGHT / 2, idle))
             y += GAP_HEIGHT
         rows.append(y)
-        y += ROW
+        y += ROW + LINE * (len(texts[i]) - 1)
     return rows, gaps, y - ROW / 2
 
 
@@ -121,15 +116,18 @@ def _draw_gap(key: str, cols: Columns, y: float, seconds: float) -> Mark:
     return pen.group(f"No events for {text}.", state={"seconds": round(seconds, 1)})
 
 
-def _draw_entry(entry: Entry, cols: Columns, y: float, x: float, time_text: str, dots: list[Mark]) -> Mark:
+def _draw_entry(
+    entry: Entry, lines: Lines, cols: Columns, y: float, x: float, time_text: str, dots: list[Mark]
+) -> Mark:
     """Return one entry's row: its time, lane dots, icon and text, with a tooltip."""
     pen = Pen(entry_key(entry))
     if entry.kind in ("fault", "check"):  # a user action
-        pen.rect("band", x - 10, y - 11, cols.end - x + 10, 22, "panel2 fill", 5)
+        pen.rect("band", x - 10, y - 11, cols.end - x + 10, 22 + LINE * (len(lines) - 1), "panel2 fill", 5)
     pen.label("time", cols.time, y + 4, time_text, "t11 mono ink3 end")
     pen.path("tick", f"M{cols.axis - 2.5:g} {y:g}H{cols.axis + 2.5:g}", "edge ink3")
     pen.add(*dots, *draw_icon(pen.key, entry, x, y))
-    pen.label("text", x + 16, y + 4.5, _fit_runs(entry, cols, x + 20, importance_of(entry)))
+    for i, line in enumerate(lines):
+        pen.label(f"text{i or ''}", x + 16, y + 4.5 + LINE * i, line)
     details: dict[str, object] = {"kind": entry.kind}
     if entry.count > 1:
         details["count"] = entry.count
@@ -141,26 +139,31 @@ def _draw_entry(entry: Entry, cols: Columns, y: float, x: float, time_text: str,
     return pen.group(f"{format_sentence(entry)}{guess}", state=details)
 
 
-def _fit_runs(entry: Entry, cols: Columns, x: float, strong: int) -> list[Run]:
-    """Return an entry's text runs shortened to the space right of `x`, plus its detail if that fits."""
-    ink = "" if strong else " ink2"
-    runs: list[Run] = []
-    remaining = cols.end - x
+def _wrap_entries(shown: list[Entry], cols: Columns, width: float) -> list[Lines]:
+    """Return each entry's text, shortened to `width` pixels.
+
+    In a narrow picture, the newest entries may take a second line, as far as the height of MAX_ROWS allows.
+    """
+    spare = max(1, (MAX_ROWS - len(shown)) * ROW // LINE) if cols is SLIM else 0
+    texts = []
+    for entry in reversed(shown):
+        texts.append(wrap_runs(_styled_runs(entry, cols), width, 2 if spare else 1))
+        spare -= len(texts[-1]) - 1
+    return texts[::-1]
+
+
+def _styled_runs(entry: Entry, cols: Columns) -> list[Run]:
+    """Return an entry's text, followed by its detail, as runs with their sizes and colours."""
+    ink = "" if importance_of(entry) else " ink2"
     guess: list[Run] = [("≈ ", "")] if entry.guess else []
+    runs = []
     for text, classes in [*guess, *entry_runs(entry)]:
         size = "t12" if "mono" in classes or cols is SLIM else "t13"
-        style = f"{size} {classes}{ink if 'w6' not in classes else ''}".strip()
-        cut = fit(text, remaining, style)
-        if remaining < 14:
-            return runs
-        # Leading and trailing spaces of a run are significant.
-        runs.append((cut, style))
-        remaining -= text_width(cut, style)
-    extra = format_detail(entry)
-    if entry.verb == "refused":
-        extra = "refused"
-    if extra and remaining > 60:
-        runs.append((f"  {fit(extra, remaining - 12, 't12')}", "t12 ink3"))
+        runs.append(
+            (isolate(sanitize_text(text)), f"{size} {classes}{ink if 'w6' not in classes else ''}".strip())
+        )
+    if extra := "refused" if entry.verb == "refused" else format_detail(entry):
+        runs.append((f"  {isolate(sanitize_text(extra))}", "t12 ink3"))
     return runs
 
 

@@ -10,7 +10,7 @@ from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.mirrors.plan import GAP, NAMES, SLOT, Places, max_slots, width_for_numbers
+from natslab.views.mirrors.plan import GAP, NAMES, SLIM, SLOT, Places, max_slots, width_for_numbers
 from natslab.views.mirrors.state import Link, Stream
 
 ROW_PITCH = 34.0  # px between the rows of two sources
@@ -28,6 +28,8 @@ def draw_braid(stream: Stream, places: Places, top: float) -> tuple[list[Mark], 
     arrivals = arrivals[-max_slots(places, slot_width) :]
     title = f"{short_name(stream.name, 40)}\u2002"
     text = f"{pluralize(len(links), 'source')}: its own sequence numbers above, the sources' in the boxes"
+    if places is SLIM:
+        text = "columns: its own sequence numbers"
     text = fit(text, places.end - NAMES - text_width(title, "t14 w6"), "t12")
     pen = Pen()
     pen.path(f"braid/{stream.name}/line", f"M{NAMES:g} {top - 12:g}H{places.end:g}", "edge hair")

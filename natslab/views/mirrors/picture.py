@@ -18,6 +18,7 @@ from natslab.views.mirrors.plan import (
     NAMES,
     ROW,
     SLOT,
+    WIDE,
     Block,
     build_blocks,
     column_positions,
@@ -319,10 +320,13 @@ class _Block:
         pen.label(
             "name", NAMES, y - 1, link.copy, f"{_name_size(link.copy, dims.name)} w6", max_width=dims.name
         )
-        pen.label("kind", NAMES, y + 14, format_kind(link, copy), "t11 ink3", max_width=dims.name)
+        kind = format_kind(link, copy)
+        kind = kind if text_width(kind, "t11") <= dims.name else kind.partition(" of ")[0]
+        pen.label("kind", NAMES, y + 14, kind, "t11 ink3", max_width=dims.name)
         pen.add(port(f"{key}/port", dims.grid - 13, y, not cut, 3.5))
         ink = "t13 w6 num" if lag or link_problem(state, link) else "t13 ink2"
-        pen.label("standing", dims.side, y + 1, fit(text, dims.end - dims.side, "t13 w6"), ink)
+        status = text if dims is WIDE else text.removesuffix(", cut off")  # the pipe shows that too
+        pen.label("standing", dims.side, y + 1, fit(status, dims.end - dims.side, "t13 w6"), ink)
         if format_filters(link):
             pen.label(
                 "pipe",
@@ -360,7 +364,9 @@ class _Block:
         elif (link.copy, link.origin) in find_loops(self.state):
             text = "loop: copies both ways"
         elif kept:
-            text = f"{format_int(kept)} no longer in origin"
+            text = (
+                f"{format_int(kept)} no longer in origin" if dims is WIDE else f"{format_int(kept)} only here"
+            )
         elif link.peak >= NOTABLE_LAG and link.cut == math.inf:
             text = f"peak lag {format_int(link.peak)}"
         pen = Pen(key)
@@ -374,7 +380,7 @@ class _Block:
             title = f"{client} published to {subject} for {short_name(link.copy, 40)}: {error}."
             details = {"what": "refused"}
             pen.rect("refused", dims.side, y + 8, 10, 10, "dead fill", 2, state=details, title=title)
-            text = f"write rejected ({bounce.code})"
+            text = f"write rejected ({bounce.code})" if dims is WIDE else "write rejected"
             pen.label("bounce", dims.side + 16, y + 17, text, "t12 ink2", max_width=dims.end - dims.side - 16)
         return pen.marks
 

@@ -147,8 +147,8 @@ def _notes(state: State, links: list[Link]) -> Iterator[str]:
             if unreachable
             else "Copying resumes automatically once the origin is available."
         )
-    bounce = state.bounces[-1] if state.bounces else None
-    if bounce is not None and stream_of(state, bounce.stream).mirror:
+    mirrors = {li.copy for li in active if li.mirror}
+    if bounce := next((b for b in reversed(state.bounces) if b.stream in mirrors), None):
         client = short_name(bounce.client) or "A client"
         yield (
             f"{client} tried to write to {_short(bounce.stream)}, which rejected it with error {bounce.code}."

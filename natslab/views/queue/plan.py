@@ -28,7 +28,7 @@ class Columns(NamedTuple):
 
 
 WIDE = Columns(129.0, 150.0, 168.5, 190.0, 226.0, 238.0, 150.0, 816.0, 862.0)
-COMPACT = Columns(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 74.0, NARROW - 40.0, NARROW - 34.0)
+COMPACT = Columns(94.0, 104.0, 112.0, 123.0, 138.0, 147.0, 104.0, NARROW - 40.0, NARROW - 34.0)
 
 PITCH, SLIM, MIN_PITCH = 22.0, 8.9, 3.5  # pixels per message: numbered brick, thin brick, thinnest copy
 COPY_PITCHES = (SLIM, 7.2, 5.9, 4.9, 4.1, MIN_PITCH)

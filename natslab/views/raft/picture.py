@@ -27,6 +27,7 @@ SOURCE_LABELS = {
     "monitoring": "from server reports; no RAFT messages visible",
 }
 MAX_TIGHT_LEGEND = LEGEND_HEIGHT + 2 * LINE_HEIGHT  # a pane shrinks a longer one until it is illegible
+HEADLINE_END = 104.0  # y below the second line of the note
 MIN_SILENCE = 1.5  # seconds without a heartbeat that distinguish a failover from a handover
 
 
@@ -46,6 +47,7 @@ def draw(state: State) -> Scene:
         return scene
     plan = plan_group(state, group)
     placer = LabelPlacer(LEFT, plan.right)
+    placer.reserve(0, 0, state.width, HEADLINE_END)
     ring = Ring(state, group, plan, placer)
     wires = Wires(state, group, plan, placer)
     matrix = LogMatrix(state, group, plan)

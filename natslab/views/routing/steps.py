@@ -41,7 +41,7 @@ def make_step(message: Message, i: int, hop: Hop) -> Step:
         if not hop.to:
             step.style, step.word, step.detail = "dead", "dropped", "by mapping"
         elif hop.to == message.published_as:
-            step.word, step.detail = "unchanged", "by mapping"
+            step.word = "unchanged"
         else:
             step.word, step.detail = "mapped", _format_change(message.published_as, hop.to)
     elif hop.step == "store":

@@ -281,7 +281,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
             pieces.append(
                 [
                     (
-                        "There were no subscribers, so the server immediately sent the requester a no "
+                        "No subscription matched, so the server immediately sent the requester a no "
                         "responders status.",
                         "",
                     )
@@ -291,7 +291,7 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
             pieces.append(
                 [
                     (
-                        "There were no subscribers, so the message was dropped. The publisher was not "
+                        "No subscription matched, so the message was dropped. The publisher was not "
                         "notified.",
                         "",
                     )

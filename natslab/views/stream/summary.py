@@ -150,6 +150,11 @@ def _describe_stream(stream: Stream) -> str:
                 f"{name} keeps {_format_all(n)} because no consumer has acked "
                 f"{'it' if n == 1 else 'any'} yet."
             )
+        if stream.refused:
+            return f"{name} stores {pluralize(n, 'message')}, and rejected {format_int(stream.refused)}."
+        if stream.duplicates:
+            ignored = pluralize(stream.duplicates, "duplicate")
+            return f"{name} stores {pluralize(n, 'message')}, and ignored {ignored}."
         return (
             f"{name} stores {_format_all(n)} that it received."
             if n > 1
@@ -206,10 +211,14 @@ def _describe_full(stream: Stream) -> str:
     return first_short(f"{start}{until}.", f"{start}.", f"{name} is full ({size}).")
 
 
+def _format_share(stream: Stream) -> str:
+    """Return a predicate such as "keeps 3 of 5", or "is empty" if the stream has never stored a message."""
+    return f"keeps {format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "is empty"
+
+
 def _describe_streams(streams: list[Stream]) -> str:
     """Return the headline for several streams: each one's message count, or the total if that is too long."""
-    parts = [f"{display_name(s, 14)} keeps {format_int(s.messages)} of {format_int(s.came)}" if s.exists
-             else f"{display_name(s, 14)} {describe_end(s)}" for s in streams]  # fmt: skip
+    parts = [f"{display_name(s, 14)} {_format_share(s) if s.exists else describe_end(s)}" for s in streams]
     total = f"{len(streams)} streams store {pluralize(sum(s.messages for s in streams), 'message')}."
     return first_short(f"{', '.join(parts)}.", total)
 
