@@ -326,3 +326,13 @@ def test_steps_on_several_servers_spread_out_for_long_labels():
     )
     labels = " ".join(texts(routing.draw(replay.state)))
     assert "EAST-n1 from editor" in labels and "WEST-n2 via gateway" in labels
+
+
+@pytest.mark.parametrize(
+    ("pattern", "reply", "is_arrival"),
+    [("news", "", True), ("news", "$JS.ACK.NEWS.push.1.1.1.0.0", False), ("feed", "", False)],
+)
+def test_a_consumers_delivery_is_not_taken_for_a_new_message(pattern, reply, is_arrival):
+    story = Story().sub("reader", pattern)
+    story.add(Recv(id="", client="reader", sid=1, subject="news", reply=reply))
+    assert bool(story.state.arrival.copies) == is_arrival
