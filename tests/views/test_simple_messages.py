@@ -181,11 +181,11 @@ def test_views_follow_a_consumer_reset(lab, storage, seq, looks_between):
 
 
 def test_many_changes_of_client_share_one_caption():
-    story = acks_story.Story(8)
-    for seq in range(1, 9):
-        story.deliver(seq, client=("ann", "bob")[seq % 2])
+    story = acks_story.Story(9)
+    for seq in range(1, 10):
+        story.deliver(seq, client="bob" if seq % 3 else "ann")
     captions = text(draw(acks, story.state), "captions/ORDERS/billing/to/")
-    assert captions.count("ann") == captions.count("bob") == 1
+    assert captions.count("ann") == captions.count("bob") == 1 and mentions(captions, 3, 6)
 
 
 @pytest.mark.parametrize("outcome", [{"duplicate": True}, {"code": 10071, "error": "wrong last sequence"}])

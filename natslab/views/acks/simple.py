@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from itertools import groupby
 
-from natslab._util.text import format_elapsed, format_int, join_names, pluralize
+from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
@@ -116,10 +117,11 @@ def _format_timer(seconds: float) -> str:
 
 
 def _merge_receivers(captions: list[Caption]) -> list[Caption]:
-    """Return the captions with one text for all clients, such as "shared by quick and slow"."""
-    clients = sorted({caption.text.removeprefix("to\n") for caption in captions if caption.text})
-    text = f"shared by\n{join_names(clients) if len(clients) < 3 else pluralize(len(clients), 'client')}"
-    return [c._replace(text=text) if c.text and len(clients) > 1 else c for c in captions]
+    """Return the captions with one text for all clients, such as "12 to quick, 3 to slow"."""
+    counts = Counter(caption.text.replace("\n", " ") for caption in captions if caption.text)
+    shares = [f"{n} {receiver}" for receiver, n in sorted(counts.items())]
+    text = ",\n".join(shares) if len(shares) < 3 else f"shared by\n{len(shares)} clients"
+    return [c._replace(text=text) if c.text and len(shares) > 1 else c for c in captions]
 
 
 class _Canvas:
