@@ -73,7 +73,7 @@ def visit(browser: Browser, site: Path) -> Iterator[tuple[Page, list[str]]]:
 def check_lesson(page: Page) -> None:
     page.goto(LESSON)
     check_prediction_and_replay(page)
-    view = page.locator(".natslab.nl").last
+    view = page.locator("#load-balancing-with-a-queue-group .natslab.nl")
     view.get_by_role("button", name="More detail").click()
     sentence = view.locator("[data-key=sentence]")
     expect(sentence).to_contain_text("30 requests")
