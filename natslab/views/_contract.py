@@ -149,15 +149,6 @@ def qualify_name(state: ViewState, name: str, client: str) -> str:
     return f"{name}@{state.tenants[client]}" if name and client in state.tenants else name
 
 
-def strip_cluster(server: str, cluster: str) -> str:
-    """Return a server's name for display: "n1" for "EAST-n1" in the cluster EAST.
-
-    The prefix stays if only a number follows it, as in "nats-0".
-    """
-    rest = server.removeprefix(f"{cluster}-") if cluster else server
-    return sanitize_text(rest if rest and not rest.isdecimal() else server)
-
-
 def describe_outage(state: ViewState) -> str:
     """Return a sentence saying that no server is up, or that all are frozen.
 

@@ -6,7 +6,6 @@ from collections.abc import Iterable
 
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.drawing.text import sanitize_text, short_name
-from natslab.views._contract import strip_cluster
 from natslab.views.topology.sides import Group
 from natslab.views.topology.state import Node, Wire
 from natslab.views.topology.visible import Seen, hub_of
@@ -23,8 +22,12 @@ def format_names(names: list[str], limit: int = 4) -> str:
 
 
 def local_name(group: Group, name: str) -> str:
-    """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1"."""
-    return strip_cluster(name, group.name if group.cluster else "")
+    """Return a server's name without its cluster prefix, e.g. "n1" for "EAST-n1".
+
+    The prefix stays if only a number follows it, as in "nats-0".
+    """
+    rest = name.removeprefix(f"{group.name}-") if group.cluster and group.name else name
+    return sanitize_text(rest if rest and not rest.isdecimal() else name)
 
 
 def server_versions(nodes: Iterable[Node]) -> list[str]:
