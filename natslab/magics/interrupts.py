@@ -1,7 +1,7 @@
 """Two-line messages for interrupts outside a command's own wait, such as while its result is displayed.
 
 An interrupt during the wait raises Cancelled. Others surface in IPython's or the client library's code, where
-a traceback would not help a learner. Nor does it explain nats-py's error for a second acknowledgement.
+a traceback would not help a learner. The same hook adds advice to nats-py's error for a second ack.
 """
 
 from __future__ import annotations
