@@ -2,32 +2,25 @@
 
 from __future__ import annotations
 
-import inspect
 import secrets
 from collections.abc import Callable
 from pathlib import Path
-from random import Random
 
 from natslab import frontend
 from natslab._util.text import pluralize
-from natslab._util.user_secrets import Secrets
-from natslab.challenges.attempt import Attempt, Undecided
 from natslab.challenges.definition import Stage, find_challenge
-from natslab.challenges.grade import Grade, StageResult, Status
+from natslab.challenges.grade import Grade, StageResult
+from natslab.challenges.judging import judge_stage
 from natslab.errors import CommandError, LabError, ServerError
-from natslab.faults import diagram, explorer
+from natslab.faults import explorer
 from natslab.faults.labs import LabSupply
-from natslab.faults.result import Exploration, Finding
+from natslab.faults.result import Exploration
 from natslab.faults.run import IGNORE_HINT, Plan
 from natslab.faults.scenario import Scenario, Settings, check_cluster_size, check_functions, read_count
 from natslab.faults.schedules import Schedule, declared_faults, parse_schedule
 from natslab.faults.workspace import describe_files
-from natslab.lab import Lab
 from natslab.loop import run
-from natslab.playback.recording import Recording
-from natslab.servers.process.supervisor import temporary_folder
 from natslab.servers.programs.launch import CommandLike, prepare, split_command
-from natslab.session import Session
 
 JOBS = 2
 _MAX_SEED = 1_000_000
@@ -71,7 +64,7 @@ def check_challenge(
     for current in stages:
         progress = frontend.Progress(f"stage {current.name}, ", on_progress)
         if current.judge:
-            grade.results.append(_judge_stage(grade, current, progress))
+            grade.results.append(judge_stage(grade, current, progress))
         else:
             grade.results.append(_explore_stage(grade, current, chosen, jobs, progress))
         if on_stage is not None:
@@ -91,9 +84,6 @@ def _parse_only(text: str, stage: Stage | None) -> Schedule:
     schedule = parse_schedule(text)
     check_cluster_size(declared_faults(schedule), stage.servers, "Choose another stage or schedule.")
     return schedule
-
-
-# stages with a scenario
 
 
 def _explore_stage(
@@ -140,59 +130,3 @@ def _summarise(stage: Stage, exploration: Exploration) -> StageResult:
         )
     measured = f"{pluralize(exploration.held, 'schedule')} held" if exploration.held else ""
     return StageResult(stage, "passed", finding=exploration.replayed, measured=measured)
-
-
-# stages with a judge
-
-
-def _judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> StageResult:
-    """Call a stage's judge in a session of its own, and return the stage's result."""
-    source, session = Scenario.read(grade.challenge.folder / "judge.py"), Session()
-    judge = run(explorer.load_variables(source, stage.timeout)).get(stage.judge)
-    if not inspect.isfunction(judge) or inspect.iscoroutinefunction(judge):
-        raise CommandError(
-            f"{source.name} has no ordinary function called {stage.judge}.",
-            f"Define it like this: def {stage.judge}(attempt): …",
-        )
-    status: Status
-    with (
-        temporary_folder() as folder,
-        session.activate(),
-        progress.showing() as show,
-    ):
-        attempt = Attempt(stage.name, grade.command, Random(grade.seed), folder, show, notes=grade.notes)
-        try:
-            try:
-                with attempt.cleanup:
-                    return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
-            except AssertionError as e:
-                status, reason = "failed", source.describe_error(e, _find_secrets(session))
-            except Undecided as e:
-                status, reason = "undecided", _find_secrets(session).mask(str(e))
-            except CommandError:
-                raise
-            except (Exception, SystemExit) as e:
-                error = source.describe_error(e, _find_secrets(session))
-                status, reason = "undecided", f"The judge raised {error}."
-            lab = session.lab
-            finding = None if lab is None else _record_failure(lab, stage, reason, attempt.output)
-            return StageResult(stage, status, reason, finding)
-        finally:
-            session.close()
-
-
-def _find_secrets(session: Session) -> Secrets:
-    """Return the secrets of a judge's lab; none if it has not started one."""
-    return Secrets() if session.lab is None else session.lab.fleet.secrets
-
-
-def _record_failure(lab: Lab, stage: Stage, reason: str, output: str) -> Finding:
-    """Return the Finding of a judge's failure, with the lab's tape and the output of its programs."""
-    lab.refresh()
-    lab.settle()
-    tape = lab.tape.part(0, lab.tape.head)
-    recording = diagram.compare(tape, None, "", reason) if stage.view == "sequence" else Recording(tape)
-    output = "\n".join(filter(None, [output, *(program.log() for program in lab.programs.values())]))
-    # An empty view would only suggest commands for a lab that no longer exists.
-    view = stage.view if stage.view and recording.view(stage.view).scene().marks else ""
-    return Finding(0, "", reason, recording, output, view=view)
