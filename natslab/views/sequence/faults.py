@@ -15,7 +15,11 @@ _FRAMES = {
     "answer": "reply from {}",
     "PubAck": "PubAck for {}",
     "read": "value read from {}",
+    "response": "response to {}",
+    "confirmation": "ack confirmation",
 }
+#: The faults that strike a server or a consumer, and are noted on the server's lane.
+SERVER_ACTIONS = ("kill leader", "partition", "restart", "delete-consumer")
 #: By action: the sentence, and the note in the diagram.
 _TEXTS = {
     "kill before": ("{client} was killed before {its} reached the server.", "killed"),
@@ -25,11 +29,13 @@ _TEXTS = {
     "freeze": ("{client} was frozen for {time} just as {the} arrived.", "frozen for {time}"),
     "lose": ("{client} never received {the}.", ""),
     "late": ("{client} received {the} {time} late.", ""),
-    "kill leader": ("{server} was killed just as {client} sent {its}.", "{server} killed"),
-    "partition": (
-        "{server} was partitioned from the cluster just as {client} sent {its}.",
-        "{server} partitioned",
-    ),
+    "delay": ("{client} received {the} {time} late.", ""),
+    "disconnect": ("{client} lost its connection {when}.", "connection dropped"),
+    "sigterm": ("{client} was sent SIGTERM {when}.", "SIGTERM"),
+    "restart": ("{server} was killed {when}, and restarted {time} later.", "{server} killed"),
+    "delete-consumer": ("The consumer {consumer} was deleted {when}.", "consumer {consumer} deleted"),
+    "kill leader": ("{server} was killed {when}.", "{server} killed"),
+    "partition": ("{server} was partitioned from the cluster {when}.", "{server} partitioned"),
 }
 
 
@@ -41,15 +47,25 @@ def format_seconds(seconds: float) -> str:
 def describe_fault(fault: Mapping[str, Any]) -> tuple[str, str]:
     """Return a sentence about a fault, and the note for its lane ("" if its arrow says everything)."""
     count, kind, subject = int(fault["count"]), str(fault["kind"]), short_name(str(fault["subject"]), 40)
-    frame = _FRAMES.get(kind, kind).format(subject) if subject else kind
+    template = _FRAMES.get(kind, kind)
+    frame = template.format(subject) if subject or "{}" not in template else kind
     numbered = f"{_ORDINALS[count - 1]} {frame}" if 0 < count <= len(_ORDINALS) else f"{frame} (no. {count})"
-    client = short_name(str(fault["client"]), 44)
+    client, action = short_name(str(fault["client"]), 44), str(fault["action"])
+    its = f"{'the' if '#' in client else 'its'} {numbered}"  # points are counted across copies
+    who = client if action in SERVER_ACTIONS else "it"
+    moments = {
+        "idle": f"while {who} was waiting for work",
+        "delivery": f"just as {who} received the {numbered}",
+    }
     values = {
         "client": client,
         "the": f"the {numbered}",
-        "its": f"{'the' if '#' in client else 'its'} {numbered}",  # points are counted across copies
+        "its": its,
+        "when": moments.get(kind, f"just as {who} sent {its}"),
         "time": format_seconds(float(fault["seconds"])),
         "server": short_name(str(fault.get("server", "")), 70),
+        "consumer": short_name(str(fault.get("consumer", "")), 44),
     }
-    sentence, note = _TEXTS.get(str(fault["action"]), ("A fault struck {client}.", "fault"))
+    key = "disconnect" if (action, kind) == ("drop", "delivery") else action
+    sentence, note = _TEXTS.get(key, ("A fault struck {client}.", "fault"))
     return sentence.format(**values), note.format(**values)

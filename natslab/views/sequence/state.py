@@ -14,7 +14,7 @@ from natslab.tape import event as events
 from natslab.tape.subject import matches
 from natslab.views._accounts import find_arrivals
 from natslab.views._contract import ViewState, fold_common
-from natslab.views.sequence.faults import describe_fault, format_seconds
+from natslab.views.sequence.faults import SERVER_ACTIONS, describe_fault, format_seconds
 
 MAX_STEPS = 1000
 MAX_REMEMBERED = 1000  # entries in each lookup table
@@ -278,6 +278,8 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
     if kind == "wait skipped":
         message = _message_name(str(data["stream"]), int(data["seq"]))
         return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
+    if kind == "pin skipped":
+        return [Step("", "note", f"pin timeout skipped for {_name(str(data['consumer']))}", tone="retry")]
     if kind == "kv get":
         return [Step(client, "sent", f"get {_name(subject[4:])}", subject=subject)]
     if kind == "kv value":
@@ -319,13 +321,14 @@ def _on_fault(state: State, client: str, data: dict[str, Any]) -> list[Step]:
     action, (sentence, note) = str(data["action"]), describe_fault(data)
     state.faults = [*state.faults[-9:], sentence]
     steps = []
-    if action in ("kill before", "drop", "lose", "late"):
+    is_late = action in ("late", "delay")
+    if is_late or (action in ("kill before", "drop", "lose") and data["kind"] != "delivery"):
         step = _stopped_step(state, client, data)
         step.lost = step.fault = True
-        step.delay = float(data["seconds"]) if action == "late" else 0.0
-        step.label += f" (delayed {format_seconds(data['seconds'])})" if action == "late" else " (lost)"
+        step.delay = float(data["seconds"]) if is_late else 0.0
+        step.label += f" (delayed {format_seconds(data['seconds'])})" if is_late else " (lost)"
         steps.append(step)
-    on_server = action in ("kill leader", "partition")
+    on_server = action in SERVER_ACTIONS
     condition = "" if on_server else "down" if action.startswith("kill") else "frozen" * (action == "freeze")
     if condition == "down" or action == "drop":
         state.programs[client.partition("+")[0]] = "killed" if condition else "dropped"
@@ -353,4 +356,16 @@ def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
         return Step(client, "received", label, tone=tone, subject=subject)
     if kind == "read":
         return Step(client, "received", "value", subject=subject)
+    if kind == "confirmation":
+        message = state.deliveries.get(data["reply"], "")
+        label = f"ack confirmed for {message}" if message else "ack confirmed"
+        return Step(client, "received", label, tone="done", subject=state.stored_subjects.get(message, ""))
+    if kind == "response":
+        label = f"response to {_name(subject.partition('.API.')[2] or subject)}"
+        return Step(client, "received", label, subject=subject)
+    if kind == "delivery" and (stored := data.get("stored")):
+        label = f"deliver {_message_name(stored['stream'], stored['seq'])}"
+        return Step(client, "received", label, detail, subject=subject)
+    if kind == "delivery":
+        return Step(client, "received", f"deliver {_name(subject)}", detail, subject=subject)
     return Step(client, "received", f"reply from {_name(subject)}", detail, subject=subject)
