@@ -375,9 +375,11 @@ class Lab:
 
     @classmethod
     @contextlib.asynccontextmanager
-    async def temporary(cls, servers: int, name: str) -> AsyncIterator[Lab]:
-        """Run a lab of `servers` servers for an `async with` block on natslab's loop, in no session."""
-        lab = await cls._start(single() if servers == 1 else cluster(servers), name, True, lambda _: None)
+    async def temporary(cls, servers: int | Topology, name: str) -> AsyncIterator[Lab]:
+        """Run a lab of `servers` for an `async with` block on natslab's loop, in no session."""
+        if isinstance(servers, int):
+            servers = single() if servers == 1 else cluster(servers)
+        lab = await cls._start(servers, name, True, lambda _: None)
         try:
             yield lab
         finally:
@@ -750,7 +752,7 @@ class Lab:
             command or `source` nothing is started: use the result's `url` for a program that you start.
         source: Python code to run instead of a command.
         copies: how many processes to start, 1 to 16. Several are shown as NAME#1, NAME#2 and so on.
-        env: additional environment variables.
+        env: additional environment variables. In them and in the arguments, `$NATS_URL` becomes its address.
         cwd: its working directory; by default the current one.
         user: the lab user that it logs in as, unless it brings its own credentials.
         port: the port of its address on 127.0.0.1; by default a free one.

@@ -15,6 +15,8 @@ PLACEHOLDER = re.compile(r"<\$([^\s<>=]+)>")
 #: The name of a flag or variable whose value is a secret.
 SECRET_NAME = r"(?i:[\w.-]{0,60}(?:password|passwd|passphrase|(?<![a-z])pass|secret|token|api[_-]?key))"
 
+URL_VARIABLE = re.compile(r"\$NATS_URL\b|\$\{NATS_URL\}")
+_ADDRESS = re.compile(rf"[\[\"' ]*(?:{URL_VARIABLE.pattern})[\]\"' ]*")  # also in a list
 _SETTING = re.compile(r"(?i)|\d{1,3}(\.\d{1,3})?(ms|s|m|h)?|true|false|yes|no|on|off")
 _NAME_PART = re.compile(r"[A-Za-z]{0,20}\d{0,2}|\d{0,6}")
 _URL_LOGIN = re.compile(r"(?P<scheme>\w{0,9})://(?P<user>[^\s/:@]*)(?::(?P<password>(?:(?!://)\S){1,999}))?@")
@@ -82,8 +84,9 @@ class Secrets:
 
 
 def is_plain_setting(name: str, value: str) -> bool:
-    """Return whether a variable holds only a switch or a small number, which would match any text."""
-    return bool(_SETTING.fullmatch(value)) and not (value and re.fullmatch(SECRET_NAME, name))
+    """Return whether a variable holds only `$NATS_URL`, or a switch or number that would match any text."""
+    is_plain = bool(_SETTING.fullmatch(value) or _ADDRESS.fullmatch(value))
+    return is_plain and not (value and re.fullmatch(SECRET_NAME, name))
 
 
 def find_passwords(text: str) -> Iterator[str]:
@@ -93,6 +96,12 @@ def find_passwords(text: str) -> Iterator[str]:
         if secret := match["password"] or match["user"] * is_token:
             yield from dict.fromkeys((secret, unquote(secret)))
     yield from _ASSIGNMENT.findall(text)
+
+
+def find_in_line(line: str) -> Iterator[str]:
+    """Yield each password in a shell command, except for references to variables."""
+    words = [word.strip("'\"") for word in line.split()]
+    return (password for _, password in find_in_arguments(words) if not password.startswith("$"))
 
 
 def find_in_arguments(argv: Sequence[str]) -> Iterator[tuple[int, str]]:

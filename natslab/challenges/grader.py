@@ -14,10 +14,13 @@ from natslab.challenges.judging import judge_stage
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.faults import explorer
 from natslab.faults.labs import LabSupply
+from natslab.faults.plan import Plan, Service
+from natslab.faults.programs import guess_name
 from natslab.faults.result import Exploration
-from natslab.faults.run import IGNORE_HINT, Plan
+from natslab.faults.run import FIRST_RETRY, IGNORE_HINT
 from natslab.faults.scenario import Scenario, Settings, check_cluster_size, check_functions, read_count
 from natslab.faults.schedules import Schedule, declared_faults, parse_schedule
+from natslab.faults.search import search
 from natslab.faults.workspace import describe_files
 from natslab.loop import run
 from natslab.servers.programs.launch import CommandLike, prepare, split_command
@@ -93,21 +96,22 @@ def _explore_stage(
     overrides = {"STAGE": stage.name, "SEED": grade.seed, "SERVERS": stage.servers}
     scenario = Scenario.read(grade.challenge.folder / "scenario.py", overrides)
     check_functions(run(explorer.load_variables(scenario, stage.timeout)))
+    launch = prepare(grade.command, None, None)
     plan = Plan(
         scenario,
         Settings(stage.copies, stage.faults, stage.pause, stage.servers, stage.ignore),
-        explorer.guess_name(grade.command),
-        prepare(grade.command, None, None),
+        (Service(guess_name(grade.command), launch, stage.copies),),
         real_time=False,
         timeout=stage.timeout,
         keep=chosen is not None,
         labs=LabSupply(stage.servers),
         confirm=True,
+        first_retry=FIRST_RETRY,  # a learner should not wait long to see a wrong result
     )
-    grade.notes += [note for note in describe_files(plan.launch) if note not in grade.notes]
+    grade.notes += [note for note in describe_files(launch) if note not in grade.notes]
     exploration = Exploration([], grade.command)
     try:
-        explorer.search(plan, exploration, progress, chosen, depth=stage.depth, jobs=jobs, limit=stage.limit)
+        search(plan, exploration, progress, chosen, depth=stage.depth, jobs=jobs, limit=stage.limit)
     except ServerError:
         raise
     except LabError as e:
@@ -128,5 +132,8 @@ def _summarise(stage: Stage, exploration: Exploration) -> StageResult:
         return StageResult(
             stage, "undecided", "The program did not reach any point at which a fault strikes."
         )
+    if exploration.not_reached:
+        missed = exploration.not_reached[0]
+        return StageResult(stage, "undecided", f"The fault '{missed}' never struck. Run the check again.")
     measured = f"{pluralize(exploration.held, 'schedule')} held" if exploration.held else ""
     return StageResult(stage, "passed", finding=exploration.replayed, measured=measured)

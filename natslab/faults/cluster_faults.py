@@ -1,4 +1,4 @@
-"""Kill or partition a leader at a protocol point, and undo that once the cluster has reacted."""
+"""Kill or partition a server at a protocol point, and undo that once the cluster has reacted."""
 
 from __future__ import annotations
 
@@ -12,11 +12,32 @@ from natslab.clients import records
 from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.servers.cluster import leaders
+from natslab.servers.programs.faults import name_point
 from natslab.servers.programs.messages import Struck
 from natslab.servers.proxy.link import Link
 from natslab.sources.ack_subject import parse
 
 MAX_ELECTION = 20.0  # seconds; one takes 3 to 11
+
+
+def note_fault(lab: Lab, struck: Struck, **details: object) -> None:
+    """Put a fault that the kernel carries out onto the tape."""
+    fault, step = struck.fault, struck.step
+    data = {"action": fault.action, "kind": step.kind, "seconds": 0, **name_point(fault, step), **details}
+    lab.hub.add_report(records.Note(at=time.time(), client=step.label, kind="fault", data=data))
+
+
+async def restart(lab: Lab, struck: Struck, pause: float, spare: Callable[[str], Awaitable[None]]) -> None:
+    """Kill the program's server, and start it after `pause` seconds. `spare(server)` is awaited first."""
+    server = lab.fleet.servers[struck.server]
+    note_fault(lab, struck, seconds=pause, server=struck.server)  # what the program sends is lost already
+    await spare(struck.server)
+    await server.kill()
+    await asyncio.sleep(pause)
+    await server.restart()
+    await lab.fleet.wait_ready()
+    await lab.reconnected()
+    await lab.program_manager.proxy.request("release")
 
 
 async def _find_group(lab: Lab, struck: Struck) -> tuple[str, str | None] | None:
@@ -32,22 +53,19 @@ async def _find_group(lab: Lab, struck: Struck) -> tuple[str, str | None] | None
     return None
 
 
-async def strike(lab: Lab, struck: Struck, pause: float, evacuate: Callable[[str], Awaitable[None]]) -> None:
+async def strike(lab: Lab, struck: Struck, pause: float, spare: Callable[[str], Awaitable[None]]) -> None:
     """Take the leader that a held frame is meant for out of the cluster, pass the frame on, and restore it.
 
     For a core NATS message, the server is the one that the program is connected to. It stays out for `pause`
-    seconds, and until its group has a new leader. `evacuate(server)` is awaited first. Raises LabError.
+    seconds, and until its group has a new leader. `spare(server)` is awaited first. Raises LabError.
     """
     fleet, asset = lab.fleet, await _find_group(lab, struck)
     group = await leaders.find_group(fleet, *asset) if asset else None
     victim = group.leader if group else struck.server
-    await evacuate(victim)
+    await spare(victim)
     kills = struck.fault.action == "kill leader"
     role = f" (the leader of {asset[1] or asset[0]})" if asset else ""
-    step = struck.step
-    data = {"action": struck.fault.action, "kind": step.kind, "subject": step.subject, "count": step.count}
-    data |= {"seconds": pause, "server": victim + role}
-    lab.hub.add_report(records.Note(at=time.time(), client=step.label, kind="fault", data=data))
+    note_fault(lab, struck, seconds=pause, server=victim + role)
     if kills:
         await fleet.servers[victim].kill()
     else:

@@ -7,26 +7,25 @@ waiting gives. It is an approximation: backoff is ignored, and no other timer ad
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from typing import Any
 
-import nats.errors
-
-from natslab._util.files import load_json
 from natslab.clients import records
 from natslab.clients.client import Client
-from natslab.faults.tracker import Holding, Tracker
+from natslab.faults.jetstream import request_api
+from natslab.faults.tracker import Consumer, Holding, Tracker
+from natslab.sources.ack_subject import parse
 from natslab.tape.event import SKIPPED_WAIT
 
 #: Seconds of silence after which a living program is assumed to have abandoned a message.
 ABANDONED_AFTER = 2.0
-_INFO_TIMEOUT = 1.0  # seconds
 _REDELIVERY_WAIT = 2.0  # seconds after its nak for which a message is assumed to be still pending
 _NOT_FOUND = (10014, 10059)  # the consumer, or its stream
 _SHORT_ACK_WAIT = 2.0  # seconds; it is not worth approximating
 
 
 class Consumers:
-    """The consumers that the program reads in one run. `client` is natslab's own connection.
+    """The consumers that the program reads in one run. `clients` has natslab's own, one for each account.
 
     Parameters
     ----------
@@ -37,51 +36,140 @@ class Consumers:
     Attributes
     ----------
     skipped, guessed: whether a wait was skipped, and whether one was for a living holder.
-    ack_wait: the longest ack wait of a consumer that had messages pending, in seconds.
+    ack_wait: the longest ack wait or pin timeout that has mattered, in seconds.
+    infos: the latest info of each consumer, even if it no longer exists.
+    waiting: the consumers that had work left at the last `describe_work`, with a phrase on it.
+    gone: those of them that a fault has removed, although a program was reading them.
     """
 
-    def __init__(self, client: Client, tracker: Tracker, *, skip: bool, guess: bool, handling: float) -> None:
-        self._client, self._tracker = client, tracker
+    def __init__(
+        self, clients: Sequence[Client], tracker: Tracker, *, skip: bool, guess: bool, handling: float
+    ) -> None:
+        self._clients, self._tracker = clients, tracker
         self._skip, self._guess, self._handling = skip, guess, handling
         self.skipped = self.guessed = False
         self.ack_wait = 0.0
         self._skipped_while_frozen: set[tuple[str, str, int]] = set()
         self._skipped_holdings: dict[tuple[str, str, int], tuple[Holding, float]] = {}  # and when
+        self.infos: dict[Consumer, dict[str, Any]] = {}
+        self.waiting: dict[Consumer, str] = {}
+        self.gone: set[Consumer] = set()
+        self._owners: dict[Consumer, Client] = {}
+        self._at_risk: set[Consumer] = set()  # those that were being read when a fault struck
+        self._unpinned: set[str] = set()
 
-    async def describe_work(self) -> str:
-        """Return a phrase on the work that a consumer has left, or "" if none has; skip due ack waits."""
-        work = ""
-        for (stream, name), is_pull in tuple(self._tracker.consumers.items()):
-            info = await self._fetch_info(stream, name)
-            if info is None or _is_abandoned(info, orphaned=(stream, name) in self._tracker.orphaned):
-                continue
-            if "config" not in info:
-                work = f"the consumer {name} was unavailable"
-                continue
-            if info["num_pending"] or info["num_ack_pending"]:
-                work = (
+    async def describe_work(self, *, is_quiet: bool = True) -> str:
+        """Return a phrase on the work that a consumer has left, or "" if none has.
+
+        If the program `is_quiet`, also skip the waits that are due.
+        """
+        unavailable, waiting, gone = "", {}, set()
+        for consumer in tuple(self._tracker.consumers):
+            info, name = await self._fetch_info(consumer), consumer[1]
+            if info is None:
+                if self._is_still_wanted(consumer) and await self._has_unread_message(consumer):
+                    waiting[consumer] = (
+                        f"the consumer {name} was gone while {consumer[0]} had messages for it"
+                    )
+                    gone.add(consumer)
+            elif "config" not in info:
+                unavailable = f"the consumer {name} was unavailable"
+            elif (info["num_pending"] or info["num_ack_pending"]) and not self._is_abandoned(consumer):
+                waiting[consumer] = (
                     f"the consumer {name} still had {info['num_pending']} undelivered and "
                     f"{info['num_ack_pending']} unacknowledged messages"
-                )
-            if info["num_ack_pending"]:
-                waits = [info["config"].get("ack_wait", 0), *info["config"].get("backoff", ())]
-                self.ack_wait = max(self.ack_wait, max(waits) / 1e9)
-                if self._skip and max(waits) / 1e9 > _SHORT_ACK_WAIT:
-                    await self._skip_waits((stream, name), info, is_pull=is_pull)
-        return work
+                ) + await self._skip_pin(consumer, info, is_quiet=is_quiet)
+                if info["num_ack_pending"]:
+                    self.ack_wait = max(self.ack_wait, wait := find_ack_wait(info))
+                    if self._skip and is_quiet and wait > _SHORT_ACK_WAIT:
+                        await self._skip_waits(consumer, info)
+        self.waiting, self.gone = waiting, gone
+        return unavailable or next(iter(waiting.values()), "")
 
-    async def _fetch_info(self, stream: str, name: str) -> dict[str, Any] | None:
+    async def mark_at_risk(self, ack_subject: str) -> list[Consumer]:
+        """Before a fault that can remove consumers, return those in use, or only that of `ack_subject`."""
+        struck = [(attempt.stream, attempt.consumer)] if (attempt := parse(ack_subject)) else []
+        in_use = [
+            consumer
+            for consumer in tuple(self._tracker.consumers)
+            if (await self._fetch_info(consumer) or {}).get("config")
+            and (consumer in struck or not self._is_abandoned(consumer))
+        ]
+        self._at_risk.update(in_use)
+        return [consumer for consumer in in_use if consumer in struck or not struck]
+
+    async def delete(self, consumer: Consumer) -> None:
+        """Delete a consumer that `mark_at_risk` has returned."""
+        await request_api(self._owners[consumer], f"CONSUMER.DELETE.{'.'.join(consumer)}")
+        self._tracker.forget_holdings(consumer)
+
+    async def _fetch_info(self, consumer: Consumer) -> dict[str, Any] | None:
         """Return a consumer's info; {} if JetStream is unavailable, and None if it does not exist."""
-        try:
-            reply = await self._client.request(
-                f"$JS.API.CONSUMER.INFO.{stream}.{name}", timeout=_INFO_TIMEOUT
-            )
-        except (nats.errors.Error, TimeoutError):
-            return {}
-        info: dict[str, Any] = load_json(reply.data)
-        return None if info.get("error", {}).get("err_code") in _NOT_FOUND else info
+        for client in [self._owners[consumer]] if consumer in self._owners else self._clients:
+            info = await request_api(client, f"CONSUMER.INFO.{'.'.join(consumer)}")
+            if "config" in info:
+                self._owners[consumer], self.infos[consumer] = client, info
+            if info.get("error", {}).get("err_code") not in _NOT_FOUND:
+                return info
+        return None
 
-    async def _skip_waits(self, consumer: tuple[str, str], info: dict[str, Any], *, is_pull: bool) -> None:
+    def _is_still_wanted(self, consumer: Consumer) -> bool:
+        """Return whether a program was reading a consumer at a fault, and has not given it up since."""
+        if consumer not in self._at_risk or self._tracker.is_replaced(consumer):
+            return False
+        return _is_durable(self.infos[consumer]) or self._tracker.is_subscribed(consumer)
+
+    def _is_abandoned(self, consumer: Consumer) -> bool:
+        """Return whether nobody is going to read a consumer again.
+
+        That is so if its reader's next process has made a new one, or if it is ephemeral and has no reader.
+        """
+        info, orphaned = self.infos[consumer], self._tracker.consumers[consumer].orphaned
+        if info.get("num_waiting") or info.get("push_bound"):
+            return False
+        if _is_durable(info):
+            return orphaned and self._tracker.is_replaced(consumer)
+        return not ((info["num_ack_pending"] and not orphaned) or self._is_still_wanted(consumer))
+
+    async def _has_unread_message(self, consumer: Consumer) -> bool:
+        """Return whether the stream of a consumer that is gone has a message that it had not finished."""
+        info, delivery = self.infos[consumer], self._tracker.consumers[consumer].delivery
+        config, done = (
+            info["config"],
+            info["ack_floor" if info["num_ack_pending"] else "delivered"]["stream_seq"],
+        )
+        if config["ack_policy"] == "none" and delivery and (attempt := parse(delivery.reference)):
+            done = max(done, attempt.seq)
+        for subject in config.get("filter_subjects") or [config.get("filter_subject") or ">"]:
+            operation = f"STREAM.MSG.GET.{consumer[0]}"
+            reply = await request_api(self._owners[consumer], operation, seq=done + 1, next_by_subj=subject)
+            if "message" in reply:
+                return True
+        return False
+
+    async def _skip_pin(self, consumer: Consumer, info: dict[str, Any], *, is_quiet: bool) -> str:
+        """Unpin a consumer from a process that has ended; if that must not be skipped, return a remark."""
+        tracker = self._tracker
+        delivery = tracker.consumers[consumer].delivery
+        if delivery is None or tracker.started.get(delivery.label, 0.0) < delivery.at:
+            return ""
+        for group in (group for group in info.get("priority_groups") or () if group.get("pinned_client_id")):
+            if not self._skip:
+                self.ack_wait = max(self.ack_wait, info["config"].get("priority_timeout", 0) / 1e9)
+                return ", and was pinned to a process that had ended"
+            if is_quiet and group["pinned_client_id"] not in self._unpinned:
+                self._unpinned.add(group["pinned_client_id"])
+                self._note_skip("pin skipped", consumer=consumer[1])
+                operation = f"CONSUMER.UNPIN.{'.'.join(consumer)}"
+                await request_api(self._owners[consumer], operation, group=group["group"])
+        return ""
+
+    def _note_skip(self, kind: str, **data: object) -> None:
+        """Record that a wait is skipped now, also on the tape."""
+        self.skipped, self._tracker.active = True, time.time()
+        self._clients[0].hub.add_report(records.Note(at=time.time(), client="", kind=kind, data=data))
+
+    async def _skip_waits(self, consumer: Consumer, info: dict[str, Any]) -> None:
         """Send a nak for each of a consumer's pending messages that its holder will not acknowledge."""
         tracker = self._tracker
         silence = time.time() - tracker.active
@@ -101,17 +189,18 @@ class Consumers:
             elif info["num_pending"] and not is_blocked:
                 continue  # in real time, the new messages would come first
             elif not (holding.acked or holding.step.connection in tracker.closed):
-                if not self._seems_abandoned(holding, silence, is_pull=is_pull):
+                if not self._seems_abandoned(
+                    holding, silence, is_pull="deliver_subject" not in info["config"]
+                ):
                     continue
                 self.guessed = True
             self._skipped_holdings[key] = tracker.holdings.pop(key), time.time()
-            self.skipped, tracker.active = True, time.time()
-            client, data = self._client, {"stream": key[0], "seq": key[2]}
-            client.hub.add_report(records.Note(at=time.time(), client="", kind="wait skipped", data=data))
+            self._note_skip("wait skipped", stream=key[0], seq=key[2])
+            client = self._owners[consumer]
             await client.publish(holding.step.reference, b"-NAK")
             client.hub.record_ack(holding.step.reference, SKIPPED_WAIT)
 
-    def _count_known_pending(self, consumer: tuple[str, str], info: dict[str, Any]) -> int:
+    def _count_known_pending(self, consumer: Consumer, info: dict[str, Any]) -> int:
         """Return how many of a consumer's pending messages can be identified; its info only counts them.
 
         They are the message just above the ack floor, and those that their holders have not acknowledged.
@@ -138,11 +227,11 @@ def _follows_ack_floor(holding: Holding, info: dict[str, Any]) -> bool:
     return bool(attempt.seq == floor["stream_seq"] + 1 or attempt.cseq == floor["consumer_seq"] + 1)
 
 
-def _is_abandoned(info: dict[str, Any], *, orphaned: bool) -> bool:
-    """Return whether a consumer is ephemeral and has no reader, so that it only waits to be deleted.
+def _is_durable(info: dict[str, Any]) -> bool:
+    """Return whether a consumer is meant to outlive its reader."""
+    return bool(info["config"].get("durable_name"))
 
-    Unacknowledged messages count as a reader, unless it is `orphaned`: its last reader's process has ended.
-    """
-    is_ephemeral = "config" in info and not info["config"].get("durable_name")
-    is_held = info.get("num_ack_pending") and not orphaned
-    return is_ephemeral and not (info.get("num_waiting") or info.get("push_bound") or is_held)
+
+def find_ack_wait(info: dict[str, Any]) -> float:
+    """Return the longest time after which a consumer redelivers a message, in seconds."""
+    return float(max([info["config"].get("ack_wait", 0), *info["config"].get("backoff", ())])) / 1e9

@@ -4,17 +4,51 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import dataclasses
 from collections.abc import AsyncIterator
+from typing import TYPE_CHECKING
 
 from natslab.lab import Lab
+from natslab.servers.config.server import TRACES, User
+from natslab.servers.config.topology import Topology, single
+
+if TYPE_CHECKING:
+    from natslab.servers.deployment.importer import Files
 
 _Opening = asyncio.Task[tuple[Lab, contextlib.AsyncExitStack]]
+_USER_PREFIX = "natslab-explore-"
+
+
+def import_topology(files: Files, *, ignore_external: bool) -> Topology:
+    """Return the servers that a user's files define, with an unrestricted user in each of their accounts.
+
+    Raises LabError if the files cannot make a lab.
+    """
+    from natslab.servers.deployment.importer import import_files  # other explorations do not need it
+
+    topology = import_files(files, single(), ignore_external=ignore_external)
+    accounts = tuple(
+        account
+        if account.name in topology.internal_accounts
+        else dataclasses.replace(
+            account, users=(*account.users, User(f"{_USER_PREFIX}{n}", "", subscribe_deny=(TRACES,)))
+        )
+        for n, account in enumerate(topology.accounts, 1)
+    )
+    return dataclasses.replace(topology, accounts=accounts)
+
+
+def find_unrestricted_users(lab: Lab, user: str) -> list[str]:
+    """Return an unrestricted user of each account, beginning with that of `user`. Raises LabError."""
+    own, users = lab.fleet.accounts.user(user)[0], lab.fleet.accounts.users
+    added = [name for name in users if name.startswith(_USER_PREFIX)]
+    return sorted(added, key=lambda name: users[name][0] != own) or ["app"]
 
 
 class LabSupply:
-    """Labs of `servers` servers, each with its client proxy running. Use it on natslab's loop."""
+    """Labs of `servers`, each with its client proxy running. Use it on natslab's loop."""
 
-    def __init__(self, servers: int) -> None:
+    def __init__(self, servers: int | Topology) -> None:
         self._servers = servers
         self._next: _Opening | None = None
 

@@ -9,7 +9,14 @@ from collections.abc import Sequence
 
 from natslab._util.escaping import shell_word
 from natslab._util.text import join_names, quoted
-from natslab._util.user_secrets import PLACEHOLDER, SECRET_NAME, Secrets, find_in_arguments, is_plain_setting
+from natslab._util.user_secrets import (
+    PLACEHOLDER,
+    SECRET_NAME,
+    Secrets,
+    find_in_arguments,
+    find_in_line,
+    is_plain_setting,
+)
 from natslab.errors import CommandError
 
 _MIN_RECOGNISED = 8  # characters; a shorter value may equal an unrelated variable's by chance
@@ -35,8 +42,13 @@ class Replay:
             self._hide_assignment(word) if previous == "--env" else word
             for previous, word in itertools.pairwise(["", *options])
         ]
+        for n, (flag, line) in enumerate(itertools.pairwise(options), 1):
+            if flag in ("--workload", "--reset") and (
+                any(find_in_line(line)) or self._secrets.mask_names(line) != line
+            ):
+                words[n] = f"<${self._find_variable(flag[2:].upper(), line, f'the command of {flag}')}>"
         with_password = dict(find_in_arguments(argv))
-        words += ["--"] + [
+        words += ["--"] * bool(argv) + [
             f"<${self._find_variable(f'ARG{n}', word, f'argument {n} of the program')}>"
             if n in with_password or self._secrets.is_password(word) or self._secrets.mask_names(word) != word
             else word

@@ -8,8 +8,9 @@ from pathlib import Path
 from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, escape_line
-from natslab._util.text import pluralize
+from natslab._util.text import join_names, pluralize
 from natslab.errors import LabError
+from natslab.faults.margin import Margin
 from natslab.faults.replay import Replay
 from natslab.playback.recording import Recording
 from natslab.playback.result_folder import save_result
@@ -31,13 +32,13 @@ class Finding:
     ----------
     number: its place among the schedules, from 1; 0 for the fault-free run.
     schedule: its faults, as `only` takes them; "" for the fault-free run.
-    reason: the failed assertion's message, or why the run cannot be judged.
+    reason: the failed assertion's message, the stall or the loss; or why the run cannot be judged.
     recording: its events; the "sequence" view compares it with the fault-free run.
     output: what the program printed.
     repeats, repeated: how often it was run again, and how many of those runs failed too.
     timed: whether it depends on timing.
     skipped: whether an ack wait was skipped in it.
-    broken: whether the invariant failed in it.
+    broken: whether it failed.
     view: the view that draws it; "" for none.
     folder: where it was last saved; None if it was not.
     """
@@ -94,12 +95,15 @@ class Exploration:
     ----------
     total: the number of schedules that were planned.
     held: how many of them held.
-    not_reached: the schedules whose point the program did not reach in their run.
-    failures: the schedules that broke the invariant, the most repeatable first.
+    not_reached: the schedules whose point the program did not reach, even in several runs.
+    failures: the schedules that failed, the most repeatable first.
     undecided: the runs that cannot be judged.
     untried: how many schedules were not run because the exploration ended early.
     replayed: the run of `only`, if it held.
     notes: remarks on what was not covered.
+    tried: the number of points at which each kind of fault has struck.
+    margins: for each consumer, its `prefetch`, and its `handling` time and `ack_wait` in seconds.
+    compared: the streams whose messages were compared with the fault-free run; None with a scenario.
 
     Examples
     --------
@@ -117,13 +121,18 @@ class Exploration:
     replayed: Finding | None = None
     notes: list[str] = field(default_factory=list)
     prefix: str = "natslab"  # how the user runs commands
+    tried: dict[str, int] = field(default_factory=dict)
+    margins: list[Margin] = field(default_factory=list)
+    compared: list[str] | None = None
 
     @property
     def verdict(self) -> Literal["held", "broken", "undecided"]:
-        """The verdict; "held" only if every schedule was tried, none is undecided, and at least one held."""
+        """The verdict; "held" only if there were schedules, and each of them struck its point and held."""
         if self.failures:
             return "broken"
-        return "held" if self.held and not (self.undecided or self.untried) else "undecided"
+        return (
+            "held" if self.held and not (self.undecided or self.untried or self.not_reached) else "undecided"
+        )
 
     @property
     def exit_code(self) -> int:
@@ -160,13 +169,16 @@ class Exploration:
             lines += self._describe_failure(failure)
         if self.undecided and not self.undecided[0].number:
             lines.append(f"Undecided: the run without faults did not pass: {self.undecided[0].reason}.")
-            lines.append("Fix the scenario or the program first. It must pass when nothing goes wrong.")
+            source = "workload" if "--workload" in self.arguments else "scenario"
+            lines.append(f"Fix the {source} or the program first. It must pass when nothing goes wrong.")
         else:
             lines += [self._summarise()] if not self.failures or (self.total > 1 and not self.untried) else []
             for run in self.undecided[:_MAX_LISTED]:
                 lines.append(f"Schedule {run.number} ({run.schedule}) is undecided: {run.reason}.")
             if self.undecided and not self.failures:
                 lines.append(f"Again: {self.replay_command(self.undecided[0])}")
+            lines += [] if self.failures else self._describe_coverage()
+            lines += [margin.describe() for margin in self.margins if not (margin.is_wide and self.finding)]
         replayable = [run for run in (*self.failures, *self.undecided) if run.number]
         notes = [*(self._replay(replayable[0]).notes if replayable else ()), *self.notes]
         return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in notes)]))
@@ -179,12 +191,32 @@ class Exploration:
             f"Again: {self.replay_command(failure)}",
         ]
 
+    def _describe_coverage(self) -> list[str]:
+        """Return the lines on which faults struck, which did not, and what a workload command cannot show."""
+        lines = []
+        if self.tried and self.replayed is None:
+            counts = (f"{fault} at {pluralize(points, 'point')}" for fault, points in self.tried.items())
+            lines.append(f"Tried: {', '.join(counts)}.")
+        if missed := self.not_reached:
+            more = f", and {len(missed) - _MAX_LISTED} more" if len(missed) > _MAX_LISTED else ""
+            lines.append(f"Never struck: {'; '.join(missed[:_MAX_LISTED])}{more}.")
+            lines.append(
+                "The program does not send or receive that in every run. If it does not matter, leave its "
+                "subject out with IGNORE or --ignore."
+            )
+        if self.compared is not None and self.held:
+            streams = f"the messages in {join_names(self.compared)}" if self.compared else ""
+            signs = join_names(filter(None, ("stalls", "the workload's exit status", streams)))
+            lines.append(
+                f"Judged only by {signs}. natslab cannot see what happened in a database, a file, another "
+                "system or core NATS, unless the workload checks that."
+            )
+        return lines
+
     def _summarise(self) -> str:
         """Return a sentence with the number of schedules that had each outcome."""
         if not self.total:
-            return (
-                "Undecided: the program sent and received nothing at which the scenario's faults can strike."
-            )
+            return "Undecided: the program sent and received nothing at which these faults can strike."
         if self.held == self.total:
             return "The schedule held." if self.total == 1 else f"All {self.total} schedules held."
         counts = (
@@ -217,6 +249,7 @@ class Exploration:
         counts = {
             name: getattr(self, name) for name in ("verdict", "total", "held", "not_reached", "untried")
         }
+        counts |= {"tried": self.tried, "margins": [margin._asdict() for margin in self.margins]}
         return counts | {
             kind: [{name: getattr(run, name) for name in fields} for run in runs]
             for kind, runs in (("failures", self.failures), ("undecided", self.undecided))

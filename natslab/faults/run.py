@@ -1,111 +1,65 @@
-"""Run a scenario once under one schedule, in a lab of its own, and judge the outcome."""
+"""Run the programs once under one schedule, in a lab of their own, and judge the outcome."""
 
 from __future__ import annotations
 
 import asyncio
-import contextlib
+import functools
+import operator
 import time
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass, field
-from typing import Any, Literal, TypeAlias
 
 import msgspec
-import psutil
 
 from natslab.clients.client import Client
 from natslab.errors import LabError
 from natslab.faults import cluster_faults
+from natslab.faults.command_driver import CommandDriver
 from natslab.faults.consumers import Consumers
-from natslab.faults.labs import LabSupply
-from natslab.faults.scenario import Scenario, ScenarioError, ScenarioThread, Settings
-from natslab.faults.schedules import Schedule
-from natslab.faults.tracker import Tracker
-from natslab.faults.workspace import describe_files, isolate
+from natslab.faults.labs import find_unrestricted_users
+from natslab.faults.margin import find_margins
+from natslab.faults.plan import Driver, Ended, Outcome, Pace, Plan, Workload
+from natslab.faults.scenario_driver import ScenarioDriver
+from natslab.faults.schedules import Schedule, format_schedule
+from natslab.faults.services import SIGTERM_GRACE, Services
+from natslab.faults.shapes import find_fixed_subjects
+from natslab.faults.stalls import MIN_PATIENCE, StallWatch, find_patience, find_suspicions
+from natslab.faults.tracker import LOST_ANSWER_WAIT, Tracker
 from natslab.lab import Lab
 from natslab.lab_program import format_output
-from natslab.servers.programs.copy import POLL_INTERVAL, Copy
-from natslab.servers.programs.launch import Launch
+from natslab.servers.programs.copy import POLL_INTERVAL
+from natslab.servers.programs.injector import IDLE, KERNEL_ACTIONS
 from natslab.servers.programs.messages import Step, Struck
-from natslab.tape.tape import Tape
-
-Status: TypeAlias = Literal["held", "broken", "undecided", "not reached"]
 
 QUIET = 0.15  # seconds without a counted frame
 PUBLISHER_QUIET = 3.0  # the same for a program that subscribes to nothing, and has not exited
 RETRY = 0.5  # seconds for which a failing invariant is checked again
-FIRST_RETRY = 3.0  # the same without faults, where the program's speed is not known yet
+FIRST_RETRY = 3.0  # the same without faults, before the user is told what the run waits for
 MAX_BUSY = 5.0  # further seconds for a program that is still computing
-MAX_CRASHES = 5
+_STALL_CHECK = 0.25  # seconds
 _STILL_ACTIVE = "the program was still sending or receiving messages"
 IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
-
-
-@dataclass(frozen=True)
-class Plan:
-    """The settings of all runs of an exploration. `timeout` is in seconds; `keep` keeps every tape.
-
-    With `confirm`, a run that fails after a skipped ack wait counts only if it also fails in real time.
-    """
-
-    scenario: Scenario
-    settings: Settings
-    name: str
-    launch: Launch
-    real_time: bool
-    timeout: float
-    keep: bool
-    labs: LabSupply
-    confirm: bool = False
-
-
-@dataclass
-class Outcome:
-    """How one run ended. `reason` is the failed assertion, or why the run cannot be judged.
-
-    Attributes
-    ----------
-    points: its protocol points in order; those from index `struck_at` on came after its last fault.
-    skipped, guessed: whether an ack wait was skipped, and whether its holder was still alive.
-    handling: the longest time between a delivery and its ack, in seconds.
-    settling: the seconds between becoming quiet and the invariant holding.
-    finished: whether a copy had exited with the code 0 at the end, as a batch job does.
-    tape, output: the recording and the program's output, unless it held under faults.
-    """
-
-    schedule: Schedule
-    status: Status = "undecided"
-    reason: str = ""
-    points: list[Step] = field(default_factory=list)
-    struck_at: int = 0
-    skipped: bool = False
-    guessed: bool = False
-    handling: float = 0.0
-    settling: float = 0.0
-    finished: bool = False
-    tape: Tape | None = None
-    output: str = ""
-
-
-class _Ended(Exception):
-    """Ends a run early with a status and a reason."""
-
-    def __init__(self, status: Status, reason: str) -> None:
-        super().__init__(reason)
-        self.status, self.reason = status, reason
+_IGNORE_FLAG_HINT = "If these are heartbeats, name their subject with --ignore"
 
 
 async def run_schedule(
     plan: Plan, schedule: Schedule, baseline: Outcome | None, *, guess: bool = True
 ) -> Outcome:
-    """Run the scenario under `schedule`; `baseline` is the fault-free run, or None if this is that run.
+    """Run the plan under `schedule`; `baseline` is the fault-free run, or None if this is the first run.
 
-    With `guess`, an ack wait may be skipped for a living holder. Raises LabError if the program cannot be
-    started in the fault-free run.
+    With `guess`, an ack wait may be skipped for a living holder. Raises LabError if a program cannot be
+    started in the first run.
     """
     async with plan.labs.take() as lab:
-        run = _Run(plan, schedule, baseline, lab)
+        users = find_unrestricted_users(lab, plan.services[0].user)
+        tenants, accounts = lab.fleet.accounts.tenants, [lab.fleet.accounts.user(user)[0] for user in users]
+        clients = [
+            await lab.connect("natslab", user=user)
+            for user, account in zip(users, accounts, strict=True)
+            if tenants[account].jetstream or user == users[0]
+        ]
+        run = _Run(plan, Outcome(schedule), baseline, lab, clients, guess=guess)
         try:
-            return await run.execute(guess)
+            return await run.execute()
         finally:
             await asyncio.shield(asyncio.ensure_future(run.close()))
 
@@ -113,238 +67,324 @@ async def run_schedule(
 class _Run:
     """The state of one run. Use it on natslab's loop."""
 
-    def __init__(self, plan: Plan, schedule: Schedule, baseline: Outcome | None, lab: Lab) -> None:
-        self._plan, self._baseline, self._lab = plan, baseline, lab
-        self._outcome = Outcome(schedule)
+    def __init__(
+        self,
+        plan: Plan,
+        outcome: Outcome,
+        baseline: Outcome | None,
+        lab: Lab,
+        clients: list[Client],
+        *,
+        guess: bool,
+    ) -> None:
+        self._plan, self._outcome, self._baseline, self._lab = plan, outcome, baseline, lab
+        self._pace = pace = baseline.pace if baseline else Pace()
         self._folder = lab.fleet.folder / "work"
-        self._secrets = lab.fleet.secrets
-        self._secrets.update(plan.launch.secrets)  # the scenario may use them before the program starts
-        self._thread = ScenarioThread()
-        self._tracker = Tracker()
-        self._copies: list[Copy] = []
-        self._client: Client | None = None  # the scenario's
-        self._workload: asyncio.Future[Any] | None = None
-        self._server_faults: list[asyncio.Task[None]] = []
-        self._workload_ended = False
-        self._restarts = 0
-        self._started = time.monotonic()
+        self._tracker = tracker = Tracker()
+        self._services = Services(plan, lab, tracker, outcome, baseline)
+        skip = not plan.real_time and bool(outcome.schedule)
+        self._consumers = Consumers(clients, tracker, skip=skip, guess=guess, handling=pace.handling)
+        self._patience = find_patience(plan.timeout, pace)
+        self._stalls = StallWatch(self._patience)
+        self._driver = self._make_driver(clients)
+        self._workload: asyncio.Task[None] | None = None
+        self._faults: list[asyncio.Task[None]] = []
+        self._started = self._stall_checked = time.monotonic()
+        self._started_up = -1  # the number of starts and faults after which the programs last got that far
+        # The scenario may use a secret before its program starts.
+        for launch in (*(service.launch for service in plan.services), plan.reset):
+            if launch is not None:
+                lab.fleet.secrets.update(launch.secrets)
 
-    async def execute(self, guess: bool) -> Outcome:
+    def _make_driver(self, clients: list[Client]) -> Driver:
+        """Return the driver for the plan's scenario or workload command."""
+        plan, common = self._plan, (self._plan, self._lab, self._tracker, self._outcome)
+        if isinstance(plan.source, Workload):
+            return CommandDriver(plan.source, *common, self._baseline, self._services, clients)
+        first = plan.services[0]
+        return ScenarioDriver(plan.source, *common, self._folder if first.isolated else first.launch.cwd)
+
+    async def execute(self) -> Outcome:
         """Carry out the run, and return its outcome."""
-        outcome, tracker, lab = self._outcome, self._tracker, self._lab
-        consumers = Consumers(
-            await lab.client("natslab"),
-            tracker,
-            skip=not self._plan.real_time and self._baseline is not None,
-            guess=guess,
-            handling=self._baseline.handling if self._baseline else 0.0,
-        )
-        self._consumers = consumers
+        outcome, tracker, lab, services = self._outcome, self._tracker, self._lab, self._services
         try:
             await self._play()
-            outcome.status = "held" if len(tracker.struck) == len(outcome.schedule) else "not reached"
-        except _Ended as ended:
-            outcome.status, outcome.reason = ended.status, self._secrets.mask_names(ended.reason)
-        outcome.points, outcome.handling = tracker.points, tracker.handling
-        outcome.finished = any(copy.finished for copy in self._copies)
-        outcome.skipped, outcome.guessed = consumers.skipped, consumers.guessed
-        if outcome.status in ("broken", "undecided") or self._baseline is None or self._plan.keep:
+        except Ended as ended:
+            outcome.status, outcome.reason = ended.status, lab.fleet.secrets.mask_names(ended.reason)
+        if outcome.status == "held" and len(tracker.struck) < len(outcome.schedule):
+            outcome.status = "not reached"
+        outcome.points, outcome.margins = tracker.points, find_margins(tracker, self._consumers)
+        outcome.pace.handling, outcome.pace.waiting = tracker.handling, self._stalls.longest
+        outcome.finished = frozenset(copy.label for copy in services.copies if copy.finished)
+        outcome.skipped, outcome.guessed = self._consumers.skipped, self._consumers.guessed
+        self._add_notes()
+        if outcome.status in ("broken", "undecided") or not outcome.schedule or self._plan.keep:
             await lab.catch_up(0.3)
-            outcome.output = format_output(self._copies)
+            outcome.output = format_output([*services.copies, *services.commands])
             outcome.tape = lab.tape.part(0, lab.tape.head)
         return outcome
 
+    def _add_notes(self) -> None:
+        """Add remarks on a slow recovery and on a missing permission, and mask the secrets in all."""
+        outcome, secrets, waited = self._outcome, self._lab.fleet.secrets, self._stalls.longest
+        if outcome.status == "held" and outcome.schedule and waited > MIN_PATIENCE + self._pace.waiting:
+            outcome.notes["recovery"] = (
+                f"After '{format_schedule(outcome.schedule)}', it took no work for {waited:.0f} s before it "
+                "recovered. Shorter pull requests, heartbeats and reconnect waits make that faster."
+            )
+        if refused := self._tracker.refused:
+            outcome.notes["refused"] = (
+                f"The server refused something from {refused.label}: {refused.subject}."
+            )
+        outcome.notes = {topic: secrets.mask_names(note) for topic, note in outcome.notes.items()}
+
     async def close(self) -> None:
-        """Stop the faults of servers and the scenario's thread."""
-        for task in self._server_faults:
+        """Stop the workload, the faults and the driver."""
+        tasks = [*self._faults, *filter(None, [self._workload])]
+        for task in tasks:
             task.cancel()
-        await asyncio.gather(*self._server_faults, return_exceptions=True)
-        if self._client is not None:
-            await asyncio.wait([self._thread.start(self._client.close)], timeout=0.5)
-        await self._thread.close()
+        await asyncio.gather(*tasks, return_exceptions=True)
+        await self._driver.close()
 
     async def _play(self) -> None:
-        """Set up, start the program, send the workload, wait until all is quiet, and check the invariant."""
-        lab, plan, proxy = self._lab, self._plan, self._lab.program_manager.proxy
-        lab.hub.trace = False  # the header would change what the program receives
-        self._folder.mkdir()
-        functions = await self._call("loading the scenario", plan.scenario.load)
-        self._client = await self._call("connecting", lab.connect, "workload")
-        await self._call("setup", functions["setup"], self._client, self._folder)
-        await self._call("setup", self._client.sync)
-        proxy.steps.add(self._on_step)
-        faults = msgspec.to_builtins(self._outcome.schedule)
-        await proxy.request("arm", schedule=faults, pause=plan.settings.pause, ignored=plan.settings.ignore)
-        launch = await asyncio.to_thread(isolate, plan.launch, self._folder)
-        self._copies = await lab.program_manager.add(plan.name, launch, plan.settings.copies)
-        for copy in self._copies:
-            await copy.start()
-        if self._baseline is None:
-            try:
-                for copy in self._copies:
-                    await copy.wait_ready(plan.timeout)
-            except LabError as e:
-                hints = [e.hint, "Note that it is started in a new folder.", *describe_files(plan.launch)]
-                raise LabError(e.what, " ".join(hints)) from None
-        await self._wait(self._describe_unready)
-        await proxy.sync(1.0)
+        """Set up, start the programs, send the workload, wait until all is quiet, and judge the result."""
+        outcome, tracker = self._outcome, self._tracker
+        await self._set_up()
+        began = time.monotonic()
+        await self._services.start(self._folder)
+        await self._wait(self._describe_start)
+        outcome.startup, outcome.pace.starting = (
+            await self._services.measure_startup(),
+            time.monotonic() - began,
+        )
+        await self._lab.program_manager.proxy.sync(1.0)
+        if self._pass_idle_point():
+            await self._wait(self._describe_start)
+            await self._lab.program_manager.proxy.sync(1.0)
         self._started = time.monotonic()
-        self._workload = self._thread.start(functions["workload"], self._client, self._folder)
-        await self._wait(self._describe_activity)
-        await self._check(functions["invariant"])
+        self._workload = asyncio.ensure_future(self._run_workload())
+        await self._judge()
+        # A point that follows a timer can come after the result is already right.
+        deadline = self._started + 1.5 * self._pace.working + RETRY
+        while (struck := len(tracker.struck)) < len(outcome.schedule) and time.monotonic() < deadline:
+            await asyncio.sleep(5 * POLL_INTERVAL)
+            if len(tracker.struck) > struck:
+                await self._judge()
+        outcome.status, outcome.pace.working = "held", time.monotonic() - self._started
 
-    async def _call(self, what: str, function: Callable[..., Any], *args: object) -> Any:
-        """Return the result of the scenario's code; end the run as undecided if it fails or hangs."""
-        future = self._thread.start(function, *args)
-        await asyncio.wait([future], timeout=self._plan.timeout)
-        if not future.done():
-            raise _Ended("undecided", f"{what} did not finish within {self._plan.timeout:g} s")
-        if isinstance(failure := future.exception(), ScenarioError):
-            reason = self._plan.scenario.describe_error(failure.error, self._secrets)
-            raise _Ended("undecided", f"{what} failed: {reason}")
-        return future.result()
+    async def _set_up(self) -> None:
+        """Run the reset command and the driver's setup, and give the proxy the schedule."""
+        plan, proxy = self._plan, self._lab.program_manager.proxy
+        self._lab.hub.trace = False  # the header would change what the program receives
+        self._folder.mkdir()
+        try:
+            async with asyncio.timeout(plan.timeout):
+                if plan.reset and (failure := await self._services.run_command("reset", plan.reset)):
+                    raise Ended("undecided", failure)
+        except TimeoutError:
+            raise Ended("undecided", f"the reset command did not finish within {plan.timeout:g} s") from None
+        await self._driver.set_up()
+        proxy.steps.add(self._on_step)
+        await proxy.request(
+            "arm",
+            schedule=msgspec.to_builtins(self._outcome.schedule),
+            pause=plan.settings.pause,
+            ignored=plan.settings.ignore,
+            fixed=find_fixed_subjects(self._baseline.points if self._baseline else ()),
+        )
+        self._started = time.monotonic()
 
-    # faults and restarts
+    async def _run_workload(self) -> None:
+        """Send the workload."""
+        await self._driver.run_workload()
+        self._tracker.active = time.time()  # its last message may be in flight
+
+    # faults
+
+    def _pass_idle_point(self) -> bool:
+        """Record the point before the workload, and return whether a fault strikes there."""
+        copy = self._services.copies[0]
+        step = Step(time.time(), copy.label, 0, IDLE, count=1)
+        self._tracker.points.append(step)
+        faults = [fault for fault in self._outcome.schedule if fault.kind == IDLE and fault.count == 1]
+        for fault in faults[:1]:
+            self._on_step(Struck(fault, step, self._lab.fleet.topology.default_servers[0]))
+        return bool(faults)
 
     def _on_step(self, message: Step | Struck) -> None:
-        """Track a report of the proxy, and start a fault that strikes a server."""
+        """Track a report of the proxy, and start a fault that the proxy cannot carry out."""
         self._tracker.add(message)
         if isinstance(message, Struck) and not message.ended:
             self._outcome.struck_at = len(self._tracker.points)
-            if message.fault.action in ("kill leader", "partition"):
-                self._server_faults.append(asyncio.ensure_future(self._strike_server(message)))
+            if message.fault.action in KERNEL_ACTIONS:
+                self._faults.append(asyncio.ensure_future(self._strike(message)))
 
-    async def _strike_server(self, struck: Struck) -> None:
-        """Carry out a fault of a server, then mark it as over."""
-
-        async def evacuate(server: str) -> None:
-            """Spare the scenario's client: let it finish a short workload, and move it to another server."""
-            if self._workload is not None:
-                await asyncio.wait([self._workload], timeout=0.2)
-            if (client := self._client) is not None and client.server == server:
-                await asyncio.wait([self._thread.start(_move, client)], timeout=2.0)
-
-        await cluster_faults.strike(self._lab, struck, self._plan.settings.pause, evacuate)
+    async def _strike(self, struck: Struck) -> None:
+        """Carry out a fault of a process, a consumer or a server, then mark it as over. Raises LabError."""
+        lab, action, pause = self._lab, struck.fault.action, self._plan.settings.pause
+        if action == "sigterm":
+            cluster_faults.note_fault(lab, struck)
+            await self._services.redeploy(struck.step.label)
+        elif action == "delete-consumer":
+            await self._delete_consumers(struck)
+        else:
+            await self._consumers.mark_at_risk(struck.step.reference)
+            is_moving = len(lab.fleet.topology.default_servers) > 1
+            spare = functools.partial(self._driver.spare, is_moving=is_moving)
+            await (cluster_faults.restart if action == "restart" else cluster_faults.strike)(
+                lab, struck, pause, spare
+            )
         self._tracker.add(msgspec.structs.replace(struck, ended=True))
 
-    async def _restart_dead(self, *, finished_too: bool = False) -> None:
-        """Start every copy again that has died; end the run as undecided if they keep crashing."""
-        for copy in self._copies:
-            if copy.state == "exited" and (finished_too or copy.exit_code != 0 or self._was_struck(copy)):
-                self._restarts += 1
-                if self._restarts > MAX_CRASHES + len(self._outcome.schedule):
-                    raise _Ended(
-                        "undecided", f"the program keeps exiting. {copy.explain_exit().what}".rstrip(".")
-                    )
-                self._tracker.end_process(copy.label)
-                await copy.start()
-
-    def _was_struck(self, copy: Copy) -> bool:
-        """Return whether a service has exited with the code 0 after a fault, as many do on a disconnect."""
-        if self._baseline is not None and self._baseline.finished:  # it also exits without faults
-            return False
-        since = copy.status.listening
-        return bool(since) and any(struck.step.at >= since for struck in self._tracker.struck)
+    async def _delete_consumers(self, struck: Struck) -> None:
+        """Delete the consumer of a delivery, or at the idle point all that are read. Raises LabError."""
+        if not (struck.step.reference or struck.step.kind == IDLE):
+            raise LabError("That message does not come from a consumer.", "Choose another point.")
+        for consumer in await self._consumers.mark_at_risk(struck.step.reference):
+            cluster_faults.note_fault(self._lab, struck, consumer=consumer[1])
+            await self._consumers.delete(consumer)
+        await self._lab.program_manager.proxy.request("release")
 
     # waiting
 
     async def _wait(self, describe: Callable[[], Awaitable[str]]) -> None:
-        """Keep the program running until `describe()` returns ""; at the deadline, end with what it says."""
+        """Keep the programs running until `describe()` returns ""; at the deadline, end with what it says."""
         while True:
-            await self._restart_dead()
-            for task in self._server_faults:
+            await self._services.restart_dead()
+            for task in self._faults:
                 if task.done() and isinstance(error := task.exception(), LabError):
-                    raise _Ended("undecided", f"the fault could not be carried out: {error.what.rstrip('.')}")
+                    raise Ended("undecided", f"the fault could not be carried out: {error.what.rstrip('.')}")
+                if task.done():
+                    task.result()
             if not (waiting_for := await describe()):
                 return
-            settings, schedule = self._plan.settings, self._outcome.schedule
-            allowed = self._plan.timeout + len(schedule) * (settings.pause + self._consumers.ack_wait)
-            allowed += cluster_faults.MAX_ELECTION * len(self._server_faults)
-            if time.monotonic() - self._started > allowed:
-                hint = f". {IGNORE_HINT}" if waiting_for.startswith(_STILL_ACTIVE) else ""
-                raise _Ended("undecided", f"{waiting_for} after {allowed:g} s{hint}")
+            await self._watch_for_stall()
+            if time.monotonic() - self._started > (allowed := self._find_time_limit()):
+                hint = _IGNORE_FLAG_HINT if isinstance(self._plan.source, Workload) else IGNORE_HINT
+                hint = f". {hint}" if waiting_for.startswith(_STILL_ACTIVE) else ""
+                raise Ended("undecided", f"{waiting_for} after {allowed:.0f} s{hint}")
             await asyncio.sleep(POLL_INTERVAL)
 
+    def _find_time_limit(self) -> float:
+        """Return the seconds that the start or the work may take, given what has happened so far."""
+        plan, pace = self._plan, self._pace
+        if not self._outcome.schedule:
+            return plan.timeout
+        per_fault = plan.settings.pause + self._consumers.ack_wait + pace.starting + 2 * pace.settling
+        actions = [struck.fault.action for struck in self._tracker.struck]
+        slow = sum(
+            SIGTERM_GRACE if a == "sigterm" else cluster_faults.MAX_ELECTION
+            for a in actions
+            if a in KERNEL_ACTIONS
+        )
+        return (
+            self._patience
+            + self._stalls.extension
+            + len(self._outcome.schedule) * per_fault
+            + slow
+            + FIRST_RETRY
+        )
+
+    async def _watch_for_stall(self) -> None:
+        """From time to time, look for work that nobody attends to; end the run if a fault caused a stall."""
+        if time.monotonic() - self._stall_checked < _STALL_CHECK:
+            return
+        tracker, self._stall_checked = self._tracker, time.monotonic()
+        if not tracker.running:
+            await self._consumers.describe_work(is_quiet=False)
+        suspicions = find_suspicions(tracker, self._consumers, self._services.copies)
+        if (reason := self._stalls.update(suspicions, time.time())) and tracker.struck:
+            self._outcome.stalled = True
+            raise Ended("broken", reason)
+
+    async def _describe_start(self) -> str:
+        """Return a phrase on why the workload cannot begin; "" if it can."""
+        if self._tracker.running or self._tracker.awaits_lost_answer:
+            return "a fault was not over"
+        return await self._describe_unready()
+
     async def _describe_unready(self) -> str:
-        """Return a phrase on a copy that is not ready; "" if all are."""
-        waiting = [copy for copy in self._copies if not (copy.ready or self._tracker.is_frozen(copy.label))]
-        return f"{waiting[0].label} was not connected and ready" if waiting else ""
+        """Return a phrase on a program that has not started or recovered as far as it does without faults."""
+        tracker, services = self._tracker, self._services
+        if unready := services.describe_unready() or await self._driver.describe_unready():
+            return unready
+        if tracker.struck and services.is_reconnecting(LOST_ANSWER_WAIT + self._plan.settings.pause):
+            return "the program had not reconnected"
+        # What a program opens may vary, so this only waits for a while.
+        state = tracker.starts + len(tracker.struck)
+        limit = 2 * self._pace.starting + (LOST_ANSWER_WAIT if self._workload is None else RETRY)
+        if self._baseline and self._started_up != state and time.time() - tracker.worked < limit:
+            has_exited = any(copy.finished for copy in services.copies)
+            if not has_exited and any(
+                map(operator.lt, await services.measure_startup(), self._baseline.startup)
+            ):
+                return "the program was still starting"
+        self._started_up = state
+        return ""
 
     async def _describe_activity(self) -> str:
         """Return a phrase on what is still going on; "" once everything is quiet."""
-        tracker, workload = self._tracker, self._workload
-        assert workload is not None
-        if not workload.done():
+        tracker, copies = self._tracker, self._services.copies
+        assert self._workload is not None
+        if not self._workload.done():
+            if tracker.struck:  # it may be waiting for a redelivery
+                await self._describe_backlog()
             return "the workload had not finished"
-        if isinstance(failure := workload.exception(), ScenarioError):
-            reason = self._plan.scenario.describe_error(failure.error, self._secrets)
-            if isinstance(failure.error, AssertionError):
-                raise _Ended("broken", reason)
-            raise _Ended("undecided", f"the workload failed: {reason}")
-        if not self._workload_ended:
-            self._workload_ended, tracker.active = True, time.time()  # its last message may be in flight
+        self._workload.result()
+        if backlog := await self._describe_backlog():
+            return backlog
+        publishers = any(copy.state != "exited" and not copy.status.listening for copy in copies)
+        if time.time() - tracker.active < (PUBLISHER_QUIET if publishers else QUIET):
+            return self._describe_traffic()
+        return "a fault was not over" if tracker.running or tracker.awaits_lost_answer else ""
+
+    def _describe_traffic(self) -> str:
+        """Return the phrase that the programs are still active, with the latest subject."""
+        subject = next((p.subject for p in reversed(self._tracker.points) if p.kind != "response"), "")
+        return _STILL_ACTIVE + (f" on {subject}" if subject else "")
+
+    async def _describe_backlog(self) -> str:
+        """Return a phrase on what keeps the consumers from being empty; skip the waits that are due."""
+        tracker = self._tracker
+        if any(fault.action in KERNEL_ACTIONS for fault in tracker.running):
+            return "a fault was not over"
         if unready := await self._describe_unready():
             return unready
-        publishers = any(copy.state != "exited" and not copy.status.listening for copy in self._copies)
-        active = tracker.active
-        if time.time() - active < (PUBLISHER_QUIET if publishers else QUIET):
-            subject = tracker.points[-1].subject if tracker.points else ""
-            return _STILL_ACTIVE + (f" on {subject}" if subject else "")
-        if any(fault.action in ("kill leader", "partition") for fault in tracker.running):
-            return "the cluster had not recovered"
+        if time.time() - tracker.active < QUIET:
+            return self._describe_traffic()
         if work := await self._consumers.describe_work():
-            if all(copy.state == "exited" for copy in self._copies):
-                await self._restart_dead(finished_too=True)
+            if all(copy.state == "exited" for copy in self._services.copies):
+                await self._services.restart_dead(finished_too=True)
             await asyncio.sleep(2 * POLL_INTERVAL)
-            return work
-        busy = tracker.running or tracker.awaits_lost_answer or tracker.active != active
-        return "a fault was not over" if busy else ""
+        return work
 
     # judging
 
-    async def _check(self, invariant: Callable[..., Any]) -> None:
-        """Check the invariant until it holds, or end the run once it has kept failing in a quiet system."""
-        retry = FIRST_RETRY if self._baseline is None else RETRY + 2 * self._baseline.settling
+    async def _judge(self) -> None:
+        """Check the result whenever all is quiet, until it is right; end the run if it stays wrong."""
+        plan, tracker, outcome = self._plan, self._tracker, self._outcome
+        await self._wait(self._describe_activity)
+        retry = RETRY + 2 * self._pace.settling if self._baseline else plan.first_retry or plan.timeout
         first = quiet_since = time.monotonic()
+        is_announced = retry <= FIRST_RETRY or self._baseline is not None
         while True:
-            active = self._tracker.active
-            future = self._thread.start(invariant, self._client, self._folder)
-            await asyncio.wait([future], timeout=self._plan.timeout)
-            if not future.done():
-                raise _Ended("undecided", f"the invariant did not finish within {self._plan.timeout:g} s")
-            failure, now = future.exception(), time.monotonic()
-            if isinstance(failure, ScenarioError):
-                self._outcome.settling = now - first + 5 * POLL_INTERVAL
-                late = now - quiet_since - retry
-                is_overdue = late > MAX_BUSY or (late > 0 and not self._is_computing())
-                if is_overdue and not self._tracker.may_retry:
-                    reason = self._plan.scenario.describe_error(failure.error, self._secrets)
-                    if isinstance(failure.error, AssertionError):
-                        raise _Ended("broken", reason)
-                    raise _Ended("undecided", f"the invariant raised {reason}")
+            active = tracker.active
+            failure, now = await self._driver.check(), time.monotonic()
+            if failure is not None:
+                if failure.status != "held":
+                    outcome.pace.settling = now - first + 5 * POLL_INTERVAL
+                if not is_announced and now - first > FIRST_RETRY + RETRY:
+                    is_announced = True
+                    plan.on_progress(
+                        f"the result is not there yet; waiting up to {retry:g} s for work on a timer"
+                    )
+                late = now - (quiet_since if self._baseline or plan.first_retry else first) - retry
+                is_overdue = late > MAX_BUSY or (late > 0 and not self._services.is_computing())
+                if is_overdue and not tracker.may_retry:
+                    raise failure
                 await asyncio.sleep(5 * POLL_INTERVAL)
-            if self._tracker.active != active or any(copy.exit_code for copy in self._copies):
+            if tracker.active != active or any(copy.exit_code for copy in self._services.copies):
                 await self._wait(self._describe_activity)
                 quiet_since = time.monotonic()
             elif failure is None:
                 return
-
-    def _is_computing(self) -> bool:
-        """Return whether one of the program's processes wants the CPU or the disk, as on a busy machine."""
-        with contextlib.suppress(psutil.Error):
-            leaders = [psutil.Process(copy.pid) for copy in self._copies if copy.pid]
-            processes = [
-                *leaders,
-                *(child for leader in leaders for child in leader.children(recursive=True)),
-            ]
-            return any(p.status() in (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP) for p in processes)
-        return False
-
-
-async def _move(client: Client) -> None:
-    """Reconnect a client to another server, and wait until that has its subscriptions."""
-    server = client.server
-    await client.force_reconnect()
-    while client.server == server or not client.is_connected:
-        await asyncio.sleep(POLL_INTERVAL)
-    await client.sync()

@@ -24,7 +24,10 @@ from natslab.errors import CommandError
 from natslab.servers.config.topology import MAX_SERVERS
 from natslab.servers.programs.manager import MAX_COPIES
 
-FAULTS = ("kill", "drop", "freeze", "lose", "late", "leader", "partition")
+FAULTS = (
+    "kill", "drop", "sigterm", "restart", "delete-consumer", "freeze", "delay", "lose", "late", "leader",
+    "partition",
+)  # fmt: skip
 CLUSTER_FAULTS = ("leader", "partition")
 FUNCTIONS = ("setup", "workload", "invariant")
 MAX_PAUSE = 600.0  # seconds
@@ -52,7 +55,7 @@ class Scenario:
     def __init__(
         self, source: str, name: str, folder: Path, overrides: Mapping[str, object] | None = None
     ) -> None:
-        self.name, self._folder, self._overrides = name, folder, overrides or {}
+        self.name, self.folder, self._overrides = name, folder, overrides or {}
         try:
             self._code = compile(source, name, "exec")
         except (SyntaxError, ValueError, RecursionError) as e:
@@ -80,13 +83,13 @@ class Scenario:
     def load(self) -> dict[str, Any]:
         """Run the source in a new module, and return its variables. It may import modules beside it."""
         module = types.ModuleType(_MODULE)
-        module.__file__ = str(self._folder / Path(self.name).name)
+        module.__file__ = str(self.folder / Path(self.name).name)
         sys.modules[_MODULE] = module  # dataclasses look their module up
-        sys.path.append(str(self._folder))
+        sys.path.append(str(self.folder))
         try:
             exec(self._code, vars(module))
         finally:
-            sys.path.remove(str(self._folder))
+            sys.path.remove(str(self.folder))
         vars(module).update(self._overrides)
         return vars(module)
 
@@ -102,26 +105,19 @@ class Scenario:
         return f"{type(error).__name__}{': ' if text else ''}{text}{place}"
 
 
-def read_settings(variables: dict[str, Any], faults: Iterable[str], servers: int | None) -> Settings:
-    """Check a loaded scenario and return its settings; `faults` and `servers` replace its own if given.
-
-    Raises CommandError for a missing function or an invalid setting.
-    """
-    check_functions(variables)
+def read_settings(variables: Mapping[str, Any]) -> Settings:
+    """Return the settings among a scenario's variables. Raises CommandError if one is invalid."""
     settings = Settings(
         copies=read_count("COPIES", variables.get("COPIES", 1), MAX_COPIES),
-        faults=read_faults(list(faults) or variables.get("FAULTS")),
+        faults=read_faults(variables.get("FAULTS")),
         pause=variables.get("PAUSE", 1.5),
-        servers=read_count(
-            "SERVERS", variables.get("SERVERS", 1) if servers is None else servers, MAX_SERVERS
-        ),
-        ignore=_read_strings("IGNORE", variables.get("IGNORE", ()), '["heartbeat.>"]'),
+        servers=read_count("SERVERS", variables.get("SERVERS", 1), MAX_SERVERS),
+        ignore=read_strings("IGNORE", variables.get("IGNORE", ()), '["heartbeat.>"]'),
     )
     if not isinstance(settings.pause, int | float) or not 0 < settings.pause <= MAX_PAUSE:
         raise CommandError(
             f"PAUSE must be a number of seconds above 0 and up to {MAX_PAUSE:g}.", "For example: PAUSE = 1.5"
         )
-    check_cluster_size(settings.faults, settings.servers, "Set SERVERS = 3.")
     return settings
 
 
@@ -132,9 +128,14 @@ def check_cluster_size(faults: Iterable[str], servers: int, hint: str) -> None:
 
 
 def check_functions(variables: dict[str, Any]) -> None:
-    """Raise CommandError unless a loaded scenario has valid setup, workload and invariant functions."""
-    for name in FUNCTIONS:
+    """Raise CommandError unless a loaded scenario has valid functions; only `ready` is optional."""
+    for name in (*FUNCTIONS, *["ready"] * is_ready_function(variables.get("ready"))):
         _check_function(name, variables.get(name))
+
+
+def is_ready_function(value: Any) -> bool:
+    """Return whether a scenario's `ready` is meant for natslab, and is not, say, an event of its own."""
+    return inspect.isfunction(value) and len(inspect.signature(value).parameters) == 2
 
 
 def _check_function(name: str, function: Any) -> None:
@@ -157,7 +158,7 @@ def read_count(name: str, value: Any, limit: int) -> int:
     return value
 
 
-def _read_strings(name: str, value: Any, example: str) -> tuple[str, ...]:
+def read_strings(name: str, value: Any, example: str) -> tuple[str, ...]:
     """Return a setting that must be a string or a collection of strings. Raises CommandError."""
     values = [value] if isinstance(value, str) else value
     if not isinstance(values, list | tuple | set) or not all(isinstance(item, str) for item in values):
@@ -173,7 +174,7 @@ def read_faults(value: Any) -> tuple[str, ...]:
             "The scenario must name the faults that its invariant is meant to survive.",
             f'For example: FAULTS = ["kill", "drop"]. {choices}',
         )
-    names = _read_strings("FAULTS", value, '["kill", "drop"]')
+    names = read_strings("FAULTS", value, '["kill", "drop"]')
     faults = ["leader" if "leader" in name else name for name in names]  # also "leader kill" and the like
     for fault in faults:
         if fault not in FAULTS:

@@ -9,7 +9,7 @@ from typing import TypeAlias
 
 from natslab._util.user_secrets import Secrets
 from natslab.errors import CommandError
-from natslab.servers.programs.injector import KINDS_BY_ACTION, RECEIVED_KINDS, SENT_KINDS
+from natslab.servers.programs.injector import IDLE, KINDS_BY_ACTION, RECEIVED_KINDS, SENT_KINDS
 from natslab.servers.programs.messages import Fault, Step
 
 #: The faults of one run, in the order in which they strike.
@@ -26,13 +26,19 @@ DECLARED_AS = {
     "kill leader": "leader",
     "partition": "partition",
     "kill later": "kill",
+    "sigterm": "sigterm",
+    "restart": "restart",
+    "delete-consumer": "delete-consumer",
+    "delay": "delay",
 }
+_CONNECTION_FAULTS = ("drop", "kill leader", "partition")
+_POLLED_POINTS = 3  # of each subject that only reports a state, which a program may poll
 _TIMED_POINTS = 2  # of each kind and subject
 _SHORTEST_DELAY = 0.0001  # seconds
 _BLIND_DELAYS = (0.001, 0.003)  # seconds, for a message after which the program sends nothing
 
 _FAULT = re.compile(
-    r"(?:kill (?P<delay>\d{1,6}(?:\.\d{1,6})?)ms after|(?P<action>kill before|kill after|kill leader|\w+))"
+    r"(?:kill (?P<delay>\d{1,6}(?:\.\d{1,6})?)ms after|(?P<action>kill before|kill after|kill leader|[\w-]+))"
     r"(?: at)? (?P<kind>\w+)(?: (?P<subject>\S+))? (?P<count>[1-9]\d{0,8})"
 )
 # A notebook evaluates what is in braces, also in a `!` command.
@@ -88,16 +94,38 @@ def is_timed(schedule: Schedule) -> bool:
 def derive_faults(points: Sequence[Step], declared: Collection[str]) -> list[Fault]:
     """Return every declared fault at every point, earliest first, followed by the timed kills.
 
-    Kills and drops come before the faults that make a run wait.
+    Kills and drops come before the faults that make a run wait, and the API's responses come last.
     """
+    senders = {point.connection for point in points if point.kind in SENT_KINDS}
+    receivers = {_program(point) for point in points if point.kind == "delivery"}
+    reads_stream = any(point.kind == "delivery" and point.reference for point in points)
+
+    def is_useful(action: str, point: Step) -> bool:
+        """Return whether a fault that can strike at a point may find something that the others do not."""
+        if action in _CONNECTION_FAULTS and point.kind == "delivery":
+            return point.connection not in senders
+        if action in ("sigterm", "restart") and point.kind == "publish":
+            return _program(point) not in receivers
+        if action == "delete-consumer":
+            return bool(point.reference) or (point.kind == IDLE and reads_stream)
+        return not (point.kind == "response" and ".INFO" in point.subject and point.count > _POLLED_POINTS)
+
     faults = [
         Fault(action, point.kind, point.subject, point.count)
         for point in points
         for action, name in DECLARED_AS.items()
-        if name in declared and action != "kill later" and point.kind in KINDS_BY_ACTION[action]
+        if name in declared
+        and action != "kill later"
+        and point.kind in KINDS_BY_ACTION[action]
+        and is_useful(action, point)
     ]
-    faults.sort(key=lambda fault: DECLARED_AS[fault.action] not in ("kill", "drop"))
+    faults.sort(key=lambda f: (DECLARED_AS[f.action] not in ("kill", "drop"), f.kind == "response"))
     return list(dict.fromkeys([*faults, *(_timed_kills(points) if "kill" in declared else ())]))
+
+
+def _program(point: Step) -> str:
+    """Return the name of the program whose copy a point belongs to."""
+    return point.label.partition("#")[0]
 
 
 def most_varied(schedules: Sequence[Schedule], limit: int) -> list[Schedule]:

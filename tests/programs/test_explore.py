@@ -17,8 +17,8 @@ from natslab import CommandError, LabError
 from natslab.cli import exploring
 from natslab.faults import cluster_faults
 from natslab.faults.consumers import Consumers
+from natslab.faults.plan import Outcome
 from natslab.faults.result import Exploration
-from natslab.faults.run import Outcome
 from natslab.faults.tracker import Tracker
 from natslab.servers.programs.messages import Fault, Step, Struck
 from natslab.tape.tape import Tape
@@ -314,9 +314,9 @@ def test_diff_refuses_what_it_cannot_compare(explore, nats_lab, tmp_path):
 def test_leader_fault_strikes_and_the_cluster_recovers(explore, fault, monkeypatch):
     unfinished, describe_work = [], Consumers.describe_work
 
-    def record_faults(self):
+    def record_faults(self, **options):
         unfinished.extend(self._tracker.running)
-        return describe_work(self)
+        return describe_work(self, **options)
 
     monkeypatch.setattr(Consumers, "describe_work", record_faults)
     careful = (
@@ -374,7 +374,7 @@ def test_note_names_why_the_search_stopped_early(explore, monkeypatch, status, b
         points = [Step(1.0, "worker", 1, "ack", "", count) for count in (1, 2)]
         return Outcome(schedule, status if schedule else "held", points=points, tape=Tape())
 
-    monkeypatch.setattr("natslab.faults.explorer.run_schedule", run_schedule)
+    monkeypatch.setattr("natslab.faults.search.run_schedule", run_schedule)
     result = explore(budget=budget)
     assert result.untried == untried and len(result.notes) == len(causes)
     assert [word for word in ("budget", "undecided") if mentions(result.notes, word)] == causes
@@ -389,7 +389,7 @@ def test_failure_that_repeats_is_preferred(explore, monkeypatch, exhaustive, num
         points = [Step(1.0, "worker", 1, "ack", "", 1)]
         return Outcome(schedule, next(statuses, "held"), points=points, tape=Tape())
 
-    monkeypatch.setattr("natslab.faults.explorer.run_schedule", run_schedule)
+    monkeypatch.setattr("natslab.faults.search.run_schedule", run_schedule)
     assert [failure.number for failure in explore(all=exhaustive).failures] == numbers
 
 
@@ -405,7 +405,7 @@ def test_failure_that_repeats_is_preferred(explore, monkeypatch, exhaustive, num
     ids=["fails", "raises", "exits", "spins", "hangs"],
 )
 def test_scenario_that_does_not_pass_without_faults_is_undecided(explore, more, fact):
-    result = explore(more=more, timeout=5 if fact in ("setup", "workload") else 60)
+    result = explore(more=more, timeout=5)
     assert (result.verdict, result.total) == ("undecided", 0) and fact in result.undecided[0].reason
     wait_until(lambda: "natslab-scenario" not in [thread.name for thread in threading.enumerate()])
 

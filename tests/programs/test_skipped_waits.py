@@ -36,7 +36,7 @@ def test_only_messages_that_may_be_pending_get_a_nak(nats_lab, acks, expected, s
                 await msg.ack_sync(timeout=TIMEOUT)
         tracker.add(Step(0, "worker", 1, "disconnect"))
         naks = await client.subscribe("$JS.ACK.JOBS.>")
-        consumers = Consumers(client, tracker, skip=True, guess=False, handling=0)
+        consumers = Consumers([client], tracker, skip=True, guess=False, handling=0)
         for _ in range(2):  # the redelivery need not come before the next poll
             await consumers.describe_work()
         await client.sync()
@@ -48,9 +48,9 @@ def test_only_messages_that_may_be_pending_get_a_nak(nats_lab, acks, expected, s
 
 def test_consumer_whose_server_does_not_respond_counts_as_unfinished(nats_lab):
     tracker = Tracker()
-    tracker.consumers["JOBS", "billing"] = True
+    tracker.add(Step(0, "worker", 1, "pull", reference="JOBS.billing"))
     client = nats_lab.run_coroutine(nats_lab.client("worker"))
     nats_lab.server("n1").freeze()
-    work = run(Consumers(client, tracker, skip=True, guess=False, handling=0).describe_work())
+    work = run(Consumers([client], tracker, skip=True, guess=False, handling=0).describe_work())
     nats_lab.server("n1").thaw()
     assert "billing" in work

@@ -17,7 +17,7 @@ from nats.aio.client import Client
 from natslab._util.listeners import Listeners
 from natslab._util.redaction import MASK, redact
 from natslab._util.text import join_names, redact_urls
-from natslab._util.user_secrets import SECRET_NAME, find_in_arguments
+from natslab._util.user_secrets import SECRET_NAME, find_in_arguments, find_in_line
 from natslab.clients import external
 from natslab.clients.address import Address, parse_addresses, without_credentials
 from natslab.clients.connection import BaseClient
@@ -81,6 +81,10 @@ def _mask_program_secrets(line: str) -> str:
     for index, password in find_in_arguments(words):
         masked[index] = masked[index].replace(password, MASK)
     for index, word in enumerate(words):
+        if re.match(r"--(workload|reset)=", word) or words[index - 1] in ("--workload", "--reset"):
+            for password in find_in_line(word):
+                masked[index] = masked[index].replace(password, MASK)
+            continue
         flag = "--env=" if word.startswith("--env=") else ""
         if flag or words[index - 1] == "--env" or re.match(r"[A-Z_]+=", word):
             name, equals, _ = word.removeprefix(flag).partition("=")

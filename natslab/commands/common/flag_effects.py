@@ -150,7 +150,7 @@ RULES = (
     ),
     Rule("explore, challenge check", "--depth --all --jobs", _beside("--only")),
     Rule("program add", "--timeout", _when("together with --no-wait", lambda v: not v["--wait"])),
-    Rule("up", "--ignore-external", _without("--from")),
+    Rule("up, explore", "--ignore-external", _without("--from")),
     Rule("metrics", f"--dir --port --speed {_CONNECTION}", _beside("--rules", "--stop")),
     Rule("metrics", "--stop", _beside("--rules")),
     Rule("account add", "--js-*", _without("--jetstream")),

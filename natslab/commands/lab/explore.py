@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import os
+import shutil
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -26,20 +28,63 @@ if TYPE_CHECKING:
 
 
 @NATSLAB.verb(
-    "explore", example="%natslab explore scenario.py -- python worker.py", records="", takes_body=True
+    "explore",
+    example="%natslab explore --workload 'sh place-orders.sh' -- uvicorn main:app",
+    records="",
+    takes_body=True,
 )
-@click.argument("words", metavar="SCENARIO -- COMMAND...", nargs=-1)
+@click.argument("words", metavar="[SCENARIO] -- COMMAND...", nargs=-1)
+@flag("--workload", metavar="COMMAND", help="shell command that sends the work, instead of a scenario")
+@flag(
+    "--reset",
+    metavar="COMMAND",
+    help="shell command to run before each run, such as one that empties a database",
+)
+@switch("--exactly-once", help="with --workload, also fail if a stream has more messages than without faults")
 @flag("--only", metavar="SCHEDULE", help="run only this schedule, such as 'kill before ack 1'")
 @switch("--all", help="continue after the first failure")
 @flag("--depth", type=COUNT, default=1, help="maximum number of faults in one run (default: 1)")
 @flag("--budget", type=DURATION, help="start no new schedule after this long; the result is then undecided")
 @switch("--real-time", help="wait for each ack wait to expire instead of skipping it")
-@multi_flag("--faults", help="faults to inject, instead of the scenario's FAULTS")
+@multi_flag(
+    "--faults", help="faults to inject (default: the scenario's FAULTS, or kill,drop,sigterm,restart)"
+)
 @flag("--servers", type=COUNT, help="number of servers, instead of the scenario's SERVERS")
+@flag("--copies", type=COUNT, help="number of processes, instead of the scenario's COPIES")
+@multi_flag(
+    "--ignore",
+    metavar="SUBJECT",
+    help="subject to leave alone, such as that of heartbeats, instead of IGNORE",
+)
 @flag("--jobs", type=COUNT, default=1, help="number of schedules to run at once (default: 1)")
-@flag("--timeout", type=DURATION, help="how long a run may take to become quiet (default: 20s)")
+@flag(
+    "--timeout",
+    type=DURATION,
+    help="how long a run may take to become quiet, or to resume work (default: 20s)",
+)
 @flag("--name", help="the program's name in the diagram (default: the name of its script)")
 @multi_flag("--env", metavar="NAME[=VALUE]", help="environment variable for the program; its value is masked")
+@flag(
+    "--cwd",
+    type=FILE,
+    help="the program's working directory, which is not reset (default: a new one for each run)",
+)
+@flag(
+    "--port",
+    type=click.IntRange(1, 65535),
+    help="port of the program's address, if the program cannot be given one",
+)
+@flag(
+    "--from",
+    "files",
+    type=FILE,
+    multiple=True,
+    help="start the servers from your own files, as up does (repeatable)",
+)
+@switch(
+    "--ignore-external", help="with --from, drop routes, gateways and remotes to servers that are not given"
+)
+@flag("--user", help="with --from, the user that the program logs in as")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
 def explore(
     context: Context,
@@ -51,26 +96,35 @@ def explore(
 ) -> Exploration:
     """Find your program's bugs by injecting a fault at each point of its conversation with NATS.
 
-    The scenario is a Python file, or the cell body. It lists the FAULTS to try (kill, drop, freeze, lose,
-    late, leader, partition) and may set COPIES, PAUSE, SERVERS and IGNORE. It defines three async functions,
-    setup, workload and invariant, each of which takes (nc, folder): a nats-py client and the program's
-    working directory. Each run gets new servers and a new working directory, with copies of the files that
-    the command names.
+    The program connects to the address in NATS_URL; $NATS_URL in --env or in an argument becomes that too.
+    The faults are kill, drop, sigterm, restart, delete-consumer, freeze, delay, lose, late, leader and
+    partition. A program that stops taking work has failed.
 
-    In a terminal, the exit status is 0 if the invariant held, 1 if it
-    was broken, and 2 if that is undecided.
+    With --workload, a run also fails if that command fails, or if a stream has fewer messages than without
+    faults. If you add --reset, the program runs in the current folder.
+
+    For a stricter check, write a scenario: a Python file, or the cell body. It lists the FAULTS to try, and
+    may set COPIES, PAUSE, SERVERS, IGNORE and PROGRAMS. It defines the async functions setup, workload,
+    invariant and optionally ready, each of which takes (nc, folder): a nats-py client and the program's
+    working directory.
+
+    In a terminal, the exit status is 0 if the program held, 1 if it broke, and 2 if that is undecided.
     """
     from natslab.faults import explorer, scenario
 
-    if len(words) < (1 if context.body else 2):
-        raise CommandError(
-            "`explore` needs a scenario and the command that starts your program.",
-            "For example: %natslab explore scenario.py -- python worker.py",
-        )
-    out = check_out_folder(out)
+    out, source = check_out_folder(out), None
+    for name in ("workload", "reset"):
+        options[name] = options[name] and fill_in(options[name])
+    if context.body:
+        source = scenario.Scenario(context.body, "<cell>", Path.cwd())
+    # With --workload, a Python file that is no executable can only be meant as a scenario.
+    is_scenario = bool(words[1:]) and words[0].endswith(".py") and not os.access(words[0], os.X_OK)
+    has_path = source is None and bool(words) and (options["workload"] is None or is_scenario)
+    if has_path and not os.path.exists(words[0]) and shutil.which(words[0]):
+        has_path = False  # the command itself, so the scenario or --workload is missing
     result = explorer.explore(
-        scenario.Scenario(context.body, "<cell>", Path.cwd()) if context.body else words[0],
-        [fill_in(word) for word in (words if context.body else words[1:])],
+        words[0] if has_path else source,
+        [fill_in(word) for word in words[has_path:]] or None,
         faults=split_commas(faults),
         env=parse_variables(env),
         on_progress=frontend.show_note if frontend.streams_output() else None,

@@ -57,7 +57,8 @@ def add(
     """Start a program that connects to the address in its environment variable NATS_URL.
 
     Write its command after --, or put Python code in the cell body. With neither, you get an address for a
-    program that you start yourself, for example in a debugger.
+    program that you start yourself, for example in a debugger. $NATS_URL in --env or in an argument becomes
+    the address too.
     """
     program = context.lab.program(
         name, argv or None, source=context.body, copies=copies, env=parse_variables(env), cwd=cwd, user=user,

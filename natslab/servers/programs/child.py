@@ -102,9 +102,9 @@ class Control(asyncio.Protocol):
         self._shared.tracing, self._shared.accounts = enabled, accounts
         self._shared.set_stored(stored)
 
-    async def open(self, label: str, identity: dict[str, Any], server: str, port: int) -> int:
+    async def open(self, label: str, identity: dict[str, Any], server: str, port: int, shielded: bool) -> int:
         """Open a copy's addresses, and return the port of the one for `server`: `port`, or for 0 any."""
-        endpoint = Endpoint(self._shared, label, msgspec.convert(identity, Identity))
+        endpoint = Endpoint(self._shared, label, msgspec.convert(identity, Identity), shielded=shielded)
         port = await endpoint.listen(server, port)
         for other in [name for name in self._shared.ports if name != server]:
             await endpoint.listen(other)
@@ -130,9 +130,17 @@ class Control(asyncio.Protocol):
         """Close a copy's connections."""
         self._endpoints[label].disconnect(why)
 
-    async def arm(self, schedule: list[dict[str, Any]], pause: float, ignored: list[str]) -> None:
+    async def arm(
+        self, schedule: list[dict[str, Any]], pause: float, ignored: list[str], fixed: list[str]
+    ) -> None:
         """Start exploring, with the faults of one schedule."""
-        self._shared.injector.arm(msgspec.convert(schedule, list[Fault]), pause, ignored)
+        self._shared.injector.arm(msgspec.convert(schedule, list[Fault]), pause, ignored, fixed)
+
+    async def hold_shielded(self) -> None:
+        """Hold back the frames of shielded copies until `release`, or until they have a new server."""
+        for relay in self._relays():
+            if relay.endpoint.shielded and relay.logged_in and not relay.holding:
+                relay.hold()
 
     async def release(self) -> None:
         """Pass on the frames that were held back for a fault of a server."""

@@ -12,6 +12,7 @@ from typing import TypedDict, TypeVar
 from natslab._util.jetstream_protocol import ack_verb, strip_api_prefix
 from natslab.clients import records
 from natslab.servers.programs.frames import Frame
+from natslab.servers.programs.injector import MISSED_HEARTBEATS
 
 T = TypeVar("T")
 
@@ -20,18 +21,27 @@ MAX_REMEMBERED = 8192  # requests in each direction whose reply can still be rec
 ACK_PREFIX = b"$JS.ACK."
 _PULL = re.compile(r"\.API\.CONSUMER\.MSG\.NEXT\.(.+)")
 _KV_READ = re.compile(r"\.API\.(?:DIRECT\.GET|STREAM\.MSG\.GET)\.KV_([^.]+)(?:\.(.+))?")
+_REPLY_KINDS = {
+    "request": "answer",
+    "store": "answer",
+    "read": "read",
+    "api": "response",
+    "ack": "confirmation",
+}
 
 
 @dataclass(slots=True)
 class Awaited:
     """A request of the program whose response is expected.
 
-    `kind` is "request", "store" (a publish to a stream), "read" (a key-value get), "pull" or "api".
+    `kind` is "request", "store" (a publish to a stream), "read" (a key-value get), "pull", "api", "ack"
+    (also a nak or term) or "progress". `reference` is the subject of an acknowledgement.
     """
 
     kind: str
     subject: str
     size: int
+    reference: str = ""
     report: records.Published | None = None  # None if it was only counted
     responses: int = 0
 
@@ -42,8 +52,8 @@ class Meaning:
 
     Outgoing kinds: publish, reply, ack, nak, term, progress, ignored (a reply to a JetStream delivery that is
     no acknowledgement), pull, api. Incoming kinds: delivery, answer (a reply or a PubAck), read (the result
-    of a key-value get), api, status. `reference` is the ack subject of a JetStream delivery or of a reply to
-    one, or STREAM.CONSUMER for a pull.
+    of a key-value get), response (of the JetStream API), confirmation (of an acknowledgement), status.
+    `reference` is the ack subject of a JetStream delivery or of a reply to one, or a pull's STREAM.CONSUMER.
     """
 
     kind: str
@@ -63,6 +73,17 @@ def load_object(data: bytes) -> dict[str, object]:
         if isinstance(value := json.loads(data), dict):
             return value
     return {}
+
+
+def parse_pull(payload: bytes) -> tuple[int, float]:
+    """Return a pull request's batch size, and the seconds after which its client can tell that it is lost."""
+    options = load_object(payload)
+    batch, expires, heartbeat = (
+        min(max(value, 0), 2**62) if isinstance(value := options.get(name), int) else 0
+        for name in ("batch", "expires", "idle_heartbeat")
+    )
+    batch = int(payload[:9]) if payload.isdigit() else batch
+    return batch or 1, max(expires, MISSED_HEARTBEATS * heartbeat) / 1e9
 
 
 class PubAck(TypedDict):
@@ -109,12 +130,13 @@ class Conversation:
         subject = text(frame.subject)
         if frame.subject.startswith(ACK_PREFIX):
             verb = ack_verb(frame.payload) or "ignored"
-            meaning, kind = Meaning("progress" if verb == "wpi" else verb, reference=subject), "api"
+            meaning = Meaning("progress" if verb == "wpi" else verb, reference=subject)
+            kind, subject = "progress" if verb in ("wpi", "ignored") else "ack", ""
         elif (unprefixed := strip_api_prefix(subject)).startswith("$JS."):
             subject = unprefixed
             meaning, kind = Meaning("api", subject), "api"
             if pull := _PULL.search(subject):
-                meaning, kind = Meaning("pull", reference=pull[1]), "pull"
+                meaning, kind = Meaning("pull", text(frame.reply), pull[1]), "pull"
             elif read := _KV_READ.search(subject):
                 key = read[2] or load_object(frame.payload).get("last_by_subj")
                 kind, subject = "read", key if isinstance(key, str) else f"$KV.{read[1]}"
@@ -124,7 +146,7 @@ class Conversation:
             meaning = Meaning("publish", subject)
             kind = "store" if frame.reply and self._gets_pub_ack(account, subject) else "request"
         if frame.reply:
-            meaning.awaited = Awaited(kind, subject, len(frame.payload))
+            meaning.awaited = Awaited(kind, subject, len(frame.payload), meaning.reference * (kind == "ack"))
             _remember(self._awaited, frame.reply, meaning.awaited)
         return meaning
 
@@ -134,8 +156,8 @@ class Conversation:
         if frame.reply.startswith(ACK_PREFIX):
             return Meaning("delivery", subject, text(frame.reply))
         if awaited := self._awaited.get(frame.subject):
-            kind = {"request": "answer", "store": "answer", "read": "read"}.get(awaited.kind, "api")
-            return Meaning(kind, awaited.subject, awaited=awaited)
+            kind = _REPLY_KINDS.get(awaited.kind, "status")
+            return Meaning(kind, awaited.subject, awaited.reference, awaited)
         if frame.status and not frame.payload:  # a push consumer's heartbeat or flow control
             return Meaning("status", subject)
         if frame.reply:

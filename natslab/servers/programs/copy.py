@@ -15,7 +15,7 @@ from natslab.clients import records
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.fleet import Fleet
-from natslab.servers.programs.launch import Launch, find_identity, login_variables
+from natslab.servers.programs.launch import Launch, find_identity, insert_url, login_variables
 from natslab.servers.programs.messages import Status
 from natslab.servers.programs.output import Output
 from natslab.servers.programs.proxy import ClientProxy
@@ -33,6 +33,7 @@ class Copy:
     """One process of a program, called `label` in views. Use it on natslab's loop.
 
     It logs in as the lab's `user`, and connects to `server` first. Without `launch` it is only an address.
+    An exploration injects no faults into a `shielded` copy.
 
     Attributes
     ----------
@@ -51,6 +52,7 @@ class Copy:
         fleet: Fleet,
         registry: ClientRegistry,
         proxy: ClientProxy,
+        shielded: bool = False,
     ) -> None:
         self.label, self.launch, self.port = label, launch, port
         self.state: State = "exited" if launch else "external"
@@ -58,7 +60,7 @@ class Copy:
         self.exit_code: int | None = None
         self.freezes = 0  # lets a timer recognise the freeze that it belongs to
         self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}", fleet.secrets)
-        self._user, self._server = user, server
+        self._user, self._server, self._shielded = user, server, shielded
         self._fleet, self._registry, self._proxy = fleet, registry, proxy
         self._opened_at_start = 0  # the proxy process that has its addresses
         self._group = 0  # a process group that may still have members
@@ -112,7 +114,12 @@ class Copy:
         identity = find_identity(self._fleet, self._user)
         try:
             self.port = await self._proxy.request(
-                "open", label=self.label, identity=identity, server=self._server, port=self.port
+                "open",
+                label=self.label,
+                identity=identity,
+                server=self._server,
+                port=self.port,
+                shielded=self._shielded,
             )
         except OSError as e:
             raise LabError(
@@ -133,8 +140,8 @@ class Copy:
         self.output.mark_start()
         self._exited.clear()
         self.state, self.exit_code, self._stopping = "running", None, False
-        argv, env = self.launch.argv, {**self.variables, **self.launch.env}
-        starting = asyncio.ensure_future(self._spawn(argv, env))
+        launch = insert_url(self.launch, self.url, self._fleet.secrets)
+        starting = asyncio.ensure_future(self._spawn(launch.argv, {**self.variables, **launch.env}))
         try:
             await asyncio.shield(starting)
         except asyncio.CancelledError:

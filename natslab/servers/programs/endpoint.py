@@ -17,6 +17,7 @@ from natslab.servers.programs.conversation import Conversation
 from natslab.servers.programs.injector import Injector
 from natslab.servers.programs.messages import Fault, Identity, Notification, Status
 from natslab.servers.programs.relay import Relay
+from natslab.servers.programs.shielded import ShieldedRelay
 
 _MAX_CACHED = 10_000  # subjects
 
@@ -67,11 +68,12 @@ class Shared:
 class Endpoint:
     """The addresses of the copy called `label`, one for each server, and the connections made to them.
 
-    A connection goes to its address's server, or to another one while that is down.
+    A connection goes to its address's server, or to another one while that is down. A `shielded` copy, such
+    as a workload, suffers no faults.
     """
 
-    def __init__(self, shared: Shared, label: str, identity: Identity) -> None:
-        self.shared, self.label, self.identity = shared, label, identity
+    def __init__(self, shared: Shared, label: str, identity: Identity, *, shielded: bool = False) -> None:
+        self.shared, self.label, self.identity, self.shielded = shared, label, identity, shielded
         self.conversation = Conversation(shared.gets_pub_ack)
         self.relays: set[Relay] = set()
         self.ports: dict[str, int] = {}  # by server
@@ -81,10 +83,15 @@ class Endpoint:
         self.status = Status(label)
         self._listeners: list[asyncio.Server] = []
 
+    @property
+    def is_explored(self) -> bool:
+        """Whether its frames are reported as steps, at which faults can strike."""
+        return self.shared.injector.exploring and not self.shielded
+
     async def listen(self, server: str, port: int = 0) -> int:
         """Open the address for `server` on 127.0.0.1, and return its port. Raises OSError."""
-        loop = asyncio.get_running_loop()
-        listener = await loop.create_server(lambda: Relay(self, server), "127.0.0.1", port or free_port())
+        loop, relay = asyncio.get_running_loop(), ShieldedRelay if self.shielded else Relay
+        listener = await loop.create_server(lambda: relay(self, server), "127.0.0.1", port or free_port())
         self._listeners.append(listener)
         self.ports[server] = listener.sockets[0].getsockname()[1]
         return self.ports[server]

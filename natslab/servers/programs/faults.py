@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING
 from natslab.clients.header_block import parse_header_lines
 from natslab.servers.programs.conversation import Meaning, parse_pub_ack
 from natslab.servers.programs.frames import Frame
+from natslab.servers.programs.injector import KERNEL_ACTIONS
 from natslab.servers.programs.messages import Fault, Step, Struck
 
 if TYPE_CHECKING:
@@ -62,11 +63,14 @@ def stop_stepping(relay: Relay) -> None:
 def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> bool:
     """Carry out a fault at a message from the program; return whether the message must be held back.
 
-    Faults of servers are carried out by the kernel, which then releases the message.
+    The kernel releases it once it has carried out a fault of a leader.
     """
-    if fault.action in ("kill leader", "partition"):
-        relay.shared.send(Struck(fault, step, relay.observer.server))
-        return True
+    if fault.action in KERNEL_ACTIONS:
+        is_held = fault.action in ("kill leader", "partition")
+        if not is_held:
+            relay.send_to_server(frame, meaning)
+        _hand_over(relay, fault, step)
+        return is_held
     if fault.action != "drop":
         relay.endpoint.signal(signal.SIGKILL)
     if fault.action == "kill after":
@@ -77,6 +81,16 @@ def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step
     else:
         relay.endpoint.kill()
     return False
+
+
+def _hand_over(relay: Relay, fault: Fault, step: Step) -> None:
+    """Have the kernel carry out a fault. That takes a moment, in which the program must not get past it."""
+    relay.shared.send(Struck(fault, step, relay.observer.server))
+    relay.write()
+    if fault.action == "restart":
+        relay.muted = True
+    elif fault.action == "delete-consumer":
+        relay.hold()
 
 
 def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> None:
@@ -92,7 +106,9 @@ def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, 
 
     def deliver() -> None:
         _report_end(relay, fault, step)
-        relay.send_to_program(frame, meaning)
+        behind = relay.delayed.pop(frame.sid, []) if fault.action == "delay" else []
+        for message in [(frame, meaning), *behind]:
+            relay.send_to_program(*message)
         relay.write()
 
     def kill() -> None:
@@ -101,6 +117,15 @@ def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, 
             _report(relay, frame, meaning, fault, step)
             endpoint.kill()
 
+    if fault.action in KERNEL_ACTIONS:
+        relay.send_to_program(frame, meaning)
+        _hand_over(relay, fault, step)
+        return
+    if fault.action == "drop":
+        relay.send_to_program(frame, meaning)
+        _report(relay, frame, meaning, fault, step)
+        relay.disconnect("its connection was dropped", flush=True)
+        return
     if fault.action == "kill later":
         relay.send_to_program(frame, meaning)
         relay.write()
@@ -115,9 +140,17 @@ def strike_received(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, 
         endpoint.signal(signal.SIGSTOP)
         relay.send_to_program(frame, meaning)
         loop.call_later(pause, thaw)
-    elif fault.action == "late":
+    elif fault.action in ("late", "delay"):
+        if fault.action == "delay":
+            relay.delayed.setdefault(frame.sid, [])
         loop.call_later(pause, deliver)
     _report(relay, frame, meaning, fault, step)
+
+
+def name_point(fault: Fault, step: Step) -> dict[str, object]:
+    """Return the subject and count by which a report names a fault's point; with wildcards, the fault's."""
+    point = fault if "*" in fault.subject else step
+    return {"subject": point.subject, "count": point.count}
 
 
 def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: Step) -> None:
@@ -129,8 +162,7 @@ def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: St
         "fault",
         action=fault.action,
         kind="PubAck" if ack else step.kind,
-        subject=step.subject,
-        count=step.count,
+        **name_point(fault, step),
         reply=meaning.reference,
         payload=frame.payload[:_MAX_PAYLOAD].decode(errors="replace"),
         request=awaited == "request",

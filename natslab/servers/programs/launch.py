@@ -7,10 +7,16 @@ import shlex
 import shutil
 import sys
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from natslab._util.user_secrets import Secrets, find_in_arguments, find_passwords
+from natslab._util.user_secrets import (
+    URL_VARIABLE,
+    Secrets,
+    find_in_arguments,
+    find_passwords,
+    is_plain_setting,
+)
 from natslab.auth.creds_file import parse_creds
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
@@ -93,6 +99,19 @@ def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str]
     raise CommandError(
         f"The command {argv[0][:200]!r} was not found.", "Check its name, or specify its full path."
     )
+
+
+def insert_url(launch: Launch, url: str, secrets: Secrets) -> Launch:
+    """Return a launch with `url` in place of `$NATS_URL` in its arguments and variables.
+
+    The new values of variables that are masked are added to `secrets`.
+    """
+    env = {name: URL_VARIABLE.sub(url, value) for name, value in launch.env.items()}
+    for name, value in launch.env.items():
+        if env[name] != value and not is_plain_setting(name, value):
+            secrets.add(env[name], mask=f"<${name}>")
+    argv = [launch.argv[0], *(URL_VARIABLE.sub(url, word) for word in launch.argv[1:])]
+    return replace(launch, argv=argv, env=env)
 
 
 def _search_path() -> str:

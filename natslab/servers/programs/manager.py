@@ -46,7 +46,14 @@ class Programs:
         return self.copies.get(name) or [copy for copy in everything if copy.label == label]
 
     async def add(
-        self, name: str, launch: Launch | None, count: int = 1, user: str = "app", port: int = 0
+        self,
+        name: str,
+        launch: Launch | None,
+        count: int = 1,
+        user: str = "app",
+        port: int = 0,
+        *,
+        shielded: bool = False,
     ) -> list[Copy]:
         """Create and return a program's copies, with their addresses open but their processes not started.
 
@@ -66,7 +73,7 @@ class Programs:
                 server = servers[n % len(servers)]
                 copies.append(
                     Copy(label, launch, user, server, port, fleet=self._fleet, registry=self._registry,
-                         proxy=self.proxy)
+                         proxy=self.proxy, shielded=shielded)
                 )  # fmt: skip
                 await copies[-1].open()
         except BaseException:

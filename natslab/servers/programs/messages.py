@@ -37,8 +37,8 @@ class Identity(msgspec.Struct, frozen=True):
 class Fault(msgspec.Struct, frozen=True, tag=True):
     """A fault, and the protocol point at which it strikes: the `count`-th frame of a `kind` and `subject`.
 
-    `action` is "kill before", "kill after", "kill later", "drop", "freeze", "lose", "late", "kill leader" or
-    "partition". An empty subject stands for any. "kill later" strikes `delay` seconds after its point.
+    `action` is a key of `injector.KINDS_BY_ACTION`. An empty subject stands for any, and `*` for any token.
+    "kill later" strikes `delay` seconds after its point.
     """
 
     action: str
@@ -82,8 +82,16 @@ class Step(msgspec.Struct, tag=True):
     """One frame of a program under exploration.
 
     Protocol points have a `count`. The other kinds are "pull", "progress", "bind" (to a push consumer),
-    "undelivered" (it arrived for a closed connection) and "disconnect". `reference` is the ack subject of a
-    delivery or an acknowledgement, or STREAM.CONSUMER for a pull or bind.
+    "subscribe", "unsubscribe", "refused" (for lack of permission), "undelivered" (it arrived for a closed
+    connection) and "disconnect".
+
+    Attributes
+    ----------
+    subject: for a pull or bind, where the messages are to arrive; for "refused", the server's error.
+    reference: the ack subject of a delivery or an acknowledgement, STREAM.CONSUMER for a pull or bind, or the
+        ID of a subscription.
+    batch: how many messages a pull asks for.
+    expires: the seconds after which a client can tell that this pull was lost; 0 if it never can.
     """
 
     at: float
@@ -93,6 +101,8 @@ class Step(msgspec.Struct, tag=True):
     subject: str = ""
     count: int = 0
     reference: str = ""
+    batch: int = 0
+    expires: float = 0.0
 
 
 class Struck(msgspec.Struct, tag=True):

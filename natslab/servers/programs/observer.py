@@ -31,7 +31,7 @@ MAX_CAPTURED, MAX_CAPTURED_SIZE = 200, 4000  # frames per direction for the wire
 
 _EMPTY_BLOCK = b"NATS/1.0\r\n\r\n"
 # With a custom prefix, an inbox is recognised by its NUID, and the wildcard or token for each request.
-_INBOX = re.compile(r"_INBOX|.+\.(?=[a-z]*[A-Z0-9])[A-Za-z0-9]{22}(?:\.\*|\.\w+)?$")
+INBOX = re.compile(r"_INBOX|.+\.(?=[a-z]*[A-Z0-9])[A-Za-z0-9]{22}(?:\.\*|\.\w+)?$")
 _STREAM_CHANGE = re.compile(r"\.API\.STREAM\.(?:CREATE|UPDATE)\.")
 _SERVICE_ERROR = ("Nats-Service-Error-Code", "Nats-Service-Error")  # ADR-32
 
@@ -112,7 +112,21 @@ class Observer:
                 )
             )
 
+    def report_step(self, kind: str, subject: str = "", reference: str = "") -> None:
+        """While exploring, report a step that is no protocol point."""
+        if self._endpoint.is_explored:
+            self._send(Step(time.time(), self._endpoint.label, self.number, kind, subject, 0, reference))
+
     # subscriptions
+
+    def repeat_subscriptions(self) -> bytes:
+        """Return the frames that restore the open subscriptions on a new connection to a server."""
+        lines = []
+        for sid, subscription in self._subscriptions.items():
+            lines.append(b"SUB %b %b\r\n" % (f"{subscription.subject} {subscription.queue}".encode(), sid))
+            if subscription.limit:
+                lines.append(b"UNSUB %b %d\r\n" % (sid, subscription.limit - subscription.received))
+        return b"".join(lines)
 
     def subscribe(self, args: list[bytes]) -> None:
         """Record and report a SUB with these arguments: subject, optional queue group, sid."""
@@ -123,7 +137,7 @@ class Observer:
         subscription = _Subscription(number, text(args[0]), text(args[1]) if len(args) == 3 else "")
         self._subscriptions[sid] = subscription
         self._report_subscription(subscription, "open")
-        if not _INBOX.match(subscription.subject) or subscription.subject in self._push_subjects:
+        if not INBOX.match(subscription.subject) or subscription.subject in self._push_subjects:
             self._endpoint.mark_listening()
 
     def unsubscribe(self, args: list[bytes]) -> None:
@@ -139,6 +153,8 @@ class Observer:
     def _report_subscription(self, subscription: _Subscription, state: Any) -> None:
         """Report a subscription's state and limit, after any pending counts."""
         self.report_counts(force=True)
+        kind = "subscribe" if state == "open" else "unsubscribe"
+        self.report_step(kind, subscription.subject, str(subscription.sid))
         self._send(
             records.Subscription(
                 **self._common(),
@@ -298,9 +314,7 @@ class Observer:
             self._send(StreamSubjects([*map(str, subjects)]))
         if isinstance(subject := config.get("deliver_subject"), str):
             self._push_subjects.add(subject)
-            if self._shared.injector.exploring:
-                consumer = f"{info.get('stream_name')}.{info.get('name')}"
-                self._send(Step(time.time(), self._endpoint.label, self.number, "bind", reference=consumer))
+            self.report_step("bind", subject, f"{info.get('stream_name')}.{info.get('name')}")
             if any(subscription.subject == subject for subscription in self._subscriptions.values()):
                 self._endpoint.mark_listening()
 

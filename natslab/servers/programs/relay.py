@@ -11,12 +11,12 @@ import select
 import socket
 import time
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, cast
 
 from natslab.clients.header_block import find_refused_trace
 from natslab.servers.programs import faults, login
-from natslab.servers.programs.conversation import Meaning, load_object, text
+from natslab.servers.programs.conversation import Meaning, load_object, parse_pull, text
 from natslab.servers.programs.frames import Frame
 from natslab.servers.programs.messages import Fault, Step, TlsOptions
 from natslab.servers.programs.observer import Observer
@@ -46,8 +46,8 @@ class _ServerSide(asyncio.Protocol):
         self._relay.pass_to_program(data)
 
     def connection_lost(self, exc: Exception | None) -> None:
-        """Close the program's side too, once it has everything that the server sent."""
-        self._relay.disconnect("the server closed the connection", flush=True)
+        """Notify the relay that it has no server any more."""
+        self._relay.lose_server()
 
     def pause_writing(self) -> None:
         """Stop reading from the program while the server is behind."""
@@ -72,6 +72,8 @@ class Relay(asyncio.Protocol):
     def __init__(self, endpoint: Endpoint, server: str) -> None:
         self.endpoint, self.shared = endpoint, endpoint.shared
         self.logged_in = self.closed = self.stepping = False
+        self.muted = False  # what the program sends is lost, as it is when the server has crashed
+        self.delayed: dict[bytes, list[tuple[Frame, Meaning]]] = {}  # messages that are held back, by sid
         self._preferred = server
         self._server: asyncio.Transport | None = None
         self._to_server: list[bytes] = []
@@ -98,7 +100,12 @@ class Relay(asyncio.Protocol):
         self._dialling = asyncio.ensure_future(self._dial())
 
     async def _dial(self) -> None:
-        """Connect to the preferred server or else to any running one; if none accepts, disconnect."""
+        """Connect to a server; if none accepts, disconnect."""
+        if not await self._connect_to_server():
+            self.disconnect("no server is running")
+
+    async def _connect_to_server(self) -> bool:
+        """Connect to the preferred server or else to any running one, and return whether one accepted."""
         for name in sorted(self.shared.running, key=lambda name: name != self._preferred):
             with contextlib.suppress(OSError, KeyError):
                 tcp, _ = await asyncio.get_running_loop().create_connection(
@@ -108,8 +115,8 @@ class Relay(asyncio.Protocol):
                     tcp.get_extra_info("socket").setsockopt(
                         socket.SOL_SOCKET, socket.SO_RCVBUF, _RECEIVE_BUFFER
                     )
-                return
-        self.disconnect("no server is running")
+                return True
+        return False
 
     def _make_server_side(self, server: str) -> asyncio.Protocol:
         """Return the protocol for a connection to `server`, with a TLS layer if the lab uses TLS."""
@@ -134,8 +141,12 @@ class Relay(asyncio.Protocol):
         self._server = transport
         if self.closed:
             transport.close()
-        else:
+        elif not self.holding:
             self.program.resume_reading()
+
+    def lose_server(self) -> None:
+        """Close the program's side too, once it has everything that the server sent."""
+        self.disconnect("the server closed the connection", flush=True)
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Close the server's side too."""
@@ -163,7 +174,7 @@ class Relay(asyncio.Protocol):
         self.endpoint.relays.discard(self)
         if self._announced:
             self.observer.report_connection("closed", self._error or why)
-            self._step(Meaning("disconnect"))
+            self.observer.report_step("disconnect")
         self.endpoint.report_status()
 
     def pause_writing(self) -> None:
@@ -180,12 +191,16 @@ class Relay(asyncio.Protocol):
 
     @property
     def stalled(self) -> bool:
-        """Whether the program has stopped reading, so that the proxy's pings get no PONG either."""
-        return bool(self._behind_since) and time.monotonic() - self._behind_since > _MAX_BEHIND
+        """Whether the proxy's pings get no PONG, because it is muted or the program has stopped reading."""
+        return self.muted or (
+            bool(self._behind_since) and time.monotonic() - self._behind_since > _MAX_BEHIND
+        )
 
     def write(self) -> None:
         """Write the queued reports to the kernel, then the queued frames in both directions."""
         self.shared.flush()
+        if self.muted:
+            self._to_server.clear()
         for transport, queue in ((self._server, self._to_server), (self.program, self._to_program)):
             if queue and transport is not None and not self.closed and not transport.is_closing():
                 transport.write(b"".join(queue))
@@ -230,24 +245,24 @@ class Relay(asyncio.Protocol):
             if item.op == b"CONNECT" and not self._announced:
                 self._to_server.append(self._handle_connect(item))
                 if not self._announced:  # nothing that another user sends is reported before their login
-                    self._hold(items)
+                    self.hold(items)
                     break
                 continue
             if item.op != b"PUB" or not self._announced:
                 self._to_server.append(self._handle_command(item))
                 continue
             meaning = self.endpoint.conversation.interpret_sent(item, self.observer.account)
-            if not (due := self._step(meaning)):
+            if not (due := self._step(item, meaning)):
                 self.send_to_server(item, meaning)
             elif faults.strike_sent(self, item, meaning, *due):
-                self._hold(itertools.chain([self.observer.report_sent(item, meaning)], items))
+                self.hold(itertools.chain([self.observer.report_sent(item, meaning)], items))
             if self.closed or self.holding:
                 break
         self.write()
 
-    def _hold(self, items: Iterator[Frame | bytes]) -> None:
-        """Keep these frames, and read no further ones, until `release`."""
-        self._held = items
+    def hold(self, items: Iterable[Frame | bytes] = ()) -> None:
+        """Keep these frames of the program, and read no further ones, until `release`."""
+        self._held = itertools.chain(self._held or (), items)
         self.program.pause_reading()
 
     def release(self) -> None:
@@ -308,16 +323,21 @@ class Relay(asyncio.Protocol):
             else:
                 meaning = self.endpoint.conversation.interpret_received(item)
                 if self.closed:
-                    self._step(Meaning("undelivered", meaning.subject, meaning.reference))
-                elif due := self._step(meaning):
+                    self.observer.report_step("undelivered", meaning.subject, meaning.reference)
+                elif due := self._step(item, meaning):
                     faults.strike_received(self, item, meaning, *due)
                 else:
                     self.send_to_program(item, meaning)
         self.write()
 
     def send_to_program(self, frame: Frame, meaning: Meaning) -> None:
-        """Report a message from the server, and queue it for the program; not if the connection is closed."""
-        if not self.closed:
+        """Report a message from the server, and queue it for the program; not if the connection is closed.
+
+        It waits behind a delayed message of its subscription, because NATS keeps those in order.
+        """
+        if frame.sid in self.delayed:
+            self.delayed[frame.sid].append((frame, meaning))
+        elif not self.closed:
             self.observer.capture(frame, sent=False)
             self._to_program.append(self.observer.report_received(frame, meaning))
 
@@ -341,6 +361,7 @@ class Relay(asyncio.Protocol):
             reason = text(frame.line[4:]).strip(" '\r\n")[:300]
             if "Permissions Violation" in reason:  # the connection stays open
                 self.observer.report_connection("open", reason)
+                self.observer.report_step("refused", reason)
             else:
                 self._error = self.endpoint.status.error = reason
         self.observer.capture(frame, sent=False)
@@ -385,12 +406,14 @@ class Relay(asyncio.Protocol):
 
     # exploring
 
-    def _step(self, meaning: Meaning) -> tuple[Fault, Step] | None:
-        """While exploring, tell the kernel about a frame, and return the fault that is due at it."""
-        if not self.shared.injector.exploring or meaning.kind in ("api", "status", "ignored"):
+    def _step(self, frame: Frame, meaning: Meaning) -> tuple[Fault, Step] | None:
+        """While exploring, report a message to the kernel, and return the fault that is due at it."""
+        if not self.endpoint.is_explored or meaning.kind in ("api", "status", "ignored"):
             return None
         label, number = self.endpoint.label, self.observer.number
         step = Step(time.time(), label, number, meaning.kind, meaning.subject, reference=meaning.reference)
+        if meaning.kind == "pull":
+            step.batch, step.expires = parse_pull(frame.payload)
         fault = self.shared.injector.count(step)
         self.shared.send(step)
         return (fault, step) if fault else None

@@ -1,0 +1,158 @@
+"""The processes of one run: start the programs and keep them running, and run the user's commands."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import time
+from pathlib import Path
+
+import psutil
+
+from natslab._util.sockets import sockets_of
+from natslab.errors import LabError, ServerError
+from natslab.faults.labs import find_unrestricted_users
+from natslab.faults.plan import Ended, Outcome, Plan, Startup, Workload
+from natslab.faults.tracker import Tracker
+from natslab.faults.workspace import describe_files, isolate
+from natslab.lab import Lab
+from natslab.servers.programs.copy import POLL_INTERVAL, Copy
+from natslab.servers.programs.launch import Launch
+from natslab.servers.programs.observer import INBOX
+
+MAX_CRASHES = 5
+SIGTERM_GRACE = 10.0  # seconds, as in `docker stop`
+
+
+class Services:
+    """The `copies` of all programs of one run, and the `commands` beside them. Use it on natslab's loop."""
+
+    def __init__(
+        self, plan: Plan, lab: Lab, tracker: Tracker, outcome: Outcome, baseline: Outcome | None
+    ) -> None:
+        self.copies: list[Copy] = []
+        self.commands: list[Copy] = []
+        self._plan, self._lab, self._tracker = plan, lab, tracker
+        self._outcome, self._baseline = outcome, baseline
+        self._stopping: set[Copy] = set()
+        self._restarts = 0
+
+    async def start(self, folder: Path) -> None:
+        """Start all copies, the isolated ones in `folder`.
+
+        In the first run, wait until they are ready, and raise LabError if one does not get that far.
+        """
+        by_service = []
+        for service in self._plan.services:
+            launch = service.launch
+            if service.isolated:
+                launch = await asyncio.to_thread(isolate, launch, folder)
+            copies = await self._lab.program_manager.add(
+                service.name, launch, service.copies, service.user, service.port
+            )
+            by_service += [(service, copy) for copy in copies]
+            self.copies += copies
+        for copy in self.copies:
+            await self._start(copy)
+        for service, copy in by_service if self._baseline is None else ():
+            try:
+                await copy.wait_ready(self._plan.timeout)
+            except LabError as e:
+                hints = ["Note that it is started in a new folder; --cwd chooses another."]
+                hints = [*hints, *describe_files(service.launch)] if service.isolated else []
+                raise LabError(e.what, " ".join([e.hint, *hints])) from None
+
+    async def _start(self, copy: Copy) -> None:
+        """Start a copy's process."""
+        self._tracker.start_process(copy.label)
+        await copy.start()
+
+    async def run_command(self, name: str, launch: Launch) -> str:
+        """Run a command with the lab's address, and return a phrase on its failure; "" if it succeeds."""
+        user = find_unrestricted_users(self._lab, self._plan.services[0].user)[0]
+        (copy,) = await self._lab.program_manager.add(name, launch, user=user, shielded=True)
+        self.commands.append(copy)
+        await copy.start()
+        while copy.exit_code is None:
+            await asyncio.sleep(POLL_INTERVAL)
+        await self._lab.program_manager.proxy.sync(1.0)
+        if not copy.exit_code:
+            return ""
+        last = copy.output.find_error().rstrip(".")
+        return f"the {name} command exited with status {copy.exit_code}{': ' if last else ''}{last}"
+
+    async def restart_dead(self, *, finished_too: bool = False) -> None:
+        """Start every copy again that has died; end the run as undecided if they keep crashing."""
+        for copy in self.copies:
+            is_dead = copy.state == "exited" and copy not in self._stopping
+            if is_dead and (finished_too or copy.exit_code != 0 or self._was_struck(copy)):
+                self._restarts += 1
+                if self._restarts > MAX_CRASHES * len(self.copies) + len(self._outcome.schedule):
+                    reason = f"the program keeps exiting. {copy.explain_exit().what}"
+                    raise Ended("undecided", reason.rstrip("."))
+                await self._start(copy)
+
+    def _was_struck(self, copy: Copy) -> bool:
+        """Return whether a service has exited with the code 0 after a fault, as many do on a disconnect."""
+        if self._baseline is None or copy.label in self._baseline.finished:  # it also exits without faults
+            return False
+        return bool(self._tracker.struck)
+
+    async def redeploy(self, label: str) -> None:
+        """Send a copy SIGTERM, and SIGKILL if that does not end it; then start it again."""
+        copy = next(copy for copy in self.copies if copy.label == label)
+        self._stopping.add(copy)
+        if not await copy.stop(SIGTERM_GRACE):
+            self._outcome.notes["sigterm"] = (
+                f"{label} was still running {SIGTERM_GRACE:g} s after SIGTERM, and was killed."
+            )
+        await self._lab.program_manager.proxy.sync(1.0)  # or the new process would cut off its last frames
+        await self._start(copy)
+        self._stopping.discard(copy)
+
+    def describe_unready(self) -> str:
+        """Return a phrase on a copy that is not ready; "" if all are."""
+        waiting = [copy for copy in self.copies if not (copy.ready or self._tracker.is_frozen(copy.label))]
+        return f"{waiting[0].label} was not connected and ready" if waiting else ""
+
+    def is_reconnecting(self, within: float) -> bool:
+        """Return whether a running copy has no connection, and lost its last one in the last seconds."""
+        statuses = [copy.status for copy in self.copies if copy.state == "running"]
+        return any(not status.connections and time.time() - status.changed < within for status in statuses)
+
+    async def measure_startup(self) -> Startup:
+        """Return how far the programs have got. Ports and streams are counted only without a scenario."""
+        tracker = self._tracker
+        subscriptions = sum(not INBOX.match(subject) for subject in tracker.subscriptions.values())
+        if not isinstance(self._plan.source, Workload):
+            return Startup(subscriptions, len(tracker.consumers))
+        streams: set[str] = set()
+        for server in tuple(self._lab.fleet.servers):
+            with contextlib.suppress(ServerError):
+                streams |= {stream["name"] for stream in await self._lab.fleet.streams(server)}
+        return Startup(
+            subscriptions, len(tracker.consumers), await asyncio.to_thread(self._count_ports), len(streams)
+        )
+
+    def _list_processes(self) -> list[psutil.Process]:
+        """Return the processes of all copies."""
+        processes = []
+        for copy in (copy for copy in self.copies if copy.pid):
+            with contextlib.suppress(psutil.Error):
+                processes += [leader := psutil.Process(copy.pid), *leader.children(recursive=True)]
+        return processes
+
+    def _count_ports(self) -> int:
+        """Return the number of TCP ports on which the programs listen."""
+        ports = set()
+        for process in self._list_processes():
+            with contextlib.suppress(psutil.Error):
+                ports |= {s.laddr.port for s in sockets_of(process, "tcp") if s.status == psutil.CONN_LISTEN}
+        return len(ports)
+
+    def is_computing(self) -> bool:
+        """Return whether one of the programs' processes wants the CPU or the disk, as on a busy machine."""
+        with contextlib.suppress(psutil.Error):
+            busy = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP)
+            return any(process.status() in busy for process in self._list_processes())
+        return False

@@ -1,0 +1,104 @@
+"""Decide whether a living program has stopped taking work, without accusing one that is only slow."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from typing import NamedTuple
+
+from natslab.faults.consumers import Consumers, find_ack_wait
+from natslab.faults.plan import Pace
+from natslab.faults.tracker import Consumer, Tracker
+from natslab.servers.programs.copy import Copy
+from natslab.servers.programs.injector import MISSED_HEARTBEATS
+
+MIN_PATIENCE = 10.0  # seconds
+#: Seconds. A program whose lost pull expires even later counts as stalled.
+MAX_EXPIRY = 120.0
+_NOTICEABLE = 1.0  # seconds; a shorter wait does not extend a run's deadline
+
+
+class Suspicion(NamedTuple):
+    """Work that nobody attends to. `text` describes it, with {} for the duration.
+
+    It has lasted at most `since` that time, and is no stall `before` that one. Both are `time.time()`.
+    """
+
+    key: object
+    text: str
+    since: float = 0.0
+    before: float = 0.0
+
+
+def find_patience(timeout: float, pace: Pace) -> float:
+    """Return the seconds without work after which a program with this fault-free `pace` has stalled."""
+    return max(timeout, MIN_PATIENCE + 3 * max(pace.handling, pace.waiting, pace.settling, pace.starting))
+
+
+class StallWatch:
+    """Measures for how long suspicions last.
+
+    Attributes
+    ----------
+    longest: the longest that one has lasted, in seconds.
+    extension: the seconds spent on them, which do not count towards the run's timeout.
+    """
+
+    def __init__(self, patience: float) -> None:
+        self.longest = self.extension = 0.0
+        self._patience = patience
+        self._first_seen: dict[object, float] = {}
+        self._updated = 0.0
+
+    def update(self, suspicions: Iterable[Suspicion], now: float) -> str:
+        """Take the suspicions at the time `now`, and return the reason if one has become a stall; else ""."""
+        current = {suspicion.key: suspicion for suspicion in suspicions}
+        self._first_seen = {key: self._first_seen.get(key, now) for key in current}
+        durations = {key: now - max(self._first_seen[key], current[key].since) for key in current}
+        self.longest = max([self.longest, *durations.values()])
+        if max(durations.values(), default=0.0) > _NOTICEABLE:
+            self.extension = min(self.extension + now - self._updated, 2 * self._patience + MAX_EXPIRY)
+        self._updated = now
+        for key, duration in durations.items():
+            if duration >= self._patience and now >= current[key].before:
+                required = max(self._patience, current[key].before - (now - duration))
+                return f"it stopped taking work: {current[key].text.replace('{}', f'{required:.0f} s')}"
+        return ""
+
+
+def find_suspicions(tracker: Tracker, consumers: Consumers, copies: list[Copy]) -> Iterator[Suspicion]:
+    """Yield the copies that have lost their connection, and the consumers whose work nobody asks for."""
+    running = [copy for copy in copies if copy.state == "running"]
+    if tracker.running or not running or not all(copy.status.connected for copy in running):
+        return
+    if lost := [copy for copy in running if copy.status.listening and not copy.status.connections]:
+        yield from (Suspicion(c.label, f"{c.label} neither reconnected nor exited for {{}}") for c in lost)
+        return
+    for consumer, work in consumers.waiting.items():
+        info, reading = consumers.infos[consumer], tracker.consumers[consumer]
+        is_gone, since = consumer in consumers.gone, tracker.worked
+        if is_gone:
+            text = f"{work}, and the program did not create another for {{}}"
+        elif info.get("num_waiting") or info.get("push_bound"):
+            continue
+        else:
+            text = f"{work}, and nothing asked for them for {{}}"
+            since = max(since, reading.last.at)
+        yield Suspicion(consumer, text, since, _find_last_chance(tracker, consumers, consumer) + MIN_PATIENCE)
+
+
+def _find_last_chance(tracker: Tracker, consumers: Consumers, consumer: Consumer) -> float:
+    """Return when the last timer expires that may yet make a program ask for a consumer's work."""
+    info, reading = consumers.infos[consumer], tracker.consumers[consumer]
+    pull, delivery = reading.pull, reading.delivery
+    timers = [(tracker.worked, MISSED_HEARTBEATS * info["config"].get("idle_heartbeat", 0) / 1e9)]
+    if pull and (pull.batch > 1 or delivery is None or delivery.at < pull.at):
+        timers.append((min(pull.at, tracker.worked) if consumer in consumers.gone else pull.at, pull.expires))
+    ends = [start + seconds for start, seconds in timers if seconds <= MAX_EXPIRY]
+    ends += [
+        holding.step.at + min(find_ack_wait(info), MAX_EXPIRY)
+        for key, holding in tracker.holdings.items()
+        if key[:2] == consumer
+        and info["num_ack_pending"]
+        and not (holding.acked or holding.step.connection in tracker.closed)
+    ]
+    return max(ends, default=0.0)
