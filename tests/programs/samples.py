@@ -78,7 +78,7 @@ class RawClient:
 
 def documented_exploration(folder):
     """Write the scenario and the worker of the manual into `folder`, and return their exploration."""
-    _, scenario, worker = blocks(ROOT / "docs" / "test-your-application.md", "python")
+    scenario, worker, *_ = blocks(ROOT / "docs" / "test-your-application.md", "python")
     (folder / "scenario.py").write_text(scenario)
     (folder / "worker.py").write_text(worker)
     return natslab.explore(folder / "scenario.py", [sys.executable, folder / "worker.py"])

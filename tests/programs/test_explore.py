@@ -345,7 +345,7 @@ def test_depth_two_finds_what_one_fault_does_not(explore):
         async def invariant(nc, folder):
             assert len((folder / "done").read_text().split()) < 3
     """
-    assert explore(more=more).text() == "The schedule held."
+    assert explore(more=more).tried == {"drop": 1}
     assert explore(more=more, depth=2, all=True).failures[0].schedule == "drop ack 1, drop ack 2"
 
 
@@ -480,7 +480,7 @@ def test_interrupt_leaves_nothing_running(explore, alive, lines):
 def test_documented_example_fails_as_documented(tmp_path):
     page = ROOT / "docs" / "test-your-application.md"
     failure = documented_exploration(tmp_path).failures[0]
-    assert mentions(blocks(page, "console")[0], failure.reason, failure.schedule, failure.fault)
+    assert mentions(blocks(page, "console")[1], failure.reason, failure.schedule, failure.fault)
 
 
 @pytest.mark.parametrize(("action", "may_retry"), [("drop", True), ("kill before", False)])
@@ -495,6 +495,7 @@ def test_unusable_arguments_are_refused_before_any_run(explore, tmp_path, capsys
         explore(timeout=0)
     with pytest.raises(CommandError, match="1 MiB"):
         explore(more="#" * 2**20)
+    explore(write_only=True)
     assert exploring.main("explore", ["scenario.py"]) == 2
     assert "worker.py" in (error := capsys.readouterr().err) and "MiB" not in error
     with pytest.raises(LabError, match="--only"):
