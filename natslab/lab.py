@@ -378,7 +378,8 @@ class Lab:
     async def temporary(cls, servers: int | Topology, name: str) -> AsyncIterator[Lab]:
         """Run a lab of `servers` for an `async with` block on natslab's loop, in no session."""
         if isinstance(servers, int):
-            servers = single() if servers == 1 else cluster(servers)
+            # Real services reserve far more for their streams than they use in a short run.
+            servers = dataclasses.replace(single() if servers == 1 else cluster(servers), storage=MB**2)
         lab = await cls._start(servers, name, True, lambda _: None)
         try:
             yield lab

@@ -17,7 +17,8 @@ if TYPE_CHECKING:
     from natslab.faults.scenario import Scenario, Settings
     from natslab.faults.stored import Stored
 
-Status: TypeAlias = Literal["held", "broken", "undecided", "not reached"]
+#: "surplus": the point was not reached, but it was only a further repetition of one that was.
+Status: TypeAlias = Literal["held", "broken", "undecided", "not reached", "surplus"]
 
 
 @dataclass(frozen=True)
@@ -105,6 +106,7 @@ class Outcome:
     skipped, guessed: whether an ack wait was skipped, and whether its holder was still alive.
     stalled: whether it failed because the program stopped working.
     finished: the copies that had exited with the code 0 at the end, as a batch job does.
+    lazy: the copies that open a port, and connect only once the workload calls them.
     startup: what the programs had when the workload began.
     stored: what the streams held at the end, if a workload command was judged by that.
     notes: remarks for the report, by topic; the first one on each topic is shown.
@@ -120,6 +122,7 @@ class Outcome:
     guessed: bool = False
     stalled: bool = False
     finished: frozenset[str] = frozenset()
+    lazy: frozenset[str] = frozenset()
     pace: Pace = field(default_factory=Pace)
     startup: Startup = field(default_factory=Startup)
     stored: Stored | None = None

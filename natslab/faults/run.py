@@ -111,6 +111,8 @@ class _Run:
             await self._play()
         except Ended as ended:
             outcome.status, outcome.reason = ended.status, lab.fleet.secrets.mask_names(ended.reason)
+        if self._baseline is None and self._workload and outcome.lazy:
+            services.require_connections()
         if outcome.status == "held" and len(tracker.struck) < len(outcome.schedule):
             outcome.status = "not reached"
         outcome.points, outcome.margins = tracker.points, find_margins(tracker, self._consumers)
@@ -152,11 +154,14 @@ class _Run:
         await self._set_up()
         began = time.monotonic()
         await self._services.start(self._folder)
+        self._started = time.monotonic()
         await self._wait(self._describe_start)
         outcome.startup, outcome.pace.starting = (
             await self._services.measure_startup(),
             time.monotonic() - began,
         )
+        if outcome.lazy and self._baseline is None:  # most of that time was spent on finding it out
+            outcome.pace.starting = min(outcome.pace.starting, FIRST_RETRY)
         await self._lab.program_manager.proxy.sync(1.0)
         if self._pass_idle_point():
             await self._wait(self._describe_start)
@@ -192,7 +197,6 @@ class _Run:
             ignored=plan.settings.ignore,
             fixed=find_fixed_subjects(self._baseline.points if self._baseline else ()),
         )
-        self._started = time.monotonic()
 
     async def _run_workload(self) -> None:
         """Send the workload."""
@@ -292,7 +296,8 @@ class _Run:
         tracker, self._stall_checked = self._tracker, time.monotonic()
         if not tracker.running:
             await self._consumers.describe_work(is_quiet=False)
-        suspicions = find_suspicions(tracker, self._consumers, self._services.copies)
+        copies = [c for c in self._services.copies if c.status.connected or c.label not in self._outcome.lazy]
+        suspicions = find_suspicions(tracker, self._consumers, copies)
         if (reason := self._stalls.update(suspicions, time.time())) and tracker.struck:
             self._outcome.stalled = True
             raise Ended("broken", reason)

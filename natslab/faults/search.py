@@ -23,7 +23,7 @@ from natslab.faults.schedules import (
     is_timed,
     most_varied,
 )
-from natslab.faults.shapes import Shapes
+from natslab.faults.shapes import Shapes, is_surplus_retry
 from natslab.faults.tracker import MAX_POINTS
 from natslab.servers.programs.messages import Step
 
@@ -108,6 +108,13 @@ class _Search:
                     break
                 outcome = await running[0]
                 running.popleft()
+                if outcome.status == "surplus":
+                    result.total -= 1
+                    self._notes["surplus"] = (
+                        f"The program repeated a message more often in one run than in others, so "
+                        f"'{format_schedule(outcome.schedule, self._secrets)}' was left out."
+                    )
+                    continue
                 done += 1
                 if self._plan.confirm and outcome.skipped and outcome.status in ("broken", "undecided"):
                     self._on_progress(f"schedule {done} failed; confirming it in real time")
@@ -203,11 +210,13 @@ class _Search:
 
     async def _reach(self, candidate: _Candidate) -> Outcome:
         """Run a candidate until its faults strike: IDs and the order of events differ between runs."""
-        for _ in range(ATTEMPTS if candidate.source else 1):
+        for attempt in range(ATTEMPTS if candidate.source else 1):
             outcome = await self._try(self._rename(candidate))
             if outcome.status != "not reached":
                 break
             self._shapes.learn(candidate.schedule[-1], candidate.source, outcome.points)
+            if attempt and is_surplus_retry(outcome.schedule[-1], candidate.source, outcome.points):
+                return dataclasses.replace(outcome, status="surplus")
         return outcome
 
     async def _try(self, schedule: Schedule) -> Outcome:

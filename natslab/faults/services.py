@@ -9,10 +9,11 @@ from pathlib import Path
 
 import psutil
 
+from natslab._util.escaping import escape_line
 from natslab._util.sockets import sockets_of
 from natslab.errors import LabError, ServerError
 from natslab.faults.labs import find_unrestricted_users
-from natslab.faults.plan import Ended, Outcome, Plan, Startup, Workload
+from natslab.faults.plan import Ended, Outcome, Plan, Service, Startup, Workload
 from natslab.faults.tracker import Tracker
 from natslab.faults.workspace import describe_files, isolate
 from natslab.lab import Lab
@@ -21,6 +22,7 @@ from natslab.servers.programs.launch import Launch
 from natslab.servers.programs.observer import INBOX
 
 MAX_CRASHES = 5
+_SHOWN_LINES = 15
 SIGTERM_GRACE = 10.0  # seconds, as in `docker stop`
 
 
@@ -36,6 +38,7 @@ class Services:
         self._outcome, self._baseline = outcome, baseline
         self._stopping: set[Copy] = set()
         self._restarts = 0
+        outcome.lazy = baseline.lazy if baseline else frozenset()
 
     async def start(self, folder: Path) -> None:
         """Start all copies, the isolated ones in `folder`.
@@ -54,13 +57,44 @@ class Services:
             self.copies += copies
         for copy in self.copies:
             await self._start(copy)
-        for service, copy in by_service if self._baseline is None else ():
-            try:
-                await copy.wait_ready(self._plan.timeout)
-            except LabError as e:
-                hints = ["Note that it is started in a new folder; --cwd chooses another."]
-                hints = [*hints, *describe_files(service.launch)] if service.isolated else []
-                raise LabError(e.what, " ".join([e.hint, *hints])) from None
+        if self._baseline is None:
+            for service, copy in by_service:
+                await self._wait_first_start(service, copy)
+
+    async def _wait_first_start(self, service: Service, copy: Copy) -> None:
+        """Wait until a copy is ready, or turns out to be `lazy`. Raises LabError, with its output noted."""
+        try:
+            await copy.wait_ready(self._plan.timeout)
+        except LabError as e:
+            if (
+                copy.state == "running"
+                and not (copy.status.connected or copy.status.error)
+                and _count_ports([copy])
+            ):
+                self._outcome.lazy |= {copy.label}
+                return
+            hints = ["If it misses a file, note that it starts in a new folder, unless you add --cwd."]
+            hints = [*hints, *describe_files(service.launch)] if service.isolated and copy.exit_code else []
+            error = LabError(e.what, " ".join([e.hint, *hints]))
+            if len(lines := copy.output.text().splitlines()[-_SHOWN_LINES:]) > 1:
+                error.add_note(
+                    "\n".join(
+                        [
+                            f"The output of {copy.label} ends with:",
+                            *(escape_line(line[:300]) for line in lines),
+                        ]
+                    )
+                )
+            raise error from None
+
+    def require_connections(self) -> None:
+        """After the first workload, raise LabError if a copy has still not connected."""
+        if silent := [copy for copy in self.copies if not copy.status.connected and copy.state == "running"]:
+            raise LabError(
+                f"{silent[0].label} opened a port, but did not connect to the lab, even during the workload.",
+                "It must connect without TLS. If it does not read NATS_URL, give it the address with --env "
+                "'NAME=$NATS_URL' or as the argument '$NATS_URL'. If its address is fixed, add --port.",
+            )
 
     async def _start(self, copy: Copy) -> None:
         """Start a copy's process."""
@@ -112,8 +146,11 @@ class Services:
 
     def describe_unready(self) -> str:
         """Return a phrase on a copy that is not ready; "" if all are."""
-        waiting = [copy for copy in self.copies if not (copy.ready or self._tracker.is_frozen(copy.label))]
-        return f"{waiting[0].label} was not connected and ready" if waiting else ""
+        for copy in self.copies:
+            is_lazy = copy.label in self._outcome.lazy and not copy.status.connected
+            if not (_count_ports([copy]) if is_lazy else copy.ready or self._tracker.is_frozen(copy.label)):
+                return f"{copy.label} was not connected and ready"
+        return ""
 
     def is_reconnecting(self, within: float) -> bool:
         """Return whether a running copy has no connection, and lost its last one in the last seconds."""
@@ -131,28 +168,33 @@ class Services:
             with contextlib.suppress(ServerError):
                 streams |= {stream["name"] for stream in await self._lab.fleet.streams(server)}
         return Startup(
-            subscriptions, len(tracker.consumers), await asyncio.to_thread(self._count_ports), len(streams)
+            subscriptions,
+            len(tracker.consumers),
+            await asyncio.to_thread(_count_ports, self.copies),
+            len(streams),
         )
-
-    def _list_processes(self) -> list[psutil.Process]:
-        """Return the processes of all copies."""
-        processes = []
-        for copy in (copy for copy in self.copies if copy.pid):
-            with contextlib.suppress(psutil.Error):
-                processes += [leader := psutil.Process(copy.pid), *leader.children(recursive=True)]
-        return processes
-
-    def _count_ports(self) -> int:
-        """Return the number of TCP ports on which the programs listen."""
-        ports = set()
-        for process in self._list_processes():
-            with contextlib.suppress(psutil.Error):
-                ports |= {s.laddr.port for s in sockets_of(process, "tcp") if s.status == psutil.CONN_LISTEN}
-        return len(ports)
 
     def is_computing(self) -> bool:
         """Return whether one of the programs' processes wants the CPU or the disk, as on a busy machine."""
         with contextlib.suppress(psutil.Error):
             busy = (psutil.STATUS_RUNNING, psutil.STATUS_DISK_SLEEP)
-            return any(process.status() in busy for process in self._list_processes())
+            return any(process.status() in busy for process in _list_processes(self.copies))
         return False
+
+
+def _list_processes(copies: list[Copy]) -> list[psutil.Process]:
+    """Return all processes of these copies."""
+    processes = []
+    for copy in (copy for copy in copies if copy.pid):
+        with contextlib.suppress(psutil.Error):
+            processes += [leader := psutil.Process(copy.pid), *leader.children(recursive=True)]
+    return processes
+
+
+def _count_ports(copies: list[Copy]) -> int:
+    """Return the number of TCP ports on which these copies listen."""
+    ports = set()
+    for process in _list_processes(copies):
+        with contextlib.suppress(psutil.Error):
+            ports |= {s.laddr.port for s in sockets_of(process, "tcp") if s.status == psutil.CONN_LISTEN}
+    return len(ports)

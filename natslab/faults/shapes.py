@@ -29,6 +29,15 @@ def find_fixed_subjects(points: Sequence[Step]) -> list[str]:
     return sorted(s for s in subjects if "*" not in s and any(matches(pattern, s) for pattern in patterns))
 
 
+def is_surplus_retry(fault: Fault, source: Sequence[Step], run: Sequence[Step]) -> bool:
+    """Return whether a `run` fell short of a fault's point only because `source` repeated a message more."""
+    before, now = (
+        {p.digest for p in points if p.kind == fault.kind and selects(fault.subject, p.subject, ())}
+        for points in (source, run)
+    )
+    return bool(now) and len(now) >= len(before)
+
+
 class Shapes:
     """The patterns that one exploration has learned. `baseline` has the points of its fault-free run."""
 

@@ -122,14 +122,19 @@ def explore(
     has_path = source is None and bool(words) and (options["workload"] is None or is_scenario)
     if has_path and not os.path.exists(words[0]) and shutil.which(words[0]):
         has_path = False  # the command itself, so the scenario or --workload is missing
-    result = explorer.explore(
-        words[0] if has_path else source,
-        [fill_in(word) for word in words[has_path:]] or None,
-        faults=split_commas(faults),
-        env=parse_variables(env),
-        on_progress=frontend.show_note if frontend.streams_output() else None,
-        **{name: value for name, value in options.items() if value is not None},
-    )
+    try:
+        result = explorer.explore(
+            words[0] if has_path else source,
+            [fill_in(word) for word in words[has_path:]] or None,
+            faults=split_commas(faults),
+            env=parse_variables(env),
+            on_progress=frontend.show_note if frontend.streams_output() else None,
+            **{name: value for name, value in options.items() if value is not None},
+        )
+    except LabError as e:
+        for output in getattr(e, "__notes__", ()):  # of a program that did not start
+            click.echo(output, err=True)
+        raise
     if context.body:
         result.prefix, result.arguments = "%%natslab", result.arguments[1:]
     elif context.session.namespace is not None:

@@ -93,6 +93,7 @@ class Topology:
     mqtt: bool = False
     # the initial nats-server version, such as "2.14"; None: the installed one
     version: str | None = None
+    storage: int = 0  # the bytes that JetStream may reserve, in memory and on disk; 0: a lab's usual limits
 
     def __post_init__(self) -> None:
         """Turn on implied options (`tls`, `websocket`). Raises LabError for invalid or conflicting ones."""
@@ -305,6 +306,8 @@ class Topology:
                 port=self.port if self.port is not None and name == self.names[0] else RANDOM_PORT,
                 http=RANDOM_PORT if self.http else None,
                 max_payload=self.max_payload,
+                max_mem=self.storage or Config.max_mem,
+                max_file=self.storage or Config.max_file,
                 cluster=self._make_cluster(name, passwords, dial, ports["route"])
                 if "route" in ports
                 else None,

@@ -42,6 +42,7 @@ class Awaited:
     subject: str
     size: int
     reference: str = ""
+    digest: int = 0  # as in its Step
     report: records.Published | None = None  # None if it was only counted
     responses: int = 0
 

@@ -90,6 +90,7 @@ class Step(msgspec.Struct, tag=True):
     subject: for a pull or bind, where the messages are to arrive; for "refused", the server's error.
     reference: the ack subject of a delivery or an acknowledgement, STREAM.CONSUMER for a pull or bind, or the
         ID of a subscription.
+    digest: a checksum of the payload; for a reply, of its request's.
     batch: how many messages a pull asks for.
     expires: the seconds after which a client can tell that this pull was lost; 0 if it never can.
     """
@@ -101,6 +102,7 @@ class Step(msgspec.Struct, tag=True):
     subject: str = ""
     count: int = 0
     reference: str = ""
+    digest: int = 0
     batch: int = 0
     expires: float = 0.0
 

@@ -10,6 +10,7 @@ import json
 import select
 import socket
 import time
+import zlib
 from collections import deque
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, cast
@@ -412,6 +413,12 @@ class Relay(asyncio.Protocol):
             return None
         label, number = self.endpoint.label, self.observer.number
         step = Step(time.time(), label, number, meaning.kind, meaning.subject, reference=meaning.reference)
+        if meaning.awaited and frame.op == b"MSG":
+            step.digest = meaning.awaited.digest
+        else:
+            step.digest = zlib.crc32(frame.payload, zlib.crc32(frame.subject) if meaning.reference else 0)
+            if meaning.awaited:
+                meaning.awaited.digest = step.digest
         if meaning.kind == "pull":
             step.batch, step.expires = parse_pull(frame.payload)
         fault = self.shared.injector.count(step)
