@@ -79,6 +79,8 @@ class Consumers:
                     f"the consumer {name} still had {info['num_pending']} undelivered and "
                     f"{info['num_ack_pending']} unacknowledged messages"
                 ) + await self._skip_pin(consumer, info, is_quiet=is_quiet)
+                if self._tracker.is_extending(consumer):
+                    waiting[consumer] += ", for which the program kept sending in-progress acks"
                 if info["num_ack_pending"]:
                     self.ack_wait = max(self.ack_wait, wait := find_ack_wait(info))
                     if self._skip and is_quiet and wait > _SHORT_ACK_WAIT:

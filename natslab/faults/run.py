@@ -35,7 +35,7 @@ PUBLISHER_QUIET = 3.0  # the same for a program that subscribes to nothing, and 
 RETRY = 0.5  # seconds for which a failing invariant is checked again
 FIRST_RETRY = 3.0  # the same without faults, before the user is told what the run waits for
 MAX_BUSY = 5.0  # further seconds for a program that is still computing
-_STALL_CHECK = 0.25  # seconds
+_STALL_CHECK, _ANNOUNCE_AFTER = 0.25, 8.0  # seconds
 _STILL_ACTIVE = "the program was still sending or receiving messages"
 IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
 _IGNORE_FLAG_HINT = "If these are heartbeats, name their subject with --ignore"
@@ -90,6 +90,7 @@ class _Run:
         self._workload: asyncio.Task[None] | None = None
         self._faults: list[asyncio.Task[None]] = []
         self._started = self._stall_checked = time.monotonic()
+        self._is_announced = False
         self._started_up = -1  # the number of starts and faults after which the programs last got that far
         # The scenario may use a secret before its program starts.
         for launch in (*(service.launch for service in plan.services), plan.reset):
@@ -264,6 +265,8 @@ class _Run:
                 return
             await self._watch_for_stall()
             if time.monotonic() - self._started > (allowed := self._find_time_limit()):
+                if self._tracker.struck:  # the fault-free run became quiet, so traffic is not the cause
+                    waiting_for = next(iter(self._consumers.waiting.values()), waiting_for)
                 hint = _IGNORE_FLAG_HINT if isinstance(self._plan.source, Workload) else IGNORE_HINT
                 hint = f". {hint}" if waiting_for.startswith(_STILL_ACTIVE) else ""
                 raise Ended("undecided", f"{waiting_for} after {allowed:.0f} s{hint}")
@@ -281,9 +284,11 @@ class _Run:
             for a in actions
             if a in KERNEL_ACTIONS
         )
+        # A program that reports progress without end is never suspected for long, so that earns no time.
+        is_extending = any(map(self._tracker.is_extending, self._consumers.waiting))
         return (
             self._patience
-            + self._stalls.extension
+            + (0.0 if is_extending else self._stalls.extension)
             + len(self._outcome.schedule) * per_fault
             + slow
             + FIRST_RETRY
@@ -301,6 +306,9 @@ class _Run:
         if (reason := self._stalls.update(suspicions, time.time())) and tracker.struck:
             self._outcome.stalled = True
             raise Ended("broken", reason)
+        if tracker.struck and self._stalls.longest > _ANNOUNCE_AFTER and not self._is_announced:
+            self._is_announced = True
+            self._plan.on_progress("the program takes no work; waiting to see whether it recovers")
 
     async def _describe_start(self) -> str:
         """Return a phrase on why the workload cannot begin; "" if it can."""

@@ -95,7 +95,7 @@ def _find_last_chance(tracker: Tracker, consumers: Consumers, consumer: Consumer
         timers.append((min(pull.at, tracker.worked) if consumer in consumers.gone else pull.at, pull.expires))
     ends = [start + seconds for start, seconds in timers if seconds <= MAX_EXPIRY]
     ends += [
-        holding.step.at + min(find_ack_wait(info), MAX_EXPIRY)
+        max(holding.step.at, holding.extended) + min(find_ack_wait(info), MAX_EXPIRY)
         for key, holding in tracker.holdings.items()
         if key[:2] == consumer
         and info["num_ack_pending"]

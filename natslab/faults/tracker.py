@@ -32,6 +32,7 @@ class Holding:
     attempt: Attempt
     acked: bool = False  # a server has failed since, so the ack may be lost
     pulled_since: bool = False  # its holder has asked for more
+    extended: float = 0.0  # when its holder last sent an in-progress ack
 
 
 @dataclass
@@ -140,6 +141,13 @@ class Tracker:
             for (stream, _), other in self.consumers.items()
         )
 
+    def is_extending(self, consumer: Consumer) -> bool:
+        """Return whether a connected copy has sent an in-progress ack for a message that it still holds."""
+        return any(
+            key[:2] == consumer and holding.extended and holding.step.connection not in self.closed
+            for key, holding in self.holdings.items()
+        )
+
     def forget_holdings(self, consumer: Consumer) -> None:
         """Forget the messages of a consumer that no longer exists."""
         self.holdings = {key: holding for key, holding in self.holdings.items() if key[:2] != consumer}
@@ -209,6 +217,8 @@ class Tracker:
             self.holdings[key] = Holding(step, attempt)
             if step.kind == "delivery":
                 self._add_reader(key[:2], step).delivery = step
+        elif step.kind == "progress" and key in self.holdings:
+            self.holdings[key].extended = step.at
         elif step.kind in _SETTLING and (holding := self.holdings.pop(key, None)):
             self.handling = max(self.handling, step.at - holding.step.at)
             reading = self.consumers[key[:2]]

@@ -3,6 +3,7 @@
 import contextlib
 import json
 import socket
+import subprocess
 import sys
 import textwrap
 from pathlib import Path
@@ -47,6 +48,45 @@ await nc.subscribe("work", queue="workers", cb=echo)
 """)
 
 
+SCENARIO = """
+FAULTS = ["kill", "drop"]
+PAUSE = 0.3
+
+async def setup(nc, folder):
+    js = nc.jetstream()
+    await js.add_stream(name="JOBS", subjects=["jobs"], num_replicas=globals().get("SERVERS", 1))
+    await js.add_consumer("JOBS", durable_name="w", ack_policy="explicit", **globals().get("CONSUMER", {}))
+    (folder / "done").touch()
+
+async def workload(nc, folder):
+    for job in (b"1", b"2"):
+        await nc.jetstream().publish("jobs", job)
+
+async def invariant(nc, folder):
+    done = (folder / "done").read_text().split()
+    assert sorted(done) == ["1", "2"], f"done {done}"
+"""
+RECORD = 'print(msg.data.decode(), file=open("done", "a"), flush=True)'
+PULL = """
+sub = await nc.jetstream().pull_subscribe_bind("w", "JOBS")
+while True:
+    try:
+        (msg,) = await sub.fetch(1, timeout=0.3)
+    except TimeoutError:
+        continue
+"""
+REPEATS_WORK = f"{PULL}    {RECORD}\n    await msg.ack()"
+
+
+def labels(result):
+    return [step.label for step in result.finding.recording.view("sequence").state.steps]
+
+
+def terminal(*arguments):
+    argv = [sys.executable, "-m", "natslab", *arguments]
+    return subprocess.run(argv, capture_output=True, text=True, check=False)
+
+
 class RawClient:
     """A connection to `url` that sends exactly the bytes that a test gives it."""
 
@@ -86,5 +126,6 @@ def documented_exploration(folder):
 
 def explore_pair(pair, twin, jobs):
     """Explore the buggy or correct twin of a sample program."""
+    timeout = 20 if pair == "pull-lost-on-reconnect" else 60  # a stall takes that long
     argv = [sys.executable, PAIRS / pair / f"{twin}.py"]
-    return natslab.explore(PAIRS / pair / "scenario.py", argv, jobs=jobs, timeout=60)
+    return natslab.explore(PAIRS / pair / "scenario.py", argv, jobs=jobs, timeout=timeout)

@@ -5,7 +5,6 @@ import shlex
 import signal
 import subprocess
 import sys
-import textwrap
 import threading
 from types import SimpleNamespace
 
@@ -25,62 +24,17 @@ from natslab.tape.tape import Tape
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
-from tests.programs.samples import documented_exploration, source
+from tests.programs.samples import (
+    PULL,
+    RECORD,
+    REPEATS_WORK,
+    SCENARIO,
+    documented_exploration,
+    labels,
+    terminal,
+)
 
 pytestmark = pytest.mark.live
-
-SCENARIO = """
-FAULTS = ["kill", "drop"]
-PAUSE = 0.3
-
-async def setup(nc, folder):
-    js = nc.jetstream()
-    await js.add_stream(name="JOBS", subjects=["jobs"], num_replicas=globals().get("SERVERS", 1))
-    await js.add_consumer("JOBS", durable_name="w", ack_policy="explicit", **globals().get("CONSUMER", {}))
-    (folder / "done").touch()
-
-async def workload(nc, folder):
-    for job in (b"1", b"2"):
-        await nc.jetstream().publish("jobs", job)
-
-async def invariant(nc, folder):
-    done = (folder / "done").read_text().split()
-    assert sorted(done) == ["1", "2"], f"done {done}"
-"""
-RECORD = 'print(msg.data.decode(), file=open("done", "a"), flush=True)'
-PULL = """
-sub = await nc.jetstream().pull_subscribe_bind("w", "JOBS")
-while True:
-    try:
-        (msg,) = await sub.fetch(1, timeout=0.3)
-    except TimeoutError:
-        continue
-"""
-REPEATS_WORK = f"{PULL}    {RECORD}\n    await msg.ack()"
-
-
-@pytest.fixture
-def explore(tmp_path, monkeypatch):
-    """`explore(program, more_scenario, **options)` writes both files into the working directory first."""
-    monkeypatch.chdir(tmp_path)
-
-    def run(program=REPEATS_WORK, more="", **options):
-        (tmp_path / "worker.py").write_text(source(program))
-        (tmp_path / "scenario.py").write_text(SCENARIO + textwrap.dedent(more))
-        if options.pop("write_only", False):
-            return None
-        return natslab.explore("scenario.py", "python worker.py", **options)
-
-    return run
-
-
-def labels(result):
-    return [step.label for step in result.finding.recording.view("sequence").state.steps]
-
-
-def terminal(*arguments):
-    argv = [sys.executable, "-m", "natslab", *arguments]
-    return subprocess.run(argv, capture_output=True, text=True, check=False)
 
 
 def test_terminal_reports_a_failure_that_its_printed_command_replays(explore, tmp_path):

@@ -37,7 +37,7 @@ KINDS_BY_ACTION = {
 }
 #: The actions that the kernel carries out once the proxy has reported their point.
 KERNEL_ACTIONS = ("kill leader", "partition", "sigterm", "restart", "delete-consumer")
-MISSED_HEARTBEATS = 3  # clients give up after two, and check at that interval
+MISSED_HEARTBEATS = 4  # nats-py notices after two to four; other clients are sooner
 
 # A token that differs between runs: a NUID, a UUID, a hash or a timestamp.
 _RANDOM_TOKEN = re.compile(
