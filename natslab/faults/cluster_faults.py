@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import time
 from collections.abc import Awaitable, Callable
 
@@ -42,14 +43,16 @@ async def restart(lab: Lab, struck: Struck, pause: float, spare: Callable[[str],
 
 async def _find_group(lab: Lab, struck: Struck) -> tuple[str, str | None] | None:
     """Return the (stream, consumer) that a frame is meant for; None for a core NATS message."""
+    account = struck.account or lab.fleet.topology.default_account
+    label = functools.partial(lab.fleet.topology.stream_label, account)
     if attempt := parse(struck.step.reference):
-        return attempt.stream, attempt.consumer
+        return label(attempt.stream), attempt.consumer
     for server in lab.fleet.servers if struck.step.kind == "publish" else ():
-        for stream in await lab.fleet.streams(server, config=True):
+        for stream in await lab.fleet.streams(server, account=account, config=True):
             if any(
                 overlaps(pattern, struck.step.subject) for pattern in stream["config"].get("subjects", ())
             ):
-                return stream["name"], None
+                return label(stream["name"]), None
     return None
 
 

@@ -75,9 +75,11 @@ class CommandDriver:
             outcome.notes["memory"] = (
                 f"A server's failure can empty a stream in memory, so {in_memory[0]} was not compared then."
             )
-        if loss := stored.describe_loss(expected, outcome.stored):
+        if loss := stored.describe_loss(expected, outcome.stored, self._lab.fleet.secrets):
             return Ended("broken" if outcome.schedule else "held", loss)
-        if outcome.schedule and (repeat := stored.describe_repeat(expected, outcome.stored)):
+        if outcome.schedule and (
+            repeat := stored.describe_repeat(expected, outcome.stored, self._lab.fleet.secrets)
+        ):
             if self._workload.exactly_once:
                 return Ended("broken", repeat)
             schedule = format_schedule(outcome.schedule)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import html
+import re
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any, Literal
@@ -103,7 +104,7 @@ class Exploration:
     notes: remarks on what was not covered.
     tried: the number of points at which each kind of fault has struck.
     margins: for each consumer, its `prefetch`, and its `handling` time and `ack_wait` in seconds.
-    compared: the streams whose messages were compared with the fault-free run; None with a scenario.
+    compared: the program's output streams that were compared with the fault-free run; None with a scenario.
 
     Examples
     --------
@@ -171,6 +172,8 @@ class Exploration:
             lines.append(f"Undecided: the run without faults did not pass: {self.undecided[0].reason}.")
             source = "workload" if "--workload" in self.arguments else "scenario"
             lines.append(f"Fix the {source} or the program first. It must pass when nothing goes wrong.")
+            if re.search(r" (after|within) [\d.]+ s$", self.undecided[0].reason):
+                lines[-1] += " If it is only slow, raise --timeout."
         else:
             lines += [self._summarise()] if not self.failures or (self.total > 1 and not self.untried) else []
             for run in self.undecided[:_MAX_LISTED]:

@@ -181,7 +181,7 @@ class _Search:
             self._notes["varying"] = self._secrets.mask_names(
                 f"The number of messages on {names} varies without faults, so it was not compared. {hint}."
             )
-        self._result.compared = sorted({key.stream for key in recurring})
+        self._result.compared = stored.list_written_streams(recurring, second.points)
         pace = Pace(*map(max, dataclasses.astuple(first.pace), dataclasses.astuple(second.pace)))
         pace.starting, pace.working = second.pace.starting, second.pace.working  # the first waited longer
         return dataclasses.replace(second, stored=recurring, pace=pace, startup=first.startup)
@@ -244,6 +244,7 @@ class _Search:
             result.not_reached.append(format_schedule(outcome.schedule, self._secrets))
         elif outcome.status == "undecided":
             result.undecided.append(self._make_finding(number, outcome))
+            self._on_progress(f"schedule {number} is undecided: {outcome.reason}")
         else:
             finding = self._make_finding(number, outcome)
             # A stall has been watched for long already.

@@ -117,6 +117,8 @@ class Services:
 
     async def restart_dead(self, *, finished_too: bool = False) -> None:
         """Start every copy again that has died; end the run as undecided if they keep crashing."""
+        if any(fault.action == "restart" for fault in self._tracker.running):
+            return  # without a server, it would exit again at once
         for copy in self.copies:
             is_dead = copy.state == "exited" and copy not in self._stopping
             if is_dead and (finished_too or copy.exit_code != 0 or self._was_struck(copy)):
@@ -130,7 +132,7 @@ class Services:
         """Return whether a service has exited with the code 0 after a fault, as many do on a disconnect."""
         if self._baseline is None or copy.label in self._baseline.finished:  # it also exits without faults
             return False
-        return bool(self._tracker.struck)
+        return any(struck.step.at >= self._tracker.started[copy.label] for struck in self._tracker.struck)
 
     async def redeploy(self, label: str) -> None:
         """Send a copy SIGTERM, and SIGKILL if that does not end it; then start it again."""

@@ -8,15 +8,18 @@ from __future__ import annotations
 
 import base64
 from collections import Counter
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
-from natslab._util.subjects import matches
+from natslab._util.redaction import redact
+from natslab._util.subjects import matches, overlaps
 from natslab._util.text import pluralize
+from natslab._util.user_secrets import Secrets
 from natslab.clients.client import Client
 from natslab.faults.jetstream import request_api
 from natslab.faults.shapes import merge_subjects
+from natslab.servers.programs.messages import Step
 
 MAX_READ = 2000  # messages of a stream; the payloads of a longer one are not compared
 _MAX_QUOTED = 200  # characters
@@ -37,12 +40,13 @@ class Group:
     Attributes
     ----------
     distinct: the number of different ones among them; 0 if that is unknown, or varies.
+    config: the stream's.
     """
 
     count: int = 0
     contents: Counter[tuple[str, bytes]] = field(default_factory=Counter)
     distinct: int = 0
-    in_memory: bool = False
+    config: Mapping[str, Any] = field(default_factory=dict)
 
 
 Stored: TypeAlias = dict[Key, Group]
@@ -62,8 +66,7 @@ async def read(clients: Sequence[Client], ignored: Sequence[str]) -> Stored | No
                 return None
             for subject, group in groups.items():
                 if not any(matches(pattern, subject) for pattern in ignored):
-                    group.distinct = len(group.contents)
-                    group.in_memory = info["config"].get("storage") == "memory"
+                    group.distinct, group.config = len(group.contents), info["config"]
                     stored[Key(account, info["config"]["name"], subject)] = group
     return stored
 
@@ -97,7 +100,7 @@ def _regroup(stored: Stored, keys: Sequence[Key]) -> Stored:
         if target := groups.get(key) or groups.get(next(fitting, key)):
             target.count += group.count
             target.contents += group.contents
-            target.distinct, target.in_memory = len(target.contents), group.in_memory
+            target.distinct, target.config = len(target.contents), group.config
     return groups
 
 
@@ -122,7 +125,20 @@ def find_recurring(first: Stored, second: Stored) -> tuple[Stored, list[Key]]:
 
 def list_memory_streams(stored: Stored) -> list[str]:
     """Return the names of the streams that keep their messages in memory."""
-    return sorted({key.stream for key, group in stored.items() if group.in_memory})
+    return sorted({key.stream for key, group in stored.items() if group.config.get("storage") == "memory"})
+
+
+def list_written_streams(stored: Stored, points: Sequence[Step]) -> list[str]:
+    """Return the names of the streams that the program itself has published to at these points."""
+    published = {point.subject for point in points if point.kind == "publish"}
+    return sorted(
+        {
+            key.stream
+            for key, group in stored.items()
+            for pattern in group.config.get("subjects", ())
+            if any(overlaps(pattern, subject) for subject in published)
+        }
+    )
 
 
 def _pair(expected: Stored, actual: Stored) -> Iterator[tuple[Key, Group, Group]]:
@@ -131,10 +147,10 @@ def _pair(expected: Stored, actual: Stored) -> Iterator[tuple[Key, Group, Group]
     return ((key, group, groups[key]) for key, group in expected.items())
 
 
-def describe_loss(expected: Stored, actual: Stored) -> str:
+def describe_loss(expected: Stored, actual: Stored, secrets: Secrets) -> str:
     """Return a phrase on the first key that has too few messages, or too few different ones; else ""."""
     for key, before, now in _pair(expected, actual):
-        missing = _quote("missing", before.contents - now.contents)
+        missing = _quote("missing", before.contents - now.contents, secrets)
         if now.count < before.count:
             return _describe(key, pluralize(now.count, "message"), before.count) + missing
         if 0 < now.distinct < before.distinct:  # a repeat hides the loss
@@ -142,12 +158,12 @@ def describe_loss(expected: Stored, actual: Stored) -> str:
     return ""
 
 
-def describe_repeat(expected: Stored, actual: Stored) -> str:
+def describe_repeat(expected: Stored, actual: Stored, secrets: Secrets) -> str:
     """Return a phrase on the first key that has more messages than expected; "" if none has."""
     for key, before, now in _pair(expected, actual):
         if now.count > before.count:
             twice = Counter({content: count for content, count in now.contents.items() if count > 1})
-            repeated = _quote("repeated", twice - before.contents)
+            repeated = _quote("repeated", twice - before.contents, secrets)
             return _describe(key, pluralize(now.count, "message"), before.count) + repeated
     return ""
 
@@ -158,8 +174,8 @@ def _describe(key: Key, actual: str, expected: int) -> str:
     return f"the stream {key.stream} {place}, but {expected} without faults"
 
 
-def _quote(label: str, contents: Counter[tuple[str, bytes]]) -> str:
+def _quote(label: str, contents: Counter[tuple[str, bytes]], secrets: Secrets) -> str:
     """Return "; LABEL: PAYLOAD" for the first of these messages; "" if there is none, or it is not text."""
     payload = next(iter(contents), ("", b""))[1].decode(errors="replace")
     is_quotable = 0 < len(payload) <= _MAX_QUOTED and payload.isprintable() and "\ufffd" not in payload
-    return f"; {label}: {payload}" if is_quotable else ""
+    return f"; {label}: {redact(secrets.mask(payload))}" if is_quotable else ""

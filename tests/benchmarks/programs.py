@@ -80,20 +80,27 @@ def _explore(pair: str, twin: str, **options: object) -> tuple[Exploration, floa
 
 def _explorer() -> list[Row]:
     found, first = _explore("effect-twice", "buggy")
-    held, whole = _explore("effect-twice", "correct")
+    stalled, stall = _explore("pull-lost-on-reconnect", "buggy")
+    quick = ["kill", "drop"]  # the other faults wait on purpose
+    held, whole = _explore("effect-twice", "correct", faults=quick)
     with tempfile.TemporaryDirectory() as folder:  # nats-py imports aiohttp wherever it is installed
         Path(folder, "aiohttp.py").write_text("raise ImportError")
-        plain, lean = _explore("effect-twice", "correct", env={"PYTHONPATH": folder})
-    assert found.failures and held and plain
+        plain, lean = _explore("effect-twice", "correct", faults=quick, env={"PYTHONPATH": folder})
+    assert found.failures and stalled.failures and held and plain
     replays = [
         _explore(pair, "buggy", only=only)[0] for pair, only in FAILING.items() for _ in range(REPLAYS)
     ]
     return [
         at_most("explore: first failure, with its repeats", first, 10, "s"),
+        at_most("explore: a stall", stall, 25, "s"),
         at_most(
-            "explore: one schedule", whole / (held.total + 1), 1, "s", note=f"mean of {held.total + 1} runs"
+            "explore: one kill or drop",
+            whole / (held.total + 1),
+            1,
+            "s",
+            note=f"mean of {held.total + 1} runs",
         ),
-        at_most("explore: one schedule, without aiohttp", lean / (plain.total + 1), 1, "s"),
+        at_most("explore: one kill or drop, without aiohttp", lean / (plain.total + 1), 1, "s"),
         at_least("explore: replays that fail again", sum(bool(r.failures) for r in replays), 95, "of 100"),
     ]
 

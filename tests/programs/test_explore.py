@@ -460,5 +460,5 @@ def test_leader_fault_at_a_publish_strikes_the_stream_that_stores_it(nats_lab):
     for name in ("audit", "jobs"):
         nats_lab.run(f"stream add {name} --subjects {name}.*")
     for subject, group in (("jobs.new", ("jobs", None)), ("other", None)):
-        struck = SimpleNamespace(step=Step(0, "worker", 1, "publish", subject=subject))
+        struck = SimpleNamespace(step=Step(0, "worker", 1, "publish", subject=subject), account="")
         assert nats_lab.run_coroutine(cluster_faults._find_group(nats_lab, struck)) == group

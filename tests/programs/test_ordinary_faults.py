@@ -63,6 +63,20 @@ def test_worker_survives_a_restart_at_every_point(explore):
     assert result.tried == {"restart": 3} and mentions(result.text(), "restart at 3 points", "nc")
 
 
+def test_program_that_exits_on_a_disconnect_is_started_once_its_server_is_back(explore, monkeypatch):
+    monkeypatch.setattr(services, "MAX_CRASHES", 0)
+    watch = "async def leave():\n    os._exit(0)\nnc._disconnected_cb = leave"
+    result = explore(watch + WORKER, f"PAUSE = 2{AT_LEAST_ONCE}", only="restart idle 1")
+    result.check()
+    assert labels(result).index("n1 is up") < labels(result).index("restarted")
+
+
+def test_leader_fault_strikes_a_program_that_only_receives(explore):
+    result = explore(LISTENER, f"SERVERS = 3{NEWS}", only="kill leader delivery news 2", timeout=60)
+    result.check()
+    assert "n1 killed" in labels(result)
+
+
 def test_slow_worker_is_not_accused(explore):
     """After the fault it pauses for longer than the timeout, but it is slow without faults too."""
     slow = f"{WORKER}\n    await asyncio.sleep(9 if nc.stats['reconnects'] and msg.data == b'2' else 4)"

@@ -71,7 +71,7 @@ def test_repeated_message_fails_only_on_request(bill, exactly_once):
     assert result.exit_code == exactly_once and mentions(result.text(), "INVOICES", "order-1"), (
         result.report()
     )
-    assert exactly_once or mentions(result.text(), "database")
+    assert result.compared == ["INVOICES"] and (exactly_once or mentions(result.text(), "database"))
 
 
 def test_workload_keeps_its_connection_and_subscription_during_a_restart(bill):
@@ -87,6 +87,13 @@ await echo.next_msg(30)
     result = bill(INVOICE, ACK, orders=waits_for_invoices, only="restart delivery orders 1")
     result.check()
     assert "n1 is up" in labels(result)
+
+
+def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
+    port = free_port()
+    workload = f"NATS_URL=127.0.0.1:{port} python orders.py"
+    result = bill(INVOICE, ACK, workload=workload, port=port, only="drop publish orders 1")
+    assert result.not_reached, result.report()
 
 
 def test_exit_status_of_the_workload_judges_a_file_that_reset_empties(bill, tmp_path):

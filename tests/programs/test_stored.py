@@ -4,6 +4,7 @@ from collections import Counter
 
 import pytest
 
+from natslab._util.user_secrets import Secrets
 from natslab.faults import stored
 from natslab.faults.stored import Group, Key
 
@@ -36,8 +37,15 @@ def make(messages):
 def test_only_what_recurs_without_faults_is_compared(first, second, faulty, loss, repeat):
     expected, _ = stored.find_recurring(make(first), make(second))
     for describe, named in ((stored.describe_loss, loss), (stored.describe_repeat, repeat)):
-        text = describe(expected, make(faulty))
+        text = describe(expected, make(faulty), Secrets())
         assert named in text if named else not text
+
+
+def test_secret_in_a_missing_message_is_masked():
+    secrets, before = Secrets(), make("a=token-4711")
+    secrets.add_variable("TOKEN", "token-4711")
+    text = stored.describe_loss(stored.find_recurring(before, before)[0], {}, secrets)
+    assert "TOKEN" in text and "4711" not in text
 
 
 @pytest.mark.live

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import itertools
 import os
 import signal
@@ -15,6 +16,7 @@ from natslab._util.subjects import matches
 from natslab.servers.process.ports import free_port
 from natslab.servers.programs.conversation import Conversation
 from natslab.servers.programs.injector import Injector
+from natslab.servers.programs.login import is_in_group
 from natslab.servers.programs.messages import Fault, Identity, Notification, Status
 from natslab.servers.programs.relay import Relay
 from natslab.servers.programs.shielded import ShieldedRelay
@@ -33,6 +35,7 @@ class Shared:
         self.running: list[str] = []  # the servers that accept clients
         self.accounts: dict[str, str] = {}  # by user name
         self.tracing = False
+        self.shielded: list[Endpoint] = []
         self._stored: dict[str, list[str]] = {}  # as `ClientRegistry.stored_subjects`
         self._stored_cache: dict[str, list[list[str]]] = {}
 
@@ -65,6 +68,22 @@ class Shared:
         return self.tracing and not subject.startswith("$") and not self._match_stored(subject)
 
 
+class _Acceptor(asyncio.Protocol):
+    """Gives a new connection its relay. A port that `is_fixed`, such as 4222, may be a workload's too."""
+
+    def __init__(self, endpoint: Endpoint, server: str, *, is_fixed: bool) -> None:
+        self._endpoint, self._server, self._is_fixed = endpoint, server, is_fixed
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Hand the connection to a relay of the copy that has made it."""
+        peer, own = transport.get_extra_info("peername"), transport.get_extra_info("sockname")
+        others = self._endpoint.shared.shielded if self._is_fixed and peer else []
+        endpoint = next((e for e in others if e.pid and is_in_group(peer[1], own[1], e.pid)), self._endpoint)
+        relay = (ShieldedRelay if endpoint.shielded else Relay)(endpoint, self._server)
+        transport.set_protocol(relay)
+        relay.connection_made(transport)
+
+
 class Endpoint:
     """The addresses of the copy called `label`, one for each server, and the connections made to them.
 
@@ -82,6 +101,8 @@ class Endpoint:
         self.freeze: Fault | None = None  # the fault that froze it last
         self.status = Status(label)
         self._listeners: list[asyncio.Server] = []
+        if shielded:
+            shared.shielded.append(self)
 
     @property
     def is_explored(self) -> bool:
@@ -90,8 +111,8 @@ class Endpoint:
 
     async def listen(self, server: str, port: int = 0) -> int:
         """Open the address for `server` on 127.0.0.1, and return its port. Raises OSError."""
-        loop, relay = asyncio.get_running_loop(), ShieldedRelay if self.shielded else Relay
-        listener = await loop.create_server(lambda: relay(self, server), "127.0.0.1", port or free_port())
+        accept = functools.partial(_Acceptor, self, server, is_fixed=bool(port))
+        listener = await asyncio.get_running_loop().create_server(accept, "127.0.0.1", port or free_port())
         self._listeners.append(listener)
         self.ports[server] = listener.sockets[0].getsockname()[1]
         return self.ports[server]

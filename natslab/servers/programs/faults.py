@@ -85,7 +85,7 @@ def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step
 
 def _hand_over(relay: Relay, fault: Fault, step: Step) -> None:
     """Have the kernel carry out a fault. That takes a moment, in which the program must not get past it."""
-    relay.shared.send(Struck(fault, step, relay.observer.server))
+    relay.shared.send(Struck(fault, step, relay.observer.server, account=relay.observer.account))
     relay.write()
     if fault.action == "restart":
         relay.muted = True

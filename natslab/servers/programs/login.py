@@ -6,10 +6,14 @@ import base64
 import contextlib
 import os
 import sys
-from typing import Any
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
 
 from natslab._util.sockets import sockets_of
 from natslab.servers.programs.messages import Identity
+
+if TYPE_CHECKING:
+    import psutil
 
 _CREDENTIAL_FIELDS = ("user", "pass", "auth_token", "jwt", "nkey", "sig")
 _LOOPBACK = (0x0100007F).to_bytes(4, "little")
@@ -39,13 +43,24 @@ def _find_owner(peer_port: int, own_port: int) -> int | None:
 
 def _is_open_in_own_process(peer_port: int, own_port: int) -> bool:
     """Return whether one of this user's processes has the connecting socket open. Slower, but portable."""
+    return _is_open_in(lambda process: bool(process.uids().effective == os.geteuid()), peer_port, own_port)
+
+
+def is_in_group(peer_port: int, own_port: int, group: int) -> bool:
+    """Return whether the loopback connection from `peer_port` to `own_port` is a process group's."""
+    return _is_open_in(lambda process: os.getpgid(process.pid) == group, peer_port, own_port)
+
+
+def _is_open_in(is_candidate: Callable[[psutil.Process], bool], peer_port: int, own_port: int) -> bool:
+    """Return whether one of the candidate processes has the connecting socket open."""
     import psutil
 
-    ends = ("127.0.0.1", peer_port), ("127.0.0.1", own_port)
     for process in sorted(psutil.process_iter(), key=lambda process: -process.pid):
-        with contextlib.suppress(psutil.Error):
-            if process.uids().effective == os.geteuid() and any(
-                (connection.laddr, connection.raddr) == ends for connection in sockets_of(process, "tcp4")
+        with contextlib.suppress(psutil.Error, OSError):
+            if is_candidate(process) and any(
+                (c.laddr, c.raddr) == ((host, peer_port), (host, own_port))
+                for c in sockets_of(process, "tcp")
+                for host in ("127.0.0.1", "::ffff:127.0.0.1")  # as Java dials
             ):
                 return True
     return False

@@ -114,6 +114,7 @@ class Struck(msgspec.Struct, tag=True):
     step: Step
     server: str
     ended: bool = False
+    account: str = ""  # of that connection, if it is known
 
 
 class StreamSubjects(msgspec.Struct, tag=True):
