@@ -58,6 +58,7 @@ def explore(
     faults: Iterable[str] = (),
     servers: int | None = None,
     copies: int | None = None,
+    pause: float | None = None,
     ignore: Iterable[str] = (),
     jobs: int = 1,
     timeout: float = TIMEOUT,
@@ -88,8 +89,8 @@ def explore(
     depth: the largest number of faults in one run, 1 to 3.
     budget: start no further schedule after this many seconds. Untried ones make the result undecided.
     real_time: wait for every ack wait to expire instead of skipping it.
-    faults, servers, copies, ignore: replace the scenario's FAULTS, SERVERS, COPIES and IGNORE. Without a
-        scenario, the faults are kill, drop, sigterm and restart.
+    faults, servers, copies, pause, ignore: replace the scenario's FAULTS, SERVERS, COPIES, PAUSE and IGNORE.
+        Without a scenario, the faults are kill, drop, sigterm and restart.
     jobs: how many schedules run at once. Above 1, runs must not share anything outside their folder.
     timeout: the seconds after which a run that has not become quiet is undecided, apart from ack waits. Work
         on a timer and a program that has stopped working get this long too.
@@ -127,6 +128,7 @@ def explore(
         "--exactly-once": exactly_once,
         "--servers": servers,
         "--copies": copies,
+        "--pause": None if pause is None else f"{pause:g}s",
         "--ignore": list(read_strings("ignore", ignore, '["heartbeat.>"]')),
         "--name": name,
         "--timeout": None if timeout == TIMEOUT else f"{timeout:g}s",
@@ -154,8 +156,8 @@ def explore(
     variables: dict[str, Any] = {"FAULTS": DEFAULT_FAULTS}
     if isinstance(source, Scenario):
         check_functions(variables := run(load_variables(source, timeout, secrets)))
-    given = {"FAULTS": faults or None, "SERVERS": servers, "COPIES": copies, "IGNORE": ignore or None}
-    settings = read_settings(variables | {key: value for key, value in given.items() if value is not None})
+    given = {"FAULTS": faults, "SERVERS": servers, "COPIES": copies, "PAUSE": pause, "IGNORE": ignore}
+    settings = read_settings(variables | {k: value for k, value in given.items() if value not in (None, [])})
     services = (
         read_programs(variables, source.folder, env, user or "app") if isinstance(source, Scenario) else []
     )

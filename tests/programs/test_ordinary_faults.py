@@ -66,7 +66,8 @@ def test_worker_survives_a_restart_at_every_point(explore):
 def test_program_that_exits_on_a_disconnect_is_started_once_its_server_is_back(explore, monkeypatch):
     monkeypatch.setattr(services, "MAX_CRASHES", 0)
     watch = "async def leave():\n    os._exit(0)\nnc._disconnected_cb = leave"
-    result = explore(watch + WORKER, f"PAUSE = 2{AT_LEAST_ONCE}", only="restart idle 1")
+    result = explore(watch + WORKER, AT_LEAST_ONCE, only="restart idle 1", pause=2)
+    assert "2 s" in result.finding.fault
     result.check()
     assert labels(result).index("n1 is up") < labels(result).index("restarted")
 

@@ -51,6 +51,7 @@ if TYPE_CHECKING:
 )
 @flag("--servers", type=COUNT, help="number of servers, instead of the scenario's SERVERS")
 @flag("--copies", type=COUNT, help="number of processes, instead of the scenario's COPIES")
+@flag("--pause", type=DURATION, help="duration of an outage, a freeze or a delay (default: PAUSE, or 1.5s)")
 @multi_flag(
     "--ignore",
     metavar="SUBJECT",
