@@ -20,7 +20,8 @@ _PAGES = {
         "natslab.playback.recording.Recording", "natslab.attach", "natslab.attached.Attached",
     ],
     ("testing", "Tests and faults"): [
-        "natslab.testing.plugin.nats_lab", "natslab.explore", "natslab.Exploration",
+        "natslab.testing.plugin.nats_lab", "natslab.testing.plugin.nats_url",
+        "natslab.testing.plugin.nats_lab_session", "natslab.explore", "natslab.Exploration",
         "natslab.faults.result.Finding", "natslab.testing.drill",
     ],
     ("events", "Events"): ["natslab.events"],

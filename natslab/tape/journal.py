@@ -10,7 +10,7 @@ from __future__ import annotations
 import contextlib
 import os
 import tempfile
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import IO, Any
 
 import msgspec
@@ -83,6 +83,14 @@ class Journal:
             if segment is not None:
                 segment.close()
         self._old = self._new = None
+
+
+def find_baseline(events: Iterable[Event]) -> list[Event]:
+    """Return those of the events that still describe the state after the last of them, in order."""
+    tracker = _BaselineTracker()
+    for event in events:
+        tracker.update(event)
+    return tracker.events()
 
 
 def encode_event(event: Event) -> bytes:

@@ -1,4 +1,4 @@
-"""natslab's pytest plugin: the fixture `nats_lab`, and sanitize rules for `pytest --nbval notebooks/`.
+"""natslab's pytest plugin: its fixtures, and sanitize rules for `pytest --nbval notebooks/`.
 
 The rules mask what NATS randomises. They apply only to notebooks that mention natslab in their code, beside
 the user's own rules. Every pytest run loads this module, so it must import nothing slow.
@@ -6,22 +6,22 @@ the user's own rules. Every pytest run loads this module, so it must import noth
 
 from __future__ import annotations
 
-import contextlib
 import os
 import sys
-from collections.abc import Generator, Iterator
+from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 
 import pytest
 
-from natslab.errors import NatslabError
-
 if TYPE_CHECKING:
     from natslab.lab import Lab
-    from natslab.testing.fixture import Evidence
+    from natslab.testing.fixture import Labs
 
-_RUNNING: pytest.StashKey[tuple[Lab, pytest.TempPathFactory]] = pytest.StashKey()
-_STOPPED: pytest.StashKey[tuple[Evidence, pytest.TempPathFactory]] = pytest.StashKey()
+URL_TAG = "_natslab_url"  # the fixture that tells our `nats_url` from a project's own fixture of that name
+
+_LABS: pytest.StashKey[Labs] = pytest.StashKey()
+_ITEM: pytest.StashKey[pytest.Item] = pytest.StashKey()  # the current test
+_HAS_MARKERS: pytest.StashKey[bool] = pytest.StashKey()  # a folder has got those of its conftest.py
 _PACKAGE = os.path.dirname(os.path.dirname(__file__)) + os.sep
 
 # pytest would rewrite the asserts of this whole package, because it has a plugin. That compiles each module
@@ -31,13 +31,29 @@ for _finder in sys.meta_path:
 
 
 def pytest_collectstart(collector: Any) -> None:
-    """Add natslab's sanitize rules and ignored MIME types to an nbval collector; ignore other collectors."""
+    """Give a collector's folder its markers, and an nbval collector natslab's rules and MIME types."""
+    if isinstance(collector.parent, getattr(pytest, "Directory", ())):
+        _add_conftest_markers(collector.parent)
     user_files = getattr(collector, "get_sanitize_files", None)
     if user_files is not None:
         collector.get_sanitize_files = lambda: [*_sanitize_files(collector.nb), *user_files()]
         # Ignore the MIME entries beside the widget of a view or card, as nbval ignores the widget itself.
         mime_types = (f"application/vnd.natslab.{kind}+json" for kind in ("view", "card"))
         collector.skip_compare = (*collector.skip_compare, *mime_types)
+
+
+def _add_conftest_markers(folder: pytest.Collector) -> None:
+    """Apply a conftest.py's `pytestmark` to its folder if it has the marker natslab; pytest ignores it."""
+    if _HAS_MARKERS in folder.stash:
+        return
+    folder.stash[_HAS_MARKERS] = True
+    conftest = folder.config.pluginmanager.get_plugin(str(folder.path / "conftest.py"))
+    marks = getattr(conftest, "pytestmark", [])
+    marks = marks if isinstance(marks, list | tuple) else [marks]
+    if any(getattr(mark, "name", "") == "natslab" for mark in marks):
+        for mark in marks:
+            if mark.name in ("natslab", "usefixtures"):
+                folder.add_marker(mark)
 
 
 def _sanitize_files(notebook: Any) -> list[str]:
@@ -54,7 +70,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.getgroup("natslab").addoption(
         "--natslab-artifacts",
         metavar="DIR",
-        help="folder for the recording, logs and HTML page of each failed test that uses nats_lab "
+        help="folder for the recording, logs and HTML page of each failed test that uses a lab "
         "(default: pytest's temporary folder). Write it with =, or pytest takes DIR for a test path",
     )
 
@@ -62,43 +78,95 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 def pytest_configure(config: pytest.Config) -> None:
     """Register the marker."""
     config.addinivalue_line(
-        "markers", "natslab(servers=1, **options): the options of natslab.Lab.start for the fixture nats_lab"
+        "markers", "natslab(servers=1, **options): the options of natslab.Lab.start for the test's lab"
     )
 
 
 @pytest.fixture
-def nats_lab(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Lab]:
+def nats_lab(request: pytest.FixtureRequest) -> Lab:
     """A new natslab.Lab with real NATS servers, which is stopped after the test.
 
     Shape it with a marker, such as `@pytest.mark.natslab(servers=3)`. If the test fails, the lab's recording,
-    its logs and an HTML page are kept.
+    its logs and an HTML page are kept. In a test that also uses `nats_url`, it is the lab at that address.
     """
-    from natslab.testing import fixture
+    return _get_labs(request.config).open_test_lab(request)
 
-    with fixture.start_lab(request.node) as lab:
-        request.node.stash[_RUNNING] = lab, tmp_path_factory
-        yield lab
-        del request.node.stash[_RUNNING]
-        # pytest reports a failed teardown only after this fixture has ended too.
-        with contextlib.suppress(NatslabError):  # the test has stopped the lab itself
-            request.node.stash[_STOPPED] = fixture.collect_evidence(lab), tmp_path_factory
+
+@pytest.fixture(scope="session")
+def nats_lab_session(request: pytest.FixtureRequest) -> Lab:
+    """One natslab.Lab for the whole session, or for each worker of pytest-xdist. Nothing in it is reset.
+
+    It has the options of the `natslab` markers of the tests that use it, which must not disagree; write
+    `pytestmark = pytest.mark.natslab(servers=3)` in conftest.py. A failed test keeps its own part of the
+    recording.
+    """
+    return _get_labs(request.config).open_session_lab(request)
+
+
+@pytest.fixture(scope="session")
+def nats_url(request: pytest.FixtureRequest, _natslab_url: None) -> str:
+    """A lab's address, at which this OS user needs no credentials, and whose traffic a failure's page shows.
+
+    `pytest.mark.natslab(port=4222)` chooses its port. It leads to the test's `nats_lab` or
+    `nats_lab_session`, or else to a new lab for each test. Fixtures of any scope may use it: if one that
+    outlives the test asks for it, or connects during its setup, the lab lasts as long as that fixture.
+    """
+    return _get_labs(request.config).open_url()
+
+
+@pytest.fixture(scope="session")
+def _natslab_url() -> None:
+    """Nothing; see URL_TAG."""
+
+
+def uses_url(item: pytest.Item) -> bool:
+    """Return whether a test uses natslab's `nats_url`, also indirectly."""
+    return URL_TAG in getattr(item, "fixturenames", ())
+
+
+def _get_labs(config: pytest.Config) -> Labs:
+    """Return the labs of this pytest run; the first call imports natslab."""
+    if _LABS not in config.stash:
+        from natslab.testing.fixture import Labs
+
+        config.stash[_LABS] = Labs(config.stash[_ITEM])
+        config.add_cleanup(config.stash[_LABS].close)
+    return config.stash[_LABS]
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    """Open a test's `nats_url` before its fixtures, because any of them may connect to a fixed port."""
+    item.config.stash[_ITEM] = item
+    if (_LABS in item.config.stash or uses_url(item)) and not item.config.getoption("setupplan", False):
+        _get_labs(item.config).begin_test(item)
 
 
 @pytest.hookimpl(hookwrapper=True)
-def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
+def pytest_fixture_setup(fixturedef: pytest.FixtureDef[Any], request: Any) -> Generator[None, Any, None]:
+    """Keep a lab running for a fixture that uses it and outlives the test."""
+    stash = request.config.stash
+    head = stash[_LABS].head if _LABS in stash else None
+    yield
+    if _LABS in stash and request.scope != "function":
+        stash[_LABS].note_setup(fixturedef, request, head)
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_teardown(item: pytest.Item) -> Generator[None, Any, None]:
+    """Stop the labs that no fixture needs after this test."""
+    yield
+    if labs := item.config.stash.get(_LABS, None):
+        labs.end_test()
+
+
+@pytest.hookimpl(hookwrapper=True)
+def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) -> Generator[None, Any, None]:
     """Keep the files of a failed test's lab, and name their folder in the report."""
     report = (yield).get_result()
     if report.failed:
         _hide_values(report)
-    running, stopped = item.stash.get(_RUNNING, None), item.stash.get(_STOPPED, None)
-    if kept := running or stopped:
-        from natslab.testing import fixture
-
-        if report.failed:
-            fixture.report_failure(item, report, *kept)
-        if stopped:
-            del item.stash[_STOPPED]
-            fixture.discard(stopped[0])
+    if labs := item.config.stash.get(_LABS, None):
+        labs.report(item, call, report)
 
 
 def _hide_values(report: pytest.TestReport) -> None:

@@ -11,7 +11,7 @@ from natslab import Lab
 from natslab.playback.recording import Recording
 from natslab.servers.cluster.fleet import Fleet
 from natslab.tape.tape import Tape
-from natslab.testing.fixture import Evidence, collect_evidence, report_failure
+from natslab.testing.evidence import Evidence, Usage, collect_evidence, report_failure
 
 #: What the running test's servers left when an exception stopped them.
 _stopped = []
@@ -56,4 +56,4 @@ def _save(item, report):
         if isinstance(value, Fleet) and not labs:
             keep_evidence(value, Tape())
     for source in [*_stopped, *labs][:1]:
-        report_failure(item, report, source, item.config._tmp_path_factory)
+        report_failure(item, report, [Usage(source)])
