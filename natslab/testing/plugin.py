@@ -32,7 +32,7 @@ for _finder in sys.meta_path:
 
 def pytest_collectstart(collector: Any) -> None:
     """Give a collector's folder its markers, and an nbval collector natslab's rules and MIME types."""
-    if isinstance(collector.parent, getattr(pytest, "Directory", ())):
+    if isinstance(collector.parent, pytest.Collector) and collector.parent.path.is_dir():
         _add_conftest_markers(collector.parent)
     user_files = getattr(collector, "get_sanitize_files", None)
     if user_files is not None:
