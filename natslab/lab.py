@@ -71,6 +71,7 @@ if TYPE_CHECKING:
 T = TypeVar("T")
 
 _JETSTREAM_VIEWS = ("stream", "acks", "kv", "objects", "raft", "mirrors", "deadletters")
+_EXPLORED_PAYLOAD = 4096  # bytes of a payload in which a failure's diagram can find the ID of its verdict
 _MAX_NAME_LENGTH = 30  # characters of a notebook's name that fit into a view's header
 
 
@@ -378,6 +379,7 @@ class Lab:
     async def temporary(cls, servers: int, name: str) -> AsyncIterator[Lab]:
         """Run a lab of `servers` servers for an `async with` block on natslab's loop, in no session."""
         lab = await cls._start(single() if servers == 1 else cluster(servers), name, True, lambda _: None)
+        lab.hub.max_reported_payload = _EXPLORED_PAYLOAD
         try:
             yield lab
         finally:

@@ -494,7 +494,7 @@ class Client(LabConnection):
             subject=subject,
             reply=reply,
             size=size,
-            payload=bytes(payload[:MAX_REPORTED_PAYLOAD]),
+            payload=bytes(payload[: self.hub.max_reported_payload or MAX_REPORTED_PAYLOAD]),
             headers=tuple(given.items()),
             traced=traced,
             timeout=request.timeout if request is not None and not request.stored else 0.0,

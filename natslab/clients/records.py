@@ -56,7 +56,7 @@ class Published(BaseReport, frozen=True, kw_only=True, gc=False):
     subject: str
     reply: str = ""
     size: int = 0
-    payload: bytes = b""  # at most the first 256 bytes
+    payload: bytes = b""  # at most the first 256 bytes, or `ClientRegistry.max_reported_payload`
     headers: tuple[tuple[str, str], ...] = ()
     traced: bool = False
     timeout: float = 0.0  # seconds a requester waits; 0: not a request

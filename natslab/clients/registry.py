@@ -49,6 +49,8 @@ class ClientRegistry:
 
     def __init__(self, trace: bool = True) -> None:
         self.trace = trace
+        #: The bytes of a published payload that clients report; 0 for their default.
+        self.max_reported_payload = 0
         self.clients: dict[str, Client] = {}
         #: Client name -> server URL -> the URL of the tap that it dials instead.
         self.redirects: dict[str, dict[str, str]] = {}

@@ -154,7 +154,7 @@ class Pub(Base, tag="pub", kw_only=True, omit_defaults=True):
     subject: the subject as published.
     reply: the reply subject, or "".
     size: the payload's size in bytes.
-    payload: its first 256 bytes at most.
+    payload: its first 256 bytes at most; 4096 if a scenario of `explore` published it.
     headers: the headers as (name, value) pairs.
     traced: whether the server reports its route, as `Hop` events.
     timeout: the seconds that the requester waits for a reply; 0 if this is not a request, and -1 for a
@@ -303,7 +303,7 @@ class Store(Base, tag="store", kw_only=True, omit_defaults=True):
     seq: its stream sequence.
     count: the number of messages; at high rates one event covers all from `seq - count + 1` to `seq`.
     size: the payload bytes of all `count` messages.
-    payload: the first 256 bytes at most; 4096 of an object's metadata record that was read from a file.
+    payload: the first 256 bytes at most; 4096 as for `Pub`, and of an object's metadata record from a file.
     headers: the headers as (name, value) pairs.
     duplicate: whether the stream discarded it as a duplicate.
     code: JetStream's error code if the stream refused it, else 0.

@@ -46,7 +46,7 @@ def format_seconds(seconds: float) -> str:
 
 def describe_fault(fault: Mapping[str, Any]) -> tuple[str, str]:
     """Return a sentence about a fault, and the note for its lane ("" if its arrow says everything)."""
-    count, kind, subject = int(fault["count"]), str(fault["kind"]), short_name(str(fault["subject"]), 40)
+    count, kind, subject = int(fault["count"]), str(fault["kind"]), short_name(str(fault["subject"]), 80)
     template = _FRAMES.get(kind, kind)
     frame = template.format(subject) if subject or "{}" not in template else kind
     numbered = f"{_ORDINALS[count - 1]} {frame}" if 0 < count <= len(_ORDINALS) else f"{frame} (no. {count})"

@@ -8,7 +8,8 @@ from natslab.drawing.shapes import cross
 from natslab.drawing.text import fit, sanitize_text, short_name, text_width, wrap_runs
 from natslab.views._contract import blank_scene
 from natslab.views.sequence import summary
-from natslab.views.sequence.rows import OTHERS, Row, format_step, select_lanes, select_rows, server_name
+from natslab.views.sequence.labels import format_around, format_step, is_cut
+from natslab.views.sequence.rows import OTHERS, Row, select_lanes, select_rows, server_name
 from natslab.views.sequence.state import State, Step
 
 TITLE = "Sequence"
@@ -17,6 +18,7 @@ SIMPLE = True  # fewer steps are drawn, closer together
 
 HEAD, ROW, GAP, EDGE = 122, 26, 22, 24
 SIMPLE_ROW = 23
+_LINE = 15  # the height of a further line of a label
 _LEGEND = {"flight": "message", "done": "acknowledgement", "retry": "redelivery or nak", "dead": "refusal"}
 _CONDITIONS = {"up": "edge line", "down": "edge dead dots", "frozen": "edge dead"}
 
@@ -51,6 +53,7 @@ def draw(state: State) -> Scene:
         lanes, placed = _Lanes(state, rows), []
         y += 36
         for row in rows:
+            y += _LINE * (len(_wrap_label(row, lanes)) - 1)  # they go above the arrow
             placed.append((row, y))
             y += (ROW if state.detail else SIMPLE_ROW) if row.step else GAP
         scene.marks += [_draw_band(row, top, lanes) for row, top in placed if row.difference]
@@ -98,13 +101,17 @@ def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bo
 def _draw_band(row: Row, top: float, lanes: _Lanes) -> Mark:
     """Return the band behind the first difference, labelled on the side that its arrow leaves free."""
     pen, text = Pen("difference"), "first difference" + (": missing" if row.difference == "missing" else "")
-    pen.rect("band", EDGE - 8, top - 1, lanes.width - 2 * EDGE + 16, ROW + 2, "fill panel2", 4)
+    lines = _wrap_label(row, lanes)
+    above = _LINE * (len(lines) - 1)
+    pen.rect(
+        "band", EDGE - 8, top - 1 - above, lanes.width - 2 * EDGE + 16, ROW + 2 + above, "fill panel2", 4
+    )
     on_right = row.step is not None and lanes.x(row.step.client) > lanes.server
     room = (lanes.server if on_right else lanes.width - lanes.server) - EDGE - 4
     if text_width(text, "t12 w6") > room:  # no lanes on that side
         text = "differs"
     x, anchor = (lanes.server - 10, " end") if on_right else (lanes.server + 10, "")
-    pen.label("tag", x, top + 17, text, f"t12 w6{anchor}")
+    pen.label("tag", x, top + 17 - above, text, f"t12 w6{anchor}")
     return pen.group("This is the first difference between the two runs.")
 
 
@@ -120,7 +127,8 @@ def _draw_row(row: Row, top: float, lanes: _Lanes) -> Mark:
         _draw_note(pen, step, lanes)
     else:
         _draw_arrow(pen, step, lanes, missing=row.difference == "missing")
-    title = f"{short_name(step.client, 60) or 'Server'}: {format_step(step)}."
+        _draw_label(pen, row, step, lanes)
+    title = f"{short_name(step.client, 60) or 'Server'}: {format_step(step, row.ids)}."
     return pen.group(title, y=top, at=0 if row.difference == "missing" else step.n)
 
 
@@ -139,7 +147,7 @@ def _draw_note(pen: Pen, step: Step, lanes: _Lanes) -> None:
 
 
 def _draw_arrow(pen: Pen, step: Step, lanes: _Lanes, *, missing: bool) -> None:
-    """Draw a message's arrow with its label beside the server's lane; a stopped one ends in a cross."""
+    """Draw a message's arrow; a stopped one ends in a cross."""
     x = lanes.x(step.client)
     begin, end = (x, lanes.server) if step.direction == "sent" else (lanes.server, x)
     sign = 1 if end > begin else -1
@@ -148,12 +156,42 @@ def _draw_arrow(pen: Pen, step: Step, lanes: _Lanes, *, missing: bool) -> None:
     pen.path("line", f"M{begin} 20.5H{tip}", f"edge {tone}{' dash' if missing or step.lost else ''}", 1.75)
     head = cross(tip, 20.5, 4) if step.lost else f"M{tip - 7 * sign} 16.5L{tip} 20.5L{tip - 7 * sign} 24.5"
     pen.path("head", head, f"edge {tone} none round", 2 if step.lost else 1.75)
-    on_right, inset = x > lanes.server, 28 if step.lost else 13
+
+
+def _measure_label(row: Row, step: Step, lanes: _Lanes) -> tuple[float, float, str]:
+    """Return the x, the available width and the classes of an arrow's label, beside the server's lane."""
+    on_right, inset = lanes.x(step.client) > lanes.server, 28 if step.lost else 13
     room = (lanes.width - lanes.server if on_right else lanes.server) - inset - 8
-    classes = f"t12 halo{' w6' if step.fault else ' ink2' if missing else ''}{'' if on_right else ' end'}"
-    pen.label(
-        "text", lanes.server + (inset if on_right else -inset), 15, format_step(step), classes, max_width=room
+    weight = " w6" if step.fault else " ink2" if row.difference == "missing" else ""
+    return (
+        lanes.server + (inset if on_right else -inset),
+        room,
+        f"t12 halo{weight}{'' if on_right else ' end'}",
     )
+
+
+def _wrap_label(row: Row, lanes: _Lanes) -> list[str]:
+    """Return the lines of a row's label: one, unless an ID that the verdict names needs a second."""
+    if (step := row.step) is None:
+        return [row.text]
+    text = format_step(step)
+    _, room, classes = _measure_label(row, step, lanes)
+    if not is_cut(step, row.ids, fit(text, room, classes)):
+        return [text]
+    parts = format_around(step, row.ids)
+    return [" ".join(parts)] if text_width(" ".join(parts), classes) <= room else [*parts]
+
+
+def _draw_label(pen: Pen, row: Row, step: Step, lanes: _Lanes) -> None:
+    """Draw an arrow's label. A line with an ID crosses the server's lane rather than be cut."""
+    x, room, classes = _measure_label(row, step, lanes)
+    lines = _wrap_label(row, lanes)
+    for number, line in enumerate(lines):
+        has_id = len(lines) > 1 and any(word in line for word in row.ids)
+        width = max(room, min(text_width(line, classes), lanes.width - 16)) if has_id else room
+        shift = (width - room) * (1 if x < lanes.server else -1)
+        y = 15 - _LINE * (len(lines) - 1 - number)
+        pen.label(f"text{number or ''}", x + shift, y, line, classes, max_width=width)
 
 
 def _build_legend(rows: list[Row]) -> list[Legend]:

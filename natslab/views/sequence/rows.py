@@ -2,61 +2,74 @@
 
 from __future__ import annotations
 
-import re
 from itertools import pairwise
 from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, natural_key, pluralize
 from natslab.views.sequence.comparison import find_difference
 from natslab.views.sequence.state import State, Step
+from natslab.views.sequence.story import Story, find_ids, find_story
 
 MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps; the simple level also counts gaps
 IDLE = 0.25  # seconds without a step that are shown as a gap
 OTHERS = "others…"  # the lane of the clients that have no room for their own
-WORD = re.compile(r"\w[\w-]{3,}")
 
-_MAX_NAMED_STEPS = 6
 _MAX_FAULT_STEPS = 6  # a fault has up to two: the arrow that it stopped, and a note
 _AFTERMATH_WEIGHT = 4  # how many times as many steps are shown after a fault's end as beside other key steps
 _DELAY_TOLERANCE = 0.05  # seconds by which the report of a fault may lag behind its start
 
 
 class Row(NamedTuple):
-    """A step, or without one a gap that `text` explains. `difference` is the kind of the first difference."""
+    """A step, or without one a gap that `text` explains. `difference` is the kind of the first difference.
+
+    `ids` are those of the verdict that the step's label must show whole.
+    """
 
     key: str
     step: Step | None
     text: str = ""
     difference: str = ""
+    ids: tuple[str, ...] = ()
 
 
 def select_rows(state: State, *, idle: bool = True) -> list[Row]:
-    """Return the rows to show: all of a short run, else the steps around faults and the first difference.
+    """Return the rows to show, with a gap for each run of steps that is left out.
 
-    A fault's end and the steps after it are included. Without a fault or a difference, the rows are those
-    around the messages that the verdict names, or else the latest. `idle` adds a gap wherever nothing
-    happened for a while.
+    They are the story of the message that the verdict names, with the faults and their ends. Without one,
+    they are all steps of a short run, else those around the faults and the first difference, else the latest.
+    `idle` adds a gap wherever nothing happened for a while.
     """
-    steps, difference = state.steps, find_difference(state)
-    faults = [index for index, step in enumerate(steps) if step.fault] if state.other_name else []
-    limit = MAX_ROWS if state.detail else _count_fitting_steps(steps)
-    evidence = [difference.position] if difference else [] if faults else _find_named_steps(state)
-    shown = _select_steps(steps, faults[:_MAX_FAULT_STEPS], evidence, limit)
+    steps, difference, story = state.steps, find_difference(state), find_story(state)
+    faults = [index for index, step in enumerate(steps) if step.fault][:_MAX_FAULT_STEPS]
+    evidence = [difference.position] if difference else []
+    if story:
+        # A missing step has no index of its own, and the step at its position may be unrelated.
+        evidence = [] if difference and difference.kind == "missing" else evidence
+        shown = _select_story(steps, story, faults, evidence, MAX_ROWS if state.detail else SIMPLE_ROWS // 2)
+    else:
+        limit = MAX_ROWS if state.detail else _count_fitting_steps(steps)
+        shown = _select_steps(steps, faults if state.other_name else [], evidence, limit)
     rows: list[Row] = []
-    omitted = state.forgotten
+    omitted = 0
     for index in range(len(steps) + 1):
-        if index < len(steps) and index not in shown:
-            omitted += 1
-            continue
-        if omitted:
-            rows.append(Row(f"omitted/{index}", None, f"{pluralize(omitted, 'step')} not shown"))
-        elif idle and 0 < index < len(steps) and (gap := steps[index].t - steps[index - 1].t) >= IDLE:
-            rows.append(Row(f"idle/{steps[index].n}", None, f"{format_elapsed(gap)} later"))
-        omitted, kind = 0, difference.kind if difference and difference.position == index else ""
+        kind = difference.kind if difference and difference.position == index else ""
+        is_shown = index in shown
+        omitted += steps[index].forgotten if index < len(steps) else 0
+        if is_shown or kind or index == len(steps):
+            if omitted:
+                rows.append(Row(f"omitted/{index}", None, f"{pluralize(omitted, 'step')} not shown"))
+            elif idle and is_shown and index and (gap := steps[index].t - steps[index - 1].t) >= IDLE:
+                rows.append(Row(f"idle/{steps[index].n}", None, f"{format_elapsed(gap)} later"))
+            omitted = 0
         if difference and kind == "missing":
-            rows.append(Row("missing", difference.step, difference=kind))
-        if index < len(steps):
-            rows.append(Row(steps[index].key, steps[index], difference="" if kind == "missing" else kind))
+            rows.append(
+                Row("missing", difference.step, difference=kind, ids=find_ids(story, difference.step))
+            )
+        if is_shown:
+            ids = story.ids.get(index, ()) if story else ()
+            rows.append(Row(steps[index].key, steps[index], "", "" if kind == "missing" else kind, ids))
+        else:
+            omitted += 1
     return rows
 
 
@@ -68,18 +81,24 @@ def _count_fitting_steps(steps: list[Step]) -> int:
     return len(latest)
 
 
-def find_verdict_ids(state: State) -> list[str]:
-    """Return the words of the verdict that look like IDs, such as "order-4f2a"."""
-    return [word for word in WORD.findall(state.verdict) if not word.isalpha() and not word.isdigit()]
+def _select_story(
+    steps: list[Step], story: Story, faults: list[int], evidence: list[int], limit: int
+) -> set[int]:
+    """Return the indexes of at most `limit` steps of a story, its faults and their ends.
 
+    If they do not fit, those nearest to the evidence, the faults, and the story's first and last ID are kept.
+    """
+    ends = [end for fault in faults if (end := _find_fault_end(steps, fault)) is not None]
+    named = [*story.ids] or story.indexes
+    anchors = [*evidence, named[0], *faults, *ends, named[-1]]
+    # Notes such as "restarted" and "n1 is down" concern every message.
+    notes = [index for index, step in enumerate(steps) if step.direction == "note" and not step.refers]
+    places = {index: place for place, index in enumerate(sorted({*story.indexes, *anchors, *notes}))}
 
-def _find_named_steps(state: State) -> list[int]:
-    """Return the indexes of the last few steps whose subject and payload have most of the verdict's IDs."""
-    if not (ids := set(find_verdict_ids(state))):
-        return []
-    counts = [len(ids.intersection(WORD.findall(f"{step.subject} {step.detail}"))) for step in state.steps]
-    highest = max([1, *counts])
-    return [index for index, count in enumerate(counts) if count == highest][-_MAX_NAMED_STEPS:]
+    def distance(index: int) -> tuple[int, int]:
+        return min((abs(places[index] - places[anchor]), rank) for rank, anchor in enumerate(anchors))
+
+    return set(sorted(places, key=distance)[:limit])
 
 
 def _select_steps(steps: list[Step], faults: list[int], evidence: list[int], limit: int) -> set[int]:
@@ -142,11 +161,3 @@ def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], 
 def server_name(state: State) -> str:
     """Return the heading of the server's lane."""
     return next(iter(state.servers)) if len(state.servers) == 1 else "NATS"
-
-
-def format_step(step: Step) -> str:
-    """Return a step's label with the beginning of its payload."""
-    if not step.detail:
-        return step.label
-    label, bracket, fate = step.label.partition(" (") if step.lost else (step.label, "", "")
-    return f'{label} "{step.detail}"{bracket}{fate}'

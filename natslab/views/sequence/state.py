@@ -18,6 +18,7 @@ from natslab.views.sequence.faults import SERVER_ACTIONS, describe_fault, format
 
 MAX_STEPS = 1000
 MAX_REMEMBERED = 1000  # entries in each lookup table
+_MAX_HEADERS = 512  # characters of a message's header values that are searched for IDs
 
 #: "sent" is an arrow to the server, "received" one from it, and "note" a remark on a lane.
 Direction: TypeAlias = Literal["sent", "received", "note"]
@@ -47,6 +48,14 @@ class Step(msgspec.Struct, omit_defaults=True):
     lost: bool = False  # it did not arrive, or not yet
     delay: float = 0.0  # seconds for which a fault holds it back
     condition: str = ""  # the lane's condition from here on: "up", "down" or "frozen"
+    payload: str = ""  # as much of it as is known, unless `detail` has it all
+    headers: str = ""  # their values
+    size: int = 0  # bytes of a core message
+    # Keys tie a message's steps together: its ID, its reply subject and "STREAM #SEQ".
+    refers: str = ""  # the key of the message that this step continues
+    defines: tuple[str, ...] = ()  # the keys by which later steps refer to it
+    awaits: bool = False  # a delivery that awaits an acknowledgement or a reply
+    forgotten: int = 0  # steps between this one and the one before that are no longer kept
 
     @property
     def key(self) -> str:
@@ -59,6 +68,7 @@ class State(ViewState, kw_only=True):
 
     steps: list[Step] = []
     forgotten: int = 0  # older steps that are no longer kept
+    pinned: set[int] = set()  # the events whose steps are kept however old they are
     unreadable: int = 0  # reports that were ignored because their data is damaged
     faults: list[str] = []
     programs: dict[str, str] = {}  # label -> its last state
@@ -70,6 +80,7 @@ class State(ViewState, kw_only=True):
     requests: dict[str, str] = {}  # a request's inbox -> its subject
     deliveries: dict[str, str] = {}  # ack subject -> "STREAM #SEQ"
     stored_subjects: dict[str, str] = {}  # "STREAM #SEQ" -> its subject
+    stored_payloads: dict[str, str] = {}  # "STREAM #SEQ" -> as much of its payload as is known
 
     @property
     def messages(self) -> list[Step]:
@@ -87,8 +98,8 @@ def program_name(label: str) -> str:
     return label.partition("#")[0].partition("+")[0]
 
 
-def fold(state: State, event: events.Event) -> None:
-    """Apply one event to `state`, adding its steps in order of time."""
+def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> None:
+    """Apply one event to `state`, adding its steps in order of time and keeping at most `max_steps`."""
     was = state.servers.get(event.name) if isinstance(event, events.Server) else None
     fold_common(state, event)
     if state.foreign:
@@ -103,9 +114,20 @@ def fold(state: State, event: events.Event) -> None:
         if _is_wanted(state, step):
             step.n, step.t = event.n, event.t
             bisect.insort(state.steps, step, key=lambda step: step.t)
-    if (excess := len(state.steps) - MAX_STEPS) > 0:
-        del state.steps[:excess]
-        state.forgotten += excess
+    while len(state.steps) > max_steps:
+        _forget_step(state)
+
+
+def _forget_step(state: State) -> None:
+    """Remove the oldest step that is not pinned, and count it."""
+    index = (
+        next((i for i, step in enumerate(state.steps[:-1]) if step.n not in state.pinned), 0)
+        if state.pinned
+        else 0
+    )
+    forgotten = state.steps.pop(index).forgotten
+    state.steps[index].forgotten += forgotten + 1
+    state.forgotten += 1
 
 
 def _is_wanted(state: State, step: Step) -> bool:
@@ -126,7 +148,7 @@ def _remember(table: dict[str, str], key: str, value: str) -> None:
         del table[next(iter(table))]
 
 
-def _name(subject: str) -> str:
+def short_subject(subject: str) -> str:
     """Return a subject for a label."""
     return short_name(subject, 48)
 
@@ -146,14 +168,14 @@ def _make_steps(state: State, event: events.Event) -> list[Step]:
             return _on_ack(state, event)
         case events.Many():
             verb, sent = ("publish", True) if event.way == "pub" else ("deliver", False)
-            label = f"{verb} {_name(event.subject)} ×{format_int(event.count)}"
+            label = f"{verb} {short_subject(event.subject)} ×{format_int(event.count)}"
             return [Step(event.client, "sent" if sent else "received", label, subject=event.subject)]
         case events.Conn(state="open"):
             state.direct |= not event.no
             if state.programs.get(event.client) == "dropped":
                 state.programs[event.client] = "started"
                 return [Step(event.client, "note", "reconnected", tone="ink3")]
-        case events.Snap() if "client" in event.data or event.what == "comparison":
+        case events.Snap() if "client" in event.data or event.what in ("comparison", "story"):
             try:
                 return _on_snap(state, event.what, event.data)
             except (LookupError, TypeError, ValueError, OverflowError, msgspec.ValidationError):
@@ -175,8 +197,8 @@ def _publish_label(
     if key := _find_key_subject(state, client, subject):
         write = "update" if "Nats-Expected-Last-Subject-Sequence" in headers else "put"
         operation = {"DEL": "delete", "PURGE": "purge"}.get(headers.get("KV-Operation", ""), write)
-        return f"{operation} {_name(key[4:])}"
-    return f"{'request' if is_request else 'publish'} {_name(subject)}"
+        return f"{operation} {short_subject(key[4:])}"
+    return f"{'request' if is_request else 'publish'} {short_subject(subject)}"
 
 
 def _on_publish(state: State, event: events.Pub) -> Step:
@@ -192,30 +214,45 @@ def _on_publish(state: State, event: events.Pub) -> Step:
     # A program's publish to a stream is a request too, to which a subscriber may reply.
     if event.reply and (event.timeout or event.client.partition("+")[0] in state.programs):
         _remember(state.requests, event.reply, event.subject)
-    return Step(event.client, "sent", label, detail, subject=state.requests.get(event.subject, event.subject))
+    step = Step(event.client, "sent", label, detail, subject=state.requests.get(event.subject, event.subject))
+    step.payload, step.size = _decode(event.payload, detail), event.size
+    own = [value for name, value in event.headers if name == "Nats-Msg-Id" or not name.startswith("Nats-")]
+    step.headers = " ".join(own)[:_MAX_HEADERS]
+    step.refers, step.defines = event.subject if label == "reply" else "", (event.id, event.reply)
+    return step
+
+
+def _decode(payload: bytes, detail: str = "") -> str:
+    """Return a payload as text in which to search for IDs; "" if its preview `detail` has it all."""
+    text = payload.decode(errors="replace")
+    return "" if text == detail else text
 
 
 def _on_receive(state: State, event: events.Recv) -> Step:
     """Return the step of a core message that a client received: a reply, a 503 or a delivery."""
     request = state.requests.get(event.subject, "")
     if event.status:
-        return Step(event.client, "received", "no responders", tone="dead", subject=request)
+        return Step(
+            event.client, "received", "no responders", tone="dead", subject=request, refers=event.subject
+        )
     is_reply = bool(request) or event.subject.startswith("_INBOX.")
     key = event.id or (f"reply {event.subject}" if is_reply else event.reply)
     label = (
-        f"reply from {_name(request)}"
+        f"reply from {short_subject(request)}"
         if request
         else "reply"
         if is_reply
-        else f"deliver {_name(event.subject)}"
+        else f"deliver {short_subject(event.subject)}"
     )
     detail = state.payloads.get(key, "") if key else ""
-    return Step(event.client, "received", label, detail, subject=request or event.subject)
+    step = Step(event.client, "received", label, detail, subject=request or event.subject, size=event.size)
+    step.refers, step.awaits = event.subject if is_reply else event.id or event.reply, bool(event.reply)
+    return step
 
 
 def _message_name(stream: str, seq: int) -> str:
     """Return the name of a stored message, such as "JOBS #1"."""
-    return f"{_name(stream)} #{seq}"
+    return f"{short_subject(stream)} #{seq}"
 
 
 def _on_deliver(state: State, event: events.Deliver) -> Step:
@@ -224,7 +261,9 @@ def _on_deliver(state: State, event: events.Deliver) -> Step:
     _remember(state.deliveries, event.reply, message)
     _remember(state.stored_subjects, message, event.subject)
     label, again = f"deliver {message}, attempt {event.attempt}", event.attempt > 1
-    return Step(event.client, "received", label, tone="retry" if again else "flight", subject=event.subject)
+    step = Step(event.client, "received", label, tone="retry" if again else "flight", subject=event.subject)
+    step.payload, step.refers, step.awaits = state.stored_payloads.get(message, ""), message, True
+    return step
 
 
 def _pub_ack(stream: str, seq: int, *, duplicate: bool, error: str) -> tuple[str, Tone]:
@@ -236,12 +275,18 @@ def _pub_ack(stream: str, seq: int, *, duplicate: bool, error: str) -> tuple[str
 
 def _on_store(state: State, event: events.Store) -> list[Step]:
     """Return the step of a PubAck; none if the message was read from the stream."""
+    message = _message_name(event.stream, event.seq)
+    is_stored = event.count == 1 and not (event.duplicate or event.error)
+    if is_stored and message not in state.stored_payloads:
+        _remember(state.stored_payloads, message, _decode(event.payload))
     if not event.client:
         return []
     label, tone = _pub_ack(event.stream, event.seq, duplicate=event.duplicate, error=event.error)
     if event.count > 1:
         label = f"{'rejected' if event.error else 'PubAck'} ×{format_int(event.count)}"
-    return [Step(event.client, "received", label, tone=tone, subject=event.subject)]
+    step = Step(event.client, "received", label, tone=tone, subject=event.subject, refers=event.id)
+    step.defines = (message,) if is_stored else ()
+    return [step]
 
 
 def _on_ack(state: State, event: events.Ack) -> list[Step]:
@@ -250,9 +295,9 @@ def _on_ack(state: State, event: events.Ack) -> list[Step]:
     if event.client == events.SKIPPED_WAIT:  # it has a Snap of its own, with the exact time
         return []
     if event.verb == "expired":
-        return [Step("", "note", f"ack wait expired for {message}", tone="retry")]
+        return [Step("", "note", f"ack wait expired for {message}", tone="retry", refers=message)]
     if event.verb == "exhausted":
-        return [Step("", "note", f"{message} reached max_deliver", tone="dead")]
+        return [Step("", "note", f"{message} reached max_deliver", tone="dead", refers=message)]
     if not event.client or event.client.partition("+")[0] in state.programs:  # the proxy's time is exact
         return []
     return [_ack_step(state, event.client, event.verb, message)]
@@ -262,7 +307,7 @@ def _ack_step(state: State, client: str, verb: str, message: str) -> Step:
     """Return the step of an acknowledgement of the stored message with this name."""
     word, tone = _ACKS.get(verb, ("ack", "done"))
     subject = state.stored_subjects.get(message, "")
-    return Step(client, "sent", f"{word} {message}".strip(), tone=tone, subject=subject)
+    return Step(client, "sent", f"{word} {message}".strip(), tone=tone, subject=subject, refers=message)
 
 
 def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
@@ -274,14 +319,18 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
         message = state.deliveries.get(data["reply"], "a delivery")
         detail = preview_payload(str(data["payload"]).encode(), int(data["size"]))
         subject = state.stored_subjects.get(message, "")
-        return [Step(client, "sent", f"ignored reply to {message}", detail, "flight", subject)]
+        return [
+            Step(client, "sent", f"ignored reply to {message}", detail, "flight", subject, refers=message)
+        ]
     if kind == "wait skipped":
         message = _message_name(str(data["stream"]), int(data["seq"]))
-        return [Step("", "note", f"ack wait skipped for {message}", tone="retry")]
+        return [Step("", "note", f"ack wait skipped for {message}", tone="retry", refers=message)]
     if kind == "pin skipped":
-        return [Step("", "note", f"pin timeout skipped for {_name(str(data['consumer']))}", tone="retry")]
+        return [
+            Step("", "note", f"pin timeout skipped for {short_subject(str(data['consumer']))}", tone="retry")
+        ]
     if kind == "kv get":
-        return [Step(client, "sent", f"get {_name(subject[4:])}", subject=subject)]
+        return [Step(client, "sent", f"get {short_subject(subject[4:])}", subject=subject)]
     if kind == "kv value":
         label = f"revision {short_name(str(data['revision']))}" if data["revision"] else "not found"
         return [Step(client, "received", label, subject=subject)]
@@ -289,6 +338,8 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
         return _on_program(state, client, data)
     if kind == "fault":
         return _on_fault(state, client, data)
+    if kind == "story":
+        state.pinned = set(msgspec.convert(data["events"], list[int]))
     if kind == "comparison":
         state.other_name, state.verdict = str(data["name"]), str(data["verdict"])
         state.other_steps = [s for s in msgspec.convert(data["steps"], list[Step]) if _is_wanted(state, s)]
@@ -325,6 +376,7 @@ def _on_fault(state: State, client: str, data: dict[str, Any]) -> list[Step]:
     if is_late or (action in ("kill before", "drop", "lose") and data["kind"] != "delivery"):
         step = _stopped_step(state, client, data)
         step.lost = step.fault = True
+        step.payload = _decode(str(data["payload"]).encode(), step.detail) if step.detail else ""
         step.delay = float(data["seconds"]) if is_late else 0.0
         step.label += f" (delayed {format_seconds(data['seconds'])})" if is_late else " (lost)"
         steps.append(step)
@@ -353,19 +405,21 @@ def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
         return Step(client, "sent", "reply" if kind == "reply" else label, detail, subject=subject)
     if ack := data.get("ack"):
         label, tone = _pub_ack(ack["stream"], ack["seq"], duplicate=ack["duplicate"], error=ack["error"])
-        return Step(client, "received", label, tone=tone, subject=subject)
+        defines = () if ack["duplicate"] or ack["error"] else (_message_name(ack["stream"], ack["seq"]),)
+        return Step(client, "received", label, tone=tone, subject=subject, defines=defines)
     if kind == "read":
         return Step(client, "received", "value", subject=subject)
     if kind == "confirmation":
         message = state.deliveries.get(data["reply"], "")
         label = f"ack confirmed for {message}" if message else "ack confirmed"
-        return Step(client, "received", label, tone="done", subject=state.stored_subjects.get(message, ""))
+        subject = state.stored_subjects.get(message, "")
+        return Step(client, "received", label, tone="done", subject=subject, refers=message)
     if kind == "response":
-        label = f"response to {_name(subject.partition('.API.')[2] or subject)}"
+        label = f"response to {short_subject(subject.partition('.API.')[2] or subject)}"
         return Step(client, "received", label, subject=subject)
     if kind == "delivery" and (stored := data.get("stored")):
-        label = f"deliver {_message_name(stored['stream'], stored['seq'])}"
-        return Step(client, "received", label, detail, subject=subject)
+        message = _message_name(stored["stream"], stored["seq"])
+        return Step(client, "received", f"deliver {message}", detail, subject=subject, refers=message)
     if kind == "delivery":
-        return Step(client, "received", f"deliver {_name(subject)}", detail, subject=subject)
-    return Step(client, "received", f"reply from {_name(subject)}", detail, subject=subject)
+        return Step(client, "received", f"deliver {short_subject(subject)}", detail, subject=subject)
+    return Step(client, "received", f"reply from {short_subject(subject)}", detail, subject=subject)

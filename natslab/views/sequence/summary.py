@@ -5,9 +5,11 @@ from __future__ import annotations
 from natslab._util.text import pluralize
 from natslab.drawing.text import short_name
 from natslab.views._contract import Table, describe_outage
-from natslab.views.sequence.comparison import Difference, find_difference
-from natslab.views.sequence.rows import format_step, select_rows, server_name
+from natslab.views.sequence.comparison import Difference, find_compared_story, find_difference
+from natslab.views.sequence.labels import format_step
+from natslab.views.sequence.rows import select_rows, server_name
 from natslab.views.sequence.state import MAX_STEPS, State, Step
+from natslab.views.sequence.story import Story, find_ids, find_story
 
 _DIRECT = "Messages of clients that connect directly are not shown; see %natslab program --help."
 
@@ -21,6 +23,8 @@ def describe(state: State) -> tuple[str, str]:
         return " ".join(state.faults), comparison
     if comparison:
         return comparison, ""
+    if story := find_story(state):  # the latest step may not be shown
+        return f"These are the messages about {_list_names(story)}.", ""
     if not state.steps:
         empty = describe_outage(state) or "No client in this lab has sent or received a message yet."
         return empty, _DIRECT if state.direct else ""
@@ -35,9 +39,9 @@ def describe(state: State) -> tuple[str, str]:
     return sentence, _DIRECT if state.direct else "Time runs downwards. Each arrow is one message."
 
 
-def _quote(step: Step) -> str:
-    """Return a step with its client, for a sentence."""
-    text, client = short_name(format_step(step), 60), short_name(step.client, 44)
+def _quote(step: Step, ids: tuple[str, ...] = ()) -> str:
+    """Return a step with its client, for a sentence, in which the `ids` stay whole."""
+    text, client = format_step(step, ids, 60), short_name(step.client, 44)
     if step.direction == "note":
         return f"{client} {text}".strip()
     return f"{text} ({'from' if step.direction == 'sent' else 'to'} {client})"
@@ -50,18 +54,25 @@ def _describe_comparison(state: State) -> str:
         return ""
     if state.forgotten:
         return f"Runs of more than {pluralize(MAX_STEPS, 'step')} are not compared."
-    match find_difference(state):
-        case Difference(kind="extra", step=step):
-            return f"First difference: {_quote(step)} does not happen in {other}."
-        case Difference(kind="missing", step=step):
-            return f"First difference: {_quote(step)} happens only in {other}."
-        case Difference(step=step, other=Step() as instead):
-            return (
-                f"First difference: {_quote(step)}, where {other} has {short_name(format_step(instead), 40)}."
-            )
+    story, difference = find_compared_story(state), find_difference(state)
+    quoted = _quote(difference.step, find_ids(story, difference.step)) if difference else ""
+    match difference:
+        case Difference(kind="extra"):
+            return f"First difference: {quoted} does not happen in {other}."
+        case Difference(kind="missing"):
+            return f"First difference: {quoted} happens only in {other}."
+        case Difference(other=Step() as instead):
+            return f"First difference: {quoted}, where {other} has {format_step(instead, (), 40)}."
+    if story:  # other messages may well differ
+        return f"The messages about {_list_names(story)} are the same as in {other}."
     if state.faults:
         return f"The messages are the same as in {other}, so any difference lies inside the program."
     return f"The messages are the same as in {other}."
+
+
+def _list_names(story: Story) -> str:
+    """Return the IDs that a story is about, for a sentence."""
+    return " and ".join(short_name(name.word, 80) for name in story.names)
 
 
 def step(state: State) -> str:
@@ -84,5 +95,7 @@ def table(state: State) -> Table:
             continue
         ends = {"sent": [step.client, server], "received": [server, step.client]}
         remark = {"missing": "missing here", "": "fault" * step.fault}.get(row.difference, "first difference")
-        rows.append([*ends.get(step.direction, [step.client or server, ""]), format_step(step), remark])
+        rows.append(
+            [*ends.get(step.direction, [step.client or server, ""]), format_step(step, row.ids), remark]
+        )
     return Table(["from", "to", "step", "remark"], rows, keys)
