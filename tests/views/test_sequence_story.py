@@ -256,6 +256,13 @@ def test_random_ids_are_no_difference(kind):
     assert Run().store(1, b"order-1001").compare(Run().store(1, b"order-1002")).kind == "changed"
 
 
+def test_heartbeats_differ_only_if_nothing_else_does():
+    run = Shop(numbered(2)).fault("freeze", "delivery", "jobs").program("thawed")
+    run.publish("heartbeat", "alive").work([1, 2])
+    assert run.compare(fault_free(numbered(2))).step.subject == "heartbeat"
+    assert run.work([1], attempt=2).compare(fault_free(numbered(2))).step.label.endswith("attempt 2")
+
+
 def test_story_that_is_too_long_keeps_its_beginning_fault_and_difference():
     run = Shop(numbered(2)).crash(1)
     for attempt in range(3, 30):

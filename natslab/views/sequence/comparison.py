@@ -13,6 +13,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Sequence
 from typing import Literal, NamedTuple
 
+from natslab.views.sequence.exchanges import Exchanges
 from natslab.views.sequence.ids import make_mask
 from natslab.views.sequence.state import State, Step, program_name
 from natslab.views.sequence.story import Story, find_counterpart, find_story
@@ -80,6 +81,26 @@ def find_difference(state: State) -> Difference | None:
     story = find_compared_story(state)
     sign = _make_signer(state, positions=story is None)
     own, others = _select_compared(state, story, sign)
+    if state.faults and not story:
+        # A fault changes how long a run lasts, and so how many heartbeats it has.
+        ignored = _find_heartbeats(state, state.steps, sign) & _find_heartbeats(state, others, sign)
+        rest = ([step for step in steps if sign(step).identity not in ignored] for steps in (own, others))
+        if ignored and (difference := _compare(state, next(rest), next(rest), sign, len(state.steps))):
+            return difference
+    return _compare(state, own, others, sign, story.indexes[-1] + 1 if story else len(state.steps))
+
+
+def _find_heartbeats(state: State, steps: list[Step], sign: Callable[[Step], _Signature]) -> set[Hashable]:
+    """Return the identities of a run's heartbeats and of their deliveries."""
+    exchanges = Exchanges(steps, state.programs)
+    heartbeats = exchanges.find_heartbeats()
+    return {sign(step).identity for step, e in zip(steps, exchanges.of, strict=True) if e in heartbeats}
+
+
+def _compare(
+    state: State, own: list[Step], others: list[Step], sign: Callable[[Step], _Signature], end: int
+) -> Difference | None:
+    """Return the first difference between two runs' messages; one that is missing after all is at `end`."""
     # Payloads tell a retry from the next message, unless they differ in every run, as timestamps do.
     stable = {identity for identity, _ in set(map(sign, own)) & set(map(sign, others))}
 
@@ -95,7 +116,6 @@ def find_difference(state: State) -> Difference | None:
         if missing < 0 or extra <= missing or state.faults:
             return Difference("extra", step, state.steps.index(step))
     if missing >= 0:
-        end = story.indexes[-1] + 1 if story else len(state.steps)
         return Difference(
             "missing", others[missing], state.steps.index(own[missing]) if own[missing:] else end
         )

@@ -29,7 +29,7 @@ class Exchanges:
     """
 
     def __init__(self, steps: Sequence[Step], programs: Container[str]) -> None:
-        self.steps = steps
+        self.steps, self._programs = steps, programs
         self.of = _group(steps)
         self.causes = _infer_causes(steps, self.of, programs)
         self._effects: dict[int, list[int]] = defaultdict(list)
@@ -54,6 +54,16 @@ class Exchanges:
                     related.add(effect)
                     pending.append(effect)
         return [index for index, exchange in enumerate(self.of) if exchange in related]
+
+    def find_heartbeats(self) -> set[int]:
+        """Return the exchanges that a program began unprompted, and that got no PubAck or reply."""
+        answered = {
+            e
+            for step, e in zip(self.steps, self.of, strict=True)
+            if not step.label.startswith(("publish", "deliver"))
+        }
+        begun = {e for e in self.of if self.steps[e].direction == "sent" and e not in self.causes}
+        return {e for e in begun - answered if self.steps[e].client.partition("+")[0] in self._programs}
 
     def _find_kind(self, exchange: int) -> tuple[str, ...]:
         """Return the verb of an exchange's first step, and those tokens of its subject that are no IDs."""
