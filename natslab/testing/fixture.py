@@ -7,7 +7,7 @@ new lab, unless that would take the server away from a client that several tests
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -18,6 +18,7 @@ from natslab.errors import NatslabError
 from natslab.lab_program import Program
 from natslab.tape.event import Conn
 from natslab.testing import evidence
+from natslab.testing.names import OWN, SESSION, URL_TAG, list_fixtures, uses_url
 from natslab.testing.options import (
     XDIST_HINT,
     Options,
@@ -27,9 +28,7 @@ from natslab.testing.options import (
     merge_options,
     read_options,
 )
-from natslab.testing.plugin import URL_TAG, uses_url
 
-OWN, SESSION = "nats_lab", "nats_lab_session"
 PROGRAM = "pytest"  # the name of nats_url in views; "tests" is left for the user's own `lab.program`
 _TEST = "this test"  # the holder that is no fixture
 
@@ -64,7 +63,7 @@ class Labs:
         """Join the labs of the test's shared fixtures, and open `nats_url` before any fixture can connect."""
         self._item = item
         for held in self._running:
-            if set(held.holders) & set(_list_fixtures(item)):
+            if set(held.holders) & set(list_fixtures(item)):
                 self._join(held)
         if uses_url(item):
             self._publish_url(self.open_url())
@@ -159,7 +158,7 @@ class Labs:
 
     def _choose_lab(self) -> _HeldLab:
         """Return the lab behind the test's `nats_url`: a running one that it must share, or a new one."""
-        options, names = read_options(self._item), _list_fixtures(self._item)
+        options, names = read_options(self._item), list_fixtures(self._item)
         if SESSION in names and OWN not in names:
             return self._find_session_lab()
         for held in self._running:
@@ -185,9 +184,9 @@ class Labs:
         """Return the session's lab; start it with the options of all its tests if it is not running."""
         held = next((held for held in self._running if SESSION in held.holders), None)
         if held is None:
-            users = [test for test in self._item.session.items if SESSION in _list_fixtures(test)]
+            users = [test for test in self._item.session.items if SESSION in list_fixtures(test)]
             # The marker of a test with a lab of its own describes that lab.
-            users = [test for test in users or [self._item] if OWN not in _list_fixtures(test)]
+            users = [test for test in users or [self._item] if OWN not in list_fixtures(test)]
             options = merge_options(users)
             # Another shared fixture may hold a lab on that port already.
             shared = (h for h in self._running if h.port and set(h.holders) - {OWN, _TEST})
@@ -240,11 +239,6 @@ class Labs:
         """
         if self._url_request and (cached := self._url_request[0].cached_result):
             self._url_request[0].cached_result = url, cached[1], None
-
-
-def _list_fixtures(item: pytest.Item) -> Sequence[str]:
-    """Return the names of the fixtures that a test uses, also indirectly."""
-    return getattr(item, "fixturenames", ())
 
 
 def _has_connected(held: _HeldLab, head: int) -> bool:

@@ -13,11 +13,11 @@ from typing import TYPE_CHECKING, Any
 
 import pytest
 
+from natslab.testing.names import uses_url
+
 if TYPE_CHECKING:
     from natslab.lab import Lab
     from natslab.testing.fixture import Labs
-
-URL_TAG = "_natslab_url"  # the fixture that tells our `nats_url` from a project's own fixture of that name
 
 _LABS: pytest.StashKey[Labs] = pytest.StashKey()
 _ITEM: pytest.StashKey[pytest.Item] = pytest.StashKey()  # the current test
@@ -116,12 +116,7 @@ def nats_url(request: pytest.FixtureRequest, _natslab_url: None) -> str:
 
 @pytest.fixture(scope="session")
 def _natslab_url() -> None:
-    """Nothing; see URL_TAG."""
-
-
-def uses_url(item: pytest.Item) -> bool:
-    """Return whether a test uses natslab's `nats_url`, also indirectly."""
-    return URL_TAG in getattr(item, "fixturenames", ())
+    """Nothing. It marks the tests that use natslab's `nats_url`, rather than their project's own."""
 
 
 def _get_labs(config: pytest.Config) -> Labs:
