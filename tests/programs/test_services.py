@@ -245,6 +245,20 @@ def test_lab_from_files_has_the_users_accounts_and_permissions(explore, tmp_path
         explore(files="nats.conf", user="biling")
 
 
+def test_diagram_shows_only_the_named_message_even_if_its_id_is_deep_in_a_programs_payload(explore):
+    program = f"""{PULL}    await nc.publish("charge", b"x" * 1000 + b" job-%b-f00d" % msg.data)
+    {RECORD}
+    await msg.ack()"""
+    more = """
+        async def invariant(nc, folder):
+            assert (folder / "done").read_text().split().count("2") == 1, "job-2-f00d was charged twice"
+    """
+    diagram = explore(program, more, only="kill before ack 2").finding.diagram()
+    assert (
+        diagram.count("job-2-f00d") >= 2 and "JOBS #2, attempt 2" in diagram and "JOBS #1" not in diagram
+    ), diagram
+
+
 def test_output_of_a_program_that_does_not_start_is_shown(explore, capsys):
     explore("print('the real cause')\nprint('startup failed')\nsys.exit(1)", write_only=True)
     assert exploring.main("explore", ["scenario.py", "--", "python", "worker.py"]) == 2

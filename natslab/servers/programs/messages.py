@@ -11,6 +11,9 @@ from natslab.clients import records
 
 T = TypeVar("T")
 
+#: The bytes of a payload that an exploration reports, so that its diagram can find the ID of a verdict.
+EXPLORED_PAYLOAD = 4096
+
 
 class TlsOptions(msgspec.Struct, frozen=True):
     """How the proxy connects with TLS: the paths of PEM files, and whether the handshake precedes INFO."""

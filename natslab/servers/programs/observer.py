@@ -21,7 +21,7 @@ from natslab.clients.header_block import (
 from natslab.clients.meter import Meter, StoreMeter, Tally
 from natslab.servers.programs.conversation import Awaited, Meaning, load_object, parse_pub_ack, text
 from natslab.servers.programs.frames import Frame, FrameSplitter
-from natslab.servers.programs.messages import Step, StreamSubjects
+from natslab.servers.programs.messages import EXPLORED_PAYLOAD, Step, StreamSubjects
 
 if TYPE_CHECKING:
     from natslab.servers.programs.endpoint import Endpoint
@@ -208,7 +208,7 @@ class Observer:
             subject=subject,
             reply=text(frame.reply),
             size=size,
-            payload=frame.payload[:MAX_PAYLOAD],
+            payload=frame.payload[: EXPLORED_PAYLOAD if self._shared.injector.exploring else MAX_PAYLOAD],
             headers=tuple(headers.items()),
             traced=traced,
             timeout=records.UNKNOWN_TIMEOUT if awaited and awaited.kind == "request" else 0.0,
