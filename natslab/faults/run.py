@@ -90,6 +90,7 @@ class _Run:
         self._workload: asyncio.Task[None] | None = None
         self._faults: list[asyncio.Task[None]] = []
         self._started = self._stall_checked = time.monotonic()
+        self._workload_ended = 0.0
         self._is_announced = False
         self._started_up = -1  # the number of starts and faults after which the programs last got that far
         # The scenario may use a secret before its program starts.
@@ -202,7 +203,7 @@ class _Run:
     async def _run_workload(self) -> None:
         """Send the workload."""
         await self._driver.run_workload()
-        self._tracker.active = time.time()  # its last message may be in flight
+        self._tracker.active = self._workload_ended = time.time()  # its last message may be in flight
 
     # faults
 
@@ -265,12 +266,22 @@ class _Run:
                 return
             await self._watch_for_stall()
             if time.monotonic() - self._started > (allowed := self._find_time_limit()):
-                if self._tracker.struck:  # the fault-free run became quiet, so traffic is not the cause
-                    waiting_for = next(iter(self._consumers.waiting.values()), waiting_for)
-                hint = _IGNORE_FLAG_HINT if isinstance(self._plan.source, Workload) else IGNORE_HINT
-                hint = f". {hint}" if waiting_for.startswith(_STILL_ACTIVE) else ""
-                raise Ended("undecided", f"{waiting_for} after {allowed:.0f} s{hint}")
+                raise await self._explain_timeout(waiting_for, allowed)
             await asyncio.sleep(POLL_INTERVAL)
+
+    async def _explain_timeout(self, waiting_for: str, allowed: float) -> Ended:
+        """Return the end of a run that is still `waiting_for` something after `allowed` seconds."""
+        is_active = waiting_for.startswith(_STILL_ACTIVE)
+        if not self._tracker.struck:
+            hint = _IGNORE_FLAG_HINT if isinstance(self._plan.source, Workload) else IGNORE_HINT
+            return Ended("undecided", f"{waiting_for} after {allowed:.0f} s" + f". {hint}" * is_active)
+        reason = f"{next(iter(self._consumers.waiting.values()), waiting_for)} after {allowed:.0f} s"
+        # Traffic that the fault has set off is no excuse for a wrong result, once no work is left.
+        if is_active and not self._consumers.waiting and self._workload and self._workload.done():
+            failure = await self._driver.check()
+            if failure and failure.status == "broken":
+                return Ended("broken", f"{failure.reason} ({reason})")
+        return Ended("undecided", reason)
 
     def _find_time_limit(self) -> float:
         """Return the seconds that the start or the work may take, given what has happened so far."""
@@ -346,8 +357,14 @@ class _Run:
         self._workload.result()
         if backlog := await self._describe_backlog():
             return backlog
-        publishers = any(copy.state != "exited" and not copy.status.listening for copy in copies)
-        if time.time() - tracker.active < (PUBLISHER_QUIET if publishers else QUIET):
+        publishers = {copy.label for copy in copies if copy.state != "exited" and not copy.status.listening}
+        own = (
+            point.at
+            for point in reversed(tracker.points)
+            if point.label in publishers and point.kind != "response"
+        )
+        latest = max(next(own, 0.0), self._workload_ended, tracker.fault_ended, *tracker.started.values())
+        if time.time() - tracker.active < QUIET or (publishers and time.time() - latest < PUBLISHER_QUIET):
             return self._describe_traffic()
         return "a fault was not over" if tracker.running or tracker.awaits_lost_answer else ""
 

@@ -77,6 +77,7 @@ class Tracker:
     refused: the first thing that a server did not permit.
     active: when the last point, in-progress ack or fault was; the API's responses do not count.
     worked: the same for faults, starts, and the deliveries and acks of consumers only.
+    fault_ended: when a fault last struck or ended.
     handling: the longest time between a delivery and its acknowledgement, in seconds.
     """
 
@@ -92,7 +93,7 @@ class Tracker:
         self.starts = 0
         self.refused: Step | None = None
         self.active = self.worked = time.time()
-        self.handling = 0.0
+        self.handling = self.fault_ended = 0.0
         self._settled: tuple[Step, Holding] | None = None  # by the last frame, which a fault may yet stop
         self._waiting: dict[str, Struck] = {}  # by the copy that has lost an answer
         self._request_failed = 0.0  # when a fault last struck what may have been a request
@@ -240,7 +241,7 @@ class Tracker:
 
     def _add_fault(self, struck: Struck) -> None:
         """Record that a fault has struck or ended."""
-        self.active = self.worked = time.time()
+        self.active = self.worked = self.fault_ended = time.time()
         action = struck.fault.action
         is_lost_publish = struck.step.kind == "publish" and action in _SERVER_FAULTS
         if struck.ended:

@@ -93,6 +93,25 @@ def test_worker_that_only_reports_progress_is_undecided(explore):
     assert result.exit_code == 2 and mentions(result.finding.reason, "in-progress"), result.report()
 
 
+@pytest.mark.parametrize(("does_harm", "verdict"), [(True, "broken"), (False, "undecided")])
+def test_endless_traffic_after_a_fault_does_not_hide_a_wrong_result(explore, monkeypatch, does_harm, verdict):
+    monkeypatch.setattr("natslab.faults.run.QUIET", 1.0)
+    floods = f"""
+async def handle(msg):
+    {RECORD}
+    await nc.publish("seen")
+await nc.subscribe("news", cb=handle)
+while True:
+    await asyncio.sleep(0.05)
+    if nc.stats["reconnects"]:
+        open("done", "a").write("3 " * {does_harm})
+        await nc.publish("again")
+"""
+    result = explore(floods, NEWS, only="drop publish seen 2", timeout=SHORT)
+    assert result.verdict == verdict and mentions(result.finding.reason, "again"), result.report()
+    assert "IGNORE" not in result.text()
+
+
 def test_listener_that_does_not_reconnect_is_found_by_a_drop(explore):
     result = explore(LISTENER + 'nc.options["allow_reconnect"] = False', NEWS, faults=["drop"], timeout=SHORT)
     assert [failure.schedule for failure in result.failures] == ["drop delivery news 1"]

@@ -1,6 +1,7 @@
 """A pass means that the faults struck: every reply is a point, whatever IDs its subject has."""
 
 import random
+import re
 
 import pytest
 
@@ -121,7 +122,7 @@ await nc.subscribe("go", cb=handle)
     result.check()
     assert result.tried == {"drop": 2}
     replayed = explore(program, GO, only="drop publish labels.* 2")
-    assert replayed and any("lost" in label and "labels.all" not in label for label in labels(replayed))
+    assert replayed and any(re.search(r"labels\.\w{8} .*lost", label) for label in labels(replayed))
 
 
 @pytest.mark.live

@@ -183,6 +183,13 @@ await nc.subscribe("news", queue="front", cb=forward)
     assert mentions(result.notes, "front", "reset")
 
 
+def test_heartbeat_of_one_service_does_not_keep_a_publisher_beside_it_busy(explore, tmp_path):
+    (tmp_path / "shop.py").write_text(source('await nc.publish("hello")'))
+    beats = "async def beat():\n    while await asyncio.sleep(2, True):\n        await nc.publish('beat')\n"
+    more = 'PROGRAMS = {"shop": {"command": "python shop.py"}}'
+    explore(f"{beats}task = asyncio.create_task(beat()){REPEATS_WORK}", more, only="kill after ack 2").check()
+
+
 def test_cwd_and_port_are_the_programs_own_and_are_replayed(explore, tmp_path):
     port, project = free_port(), tmp_path / "project"
     project.mkdir()

@@ -162,6 +162,7 @@ def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: St
         action=fault.action,
         kind="PubAck" if ack else step.kind,
         **name_point(fault, step),
+        exact=meaning.subject,  # with its IDs
         reply=meaning.reference,
         payload=frame.payload[:EXPLORED_PAYLOAD].decode(errors="replace"),
         request=awaited == "request",

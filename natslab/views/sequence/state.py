@@ -393,7 +393,8 @@ def _on_fault(state: State, client: str, data: dict[str, Any]) -> list[Step]:
 
 def _stopped_step(state: State, client: str, data: dict[str, Any]) -> Step:
     """Return the step of the message that a fault kept from arriving."""
-    kind, subject, payload = str(data["kind"]), str(data["subject"]), str(data["payload"]).encode()
+    kind, payload = str(data["kind"]), str(data["payload"]).encode()
+    subject = str(data.get("exact", data["subject"]))
     detail = preview_payload(payload, len(payload))
     if kind in _ACKS:
         return _ack_step(state, client, kind, state.deliveries.get(data["reply"], ""))
