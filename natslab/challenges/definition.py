@@ -27,6 +27,7 @@ BRIEF = "README.md"
 FORMAT = 1
 BUILTIN = Path(__file__).with_name("builtin")
 ADDED_FOLDER = "challenges"  # beside the lessons; it holds the challenges that a teacher has added
+JUDGE_TIMEOUT = 600.0  # seconds
 
 _NOT_COPIED = {"__pycache__", "node_modules", ".ipynb_checkpoints", ".DS_Store"}
 
@@ -36,7 +37,7 @@ class Stage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     `limit` is the largest number of faults that are tried after each run, and `view` the diagram of a judge's
     failure ("" for none). The other fields are the settings of an exploration; `pause` and `timeout` are in
-    seconds.
+    seconds. `timeout` also limits a judge, and its default depends on whether there is one.
     """
 
     name: Annotated[str, Meta(pattern=r"^[a-z][a-z0-9-]{0,39}\Z")]
@@ -48,7 +49,7 @@ class Stage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     ignore: tuple[str, ...] = ()
     depth: Annotated[int, Meta(ge=1, le=MAX_DEPTH)] = 1
     limit: Annotated[int, Meta(ge=1)] | None = None
-    timeout: Annotated[float, Meta(gt=0, le=3600)] = TIMEOUT
+    timeout: Annotated[float, Meta(gt=0, le=3600)] = 0.0  # `read_challenge` fills in the default
     judge: str = ""
     view: str = "sequence"
 
@@ -146,7 +147,12 @@ def read_challenge(folder: Path) -> Challenge:
             "Correct it, using a built-in challenge as an example.",
         ) from None
     stages = [
-        msgspec.structs.replace(stage, faults=_read_stage_faults(stage, path)) for stage in manifest.stages
+        msgspec.structs.replace(
+            stage,
+            faults=_read_stage_faults(stage, path),
+            timeout=stage.timeout or (JUDGE_TIMEOUT if stage.judge else TIMEOUT),
+        )
+        for stage in manifest.stages
     ]
     return Challenge(
         _name_of(folder),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import traceback
 from random import Random
 
 from natslab import frontend
@@ -10,6 +11,7 @@ from natslab._util.user_secrets import Secrets
 from natslab.challenges.attempt import Attempt, Undecided
 from natslab.challenges.definition import Stage
 from natslab.challenges.grade import Grade, StageResult, Status
+from natslab.challenges.time_limit import TimeLimitExceeded, call_within
 from natslab.errors import CommandError
 from natslab.faults import diagram, explorer
 from natslab.faults.result import Finding
@@ -22,7 +24,7 @@ from natslab.session import Session
 
 
 def judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> StageResult:
-    """Call a stage's judge in a session of its own, and return the stage's result."""
+    """Call a stage's judge in a session of its own, within the stage's timeout, and return the result."""
     source, session = Scenario.read(grade.challenge.folder / "judge.py"), Session()
     judge = run(explorer.load_variables(source, stage.timeout)).get(stage.judge)
     if not inspect.isfunction(judge) or inspect.iscoroutinefunction(judge):
@@ -37,10 +39,17 @@ def judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Stag
         progress.showing() as show,
     ):
         attempt = Attempt(stage.name, grade.command, Random(grade.seed), folder, show, notes=grade.notes)
+
+        def call_judge() -> str:
+            with attempt.cleanup:
+                return str(judge(attempt) or "")
+
         try:
             try:
-                with attempt.cleanup:
-                    return StageResult(stage, "passed", measured=str(judge(attempt) or ""))
+                measured = call_within(stage.timeout, call_judge, judge.__globals__)
+                return StageResult(stage, "passed", measured=measured)
+            except TimeLimitExceeded as e:
+                status, reason = "undecided", _describe_overrun(e, source, stage)
             except AssertionError as e:
                 status, reason = "failed", source.describe_error(e, _find_secrets(session))
             except Undecided as e:
@@ -55,6 +64,20 @@ def judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Stag
             return StageResult(stage, status, reason, finding)
         finally:
             session.close()
+
+
+def _describe_overrun(interrupt: TimeLimitExceeded, source: Scenario, stage: Stage) -> str:
+    """Return why a stage was stopped, with the line of the judge that was interrupted."""
+    while isinstance(interrupt.__context__, TimeLimitExceeded):  # the cleanup was interrupted too
+        interrupt = interrupt.__context__
+    frames = [
+        frame for frame in traceback.extract_tb(interrupt.__traceback__) if frame.filename == source.name
+    ]
+    place = f" in {frames[-1].name} (line {frames[-1].lineno} of judge.py)" if frames else ""
+    return (
+        f"The stage was stopped after {stage.timeout:g} s, while its judge was still{place or ' running'}. "
+        "Check whether your program hangs. If the stage needs more time, raise its timeout in challenge.toml."
+    )
 
 
 def _find_secrets(session: Session) -> Secrets:
