@@ -12,6 +12,7 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.js.api import AckPolicy
 
+from natslab._util.text import pluralize
 from natslab.challenges.workloads import Stored, parse_object, quote, random_ids, read_stream, store
 
 STAGE, SEED, SERVERS = "checkout", 0, 1  # the grader replaces these
@@ -24,6 +25,8 @@ ORDERS = {
 }
 ORDERS_UNDER_FAULTS = [(1, ""), (1, "card")]
 RETRY_WAIT = 8  # seconds: the 6 of the brief, and a margin
+#: A service misses a release or refund this often, and for this many seconds, so that blind repeats fail too.
+MIN_MISSES, MIN_OUTAGE = 2, 0.9
 
 invalid_requests: list[str] = []
 
@@ -49,7 +52,7 @@ class Service:
     replies: dict[str, bool] = field(default_factory=dict)
     taken: dict[str, tuple[str, str, int]] = field(default_factory=dict)  # key -> order, resource, amount
     missed_key: str | None = None  # of the one release or refund that the service ignored
-    retry_deadline: float = 0.0
+    misses: list[float] = field(default_factory=list)  # when it did so
 
     async def take(self, msg: Msg) -> None:
         """Handle a reservation or a charge."""
@@ -69,21 +72,28 @@ class Service:
         return await reply(msg, self.replies[key])
 
     async def undo(self, msg: Msg) -> None:
-        """Handle a release or a refund. The stage "timeouts" loses the first one that has an effect."""
+        """Handle a release or a refund. The stage "timeouts" misses the first one that has an effect."""
         if not isinstance(key := parse_object(msg.data).get("key"), str):
             return await refuse(msg, "needs the string key")
         self.replies.setdefault(key, False)
         if key in self.taken:
-            if STAGE == "timeouts" and self.missed_key is None:
-                self.missed_key, self.retry_deadline = key, time.monotonic() + RETRY_WAIT
+            if STAGE == "timeouts" and self.should_miss(key):
+                self.missed_key = key
+                self.misses.append(time.monotonic())
                 return None
             _, resource, amount = self.taken.pop(key)
             self.supply[resource] += amount
         return await reply(msg, True)
 
+    def should_miss(self, key: str) -> bool:
+        """Return whether to ignore this attempt at a release or refund."""
+        if self.missed_key not in (None, key):
+            return False
+        return len(self.misses) < MIN_MISSES or time.monotonic() < self.misses[0] + MIN_OUTAGE
+
     async def wait_for_retry(self) -> None:
         """Wait until the missed request is repeated or overdue; its order may be acknowledged already."""
-        while self.missed_key in self.taken and time.monotonic() < self.retry_deadline:
+        while self.missed_key in self.taken and time.monotonic() < self.misses[-1] + RETRY_WAIT:
             await asyncio.sleep(0.05)
 
     def held_for(self, order_id: str) -> dict[str, int]:
@@ -156,7 +166,7 @@ async def invariant(nc: Client, folder: Path) -> None:
         await service.wait_for_retry()
         assert service.missed_key not in service.taken, (
             f"{guarantee} is conserved: the service missed {subject} for {service.missed_key} and did not "
-            "reply, but the request was not repeated."
+            f"reply, but the program gave up after {pluralize(len(service.misses), 'attempt')}."
         )
     outcomes = await read_stream(nc, "OUTCOMES")
     known = {order.id for order in orders}

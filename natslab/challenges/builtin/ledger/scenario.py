@@ -87,6 +87,16 @@ async def race(nc: Client, source: str, target: str) -> None:
     )
 
 
+async def pass_money_on(nc: Client, first: str) -> None:
+    """Move an account's money through new accounts. Each transfer reaches one copy, and the other needs it."""
+    chain = [first, *random_ids(Random(SEED), "savings", 16)]
+    for number, (source, target) in enumerate(pairwise(chain)):
+        await transfer(nc, make_entry(source, target, balance_of(source)))
+        if number < 4:  # later, no balance request may make a copy catch up before its next decision
+            for _ in range(4):
+                await check_balance(nc, target)
+
+
 async def setup(nc: Client, folder: Path) -> None:
     """Create the journal, with the opening balances of all accounts but the last."""
     await nc.jetstream().add_stream(
@@ -95,7 +105,7 @@ async def setup(nc: Client, folder: Path) -> None:
     )  # fmt: skip
     random = Random(SEED)
     accounts.extend(random_ids(random, "account", 6 if STAGE == "races" else 3))
-    unused_ids.extend(random_ids(random, "transfer", 50))
+    unused_ids.extend(random_ids(random, "transfer", 60))
     for account in accounts[:-1]:
         entry = make_entry("bank", account, random.randint(500, 999))
         await store(nc, "journal.entries", entry, entry["id"])
@@ -108,11 +118,7 @@ async def workload(nc: Client, folder: Path) -> None:
     if STAGE == "races":
         for source in accounts[:-1]:
             await race(nc, source, last)
-        # Each of these transfers reaches one copy, and the other must learn of it.
-        for source, target in pairwise([last, *random_ids(Random(SEED), "savings", 4)]):
-            await transfer(nc, make_entry(source, target, balance_of(source)))
-            for _ in range(4):
-                await check_balance(nc, target)
+        await pass_money_on(nc, last)
         return
     if STAGE == "transfers":
         await check_balance(nc, last)

@@ -18,6 +18,7 @@ ROUND_TRIP = 0.1  # seconds between the plant and the cloud
 TARGET = 5  # times the baseline's rate
 ROUNDS, SENSORS, BURST = 3, 30, 300
 MAX_STALL = 15  # seconds without a new record, after which the missing readings count as lost
+CHECKPOINT_WAIT = 6  # seconds: the 5 of the brief, and a margin
 TIMEOUT = 20  # seconds for the grader's own requests
 
 
@@ -52,6 +53,7 @@ class Factory:
         self.readings: dict[str, Reading] = {}  # by ID
         self.waiting: dict[str, deque[str]] = defaultdict(deque)  # the IDs without a record, by sensor
         self.archived: set[str] = set()
+        self.expired: set[str] = set()  # the archived IDs that deduplication no longer covers
         self.last_stored = 0.0  # time.monotonic()
         self.violation = ""  # the first one
         self.lab = Lab.leafnodes("plant", ["cloud"], watch=watch)
@@ -104,6 +106,9 @@ class Factory:
         assert msg.subject == subject, f"Correct records: {shown} should be on {subject}."
         assert reading.record.items() <= fields.items(), (
             f"Correct records: {shown} should be {json.dumps(reading.record)[:100]}."
+        )
+        assert reading.id not in self.expired, (
+            f"No duplicates: {reading.id} was sent again after its duplicate window, so it has two records."
         )
         assert reading.id not in self.archived, f"No duplicates: {reading.id} has two records."
         waiting = self.waiting[reading.sensor]
@@ -177,6 +182,14 @@ class Factory:
         js = self.cloud.jetstream(timeout=TIMEOUT)
         await js.update_stream((await js.stream_info("ARCHIVE")).config, max_msg_size=size)
 
+    async def expire_message_ids(self) -> None:
+        """Make the archive forget the message IDs of its records, as if its duplicate window had passed."""
+        js = self.cloud.jetstream(timeout=TIMEOUT)
+        config = (await js.stream_info("ARCHIVE")).config
+        await js.update_stream(config, duplicate_window=0.1)
+        await asyncio.sleep(0.5)  # the server removes them in the background
+        await js.update_stream(config)
+
 
 def judge_records(attempt: Attempt) -> str:
     """Check the records of a few readings."""
@@ -239,8 +252,13 @@ def judge_outages(attempt: Attempt) -> str:
 
 
 def judge_crashes(attempt: Attempt) -> str:
-    """Kill the forwarder during a burst, before it has received the PubAcks, and start it again."""
+    """Let the first records grow old, kill the forwarder before a burst's PubAcks arrive, and restart it."""
     factory = Factory(attempt, sensors=2)
+    run(factory.publish(4))
+    factory.wait_until_archived()
+    factory.wait(lambda: False, CHECKPOINT_WAIT)
+    run(factory.expire_message_ids())
+    factory.expired = set(factory.archived)
     factory.start_burst()
     if factory.program.exit_code is None:
         factory.program.kill()
