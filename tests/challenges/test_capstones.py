@@ -1,5 +1,6 @@
 """Each built-in challenge accepts correct solutions, and rejects wrong ones at the expected stage."""
 
+import json
 import re
 import shlex
 import shutil
@@ -8,8 +9,9 @@ import subprocess
 import pytest
 
 from natslab.challenges.grader import check_challenge
-from natslab.learning import editions
-from tests.kit.capstones import CHALLENGES, Solution, read_capstone, read_reference, solutions_of
+from natslab.commands import parse
+from natslab.learning import editions, progress
+from tests.kit.capstones import CHALLENGES, DATA, Solution, read_capstone, read_reference, solutions_of
 
 pytestmark = pytest.mark.timeout(900)
 each_challenge = pytest.mark.parametrize("challenge", CHALLENGES, ids=lambda challenge: challenge.name)
@@ -23,6 +25,40 @@ def each_solution(kind):
         for solution in solutions_of(challenge, kind)
     ]
     return pytest.mark.parametrize("solution", solutions, ids=str)
+
+
+def read_guarantees(challenge):
+    brief = (challenge.folder / "README.md").read_text(encoding="utf-8")
+    return re.findall(r"^- \*\*(.+?)\*\*:", brief.partition("## Guarantees")[2], re.MULTILINE)
+
+
+@each_challenge
+def test_brief_states_every_guarantee_that_a_failure_can_name(challenge):
+    code = "".join(path.read_text(encoding="utf-8") for path in challenge.folder.glob("*.py"))
+    named = set(re.findall(r'(?<!")"([A-Z][a-z]+(?: [a-z]+){0,2}): ', code))
+    if any(stage.faults for stage in challenge.stages):
+        named.add("No stalls")
+    assert named and named <= set(read_guarantees(challenge))
+
+
+def test_completed_capstones_stay_complete_even_if_a_stricter_stage_fails(tmp_path, monkeypatch):
+    released = DATA.parent / "released" / "40e101f"
+    header, *_, sample = (released / "course" / progress.FILE).read_text().splitlines()
+    capstones = json.loads((released / "facts.json").read_text())["challenges"]
+    records = [
+        json.dumps(json.loads(sample) | {"lesson": capstone["number"], "id": stage, "right": passed})
+        for passed in (True, False)
+        for capstone in capstones.values()
+        for stage in capstone["stages"]
+    ]
+    (tmp_path / progress.FILE).write_text("\n".join([header, *records, ""]))
+    monkeypatch.chdir(tmp_path)
+    listed = {entry["name"]: entry for entry in parse("natslab challenge ls").run()}
+    for name, capstone in capstones.items():
+        assert listed[name]["passed"] == listed[name]["stages"] == capstone["stages"]
+    numbers = {capstone["number"] for capstone in capstones.values()}
+    tasks = [entry for entry in parse("natslab progress").run() if entry["lesson"] in numbers]
+    assert {task["standing"] for task in tasks} == {"sure"}
 
 
 @each_challenge
@@ -39,8 +75,7 @@ def test_notebook_has_the_brief_the_starter_and_the_stages(challenge):
 
 @each_challenge
 def test_three_wrong_solutions_break_guarantees_of_the_brief(challenge, tmp_path):
-    brief = (challenge.folder / "README.md").read_text(encoding="utf-8")
-    guarantees = re.findall(r"^- \*\*(.+?)\*\*:", brief.partition("## Guarantees")[2], re.MULTILINE)
+    guarantees = read_guarantees(challenge)
     solutions = solutions_of(challenge, "wrong")
     assert len(solutions) >= 3
     for solution in solutions:
@@ -67,15 +102,15 @@ def test_shop_takes_back_stock_and_money_when_the_reference_compensates(tmp_path
 
 
 @pytest.mark.live
-def test_shop_rejects_a_release_that_is_never_repeated(tmp_path):
-    (shop,) = (challenge for challenge in CHALLENGES if challenge.folder.name == "ecommerce")
-    # Only one publish per key, even if a slow machine causes a redelivery.
-    publish = """if not os.path.exists(key):
-                os.makedirs(key)
-                await nc.publish("stock.release", json.dumps({"key": key}).encode())"""
-    solution = Solution(shop, "publishes", edits=[('await call(nc, "stock.release", key=key)', publish)])
-    (result,) = solution.grade(tmp_path, stage="timeouts", seed=1).results
-    assert result.status == "failed" and "stock.release" in result.reason, result.reason
+@pytest.mark.parametrize(
+    "solution",
+    [solution for challenge in CHALLENGES for solution in solutions_of(challenge, "wrong") if solution.quick],
+    ids=str,
+)
+def test_stage_rejects_a_wrong_solution(solution, tmp_path):
+    grade = solution.grade(tmp_path, stage=solution.stage, only=solution.only)
+    assert grade.status == "failed", grade.report()
+    assert grade.results[0].reason.startswith(f"{solution.guarantee}:"), grade.report()
 
 
 @pytest.mark.soak

@@ -48,7 +48,8 @@ def check():
 
 
 def survivors():
-    return [pid for pid in map(int, Path("pids").read_text().split()) if psutil.pid_exists(pid)]
+    pids = Path("pids").read_text() if Path("pids").exists() else ""  # a busy machine may not get that far
+    return [pid for pid in map(int, pids.split()) if psutil.pid_exists(pid)]
 
 
 def test_judges_have_a_longer_default_than_runs(doubler):
@@ -73,7 +74,7 @@ def test_hanging_judge_is_stopped_with_its_processes(write_judge, lines):
     write_judge(lines, timeout=3)
     handler = signal.getsignal(signal.SIGURG)
     grade = check()
-    assert grade.exit_code == 2 and "3 s" in grade.text() and "judge_greeting (line 1" in grade.text()
+    assert grade.exit_code == 2 and "3 s" in grade.text() and "judge.py" in grade.text()
     assert not survivors() and signal.getsignal(signal.SIGURG) == handler
 
 

@@ -1,7 +1,8 @@
 """The solutions of the built-in challenges.
 
 The reference is the `%%writefile` cell of the capstone's notebook. `tests/challenges/solutions/FOLDER.toml`
-has the wrong ones, each as edits of the reference, and names further correct ones in `tests/data/challenges`:
+has the wrong ones, each as edits of the reference or of a `file`, and names further correct ones in
+`tests/data/challenges`:
 
     [[wrong]]
     title = "acks first"
@@ -52,6 +53,8 @@ class Solution:
     guarantee: str = ""  # that it breaks
     edits: tuple = ()
     file: str = ""
+    quick: bool = False  # whether `make test` runs its stage
+    only: str | None = None  # the schedule with which it does so
 
     def __str__(self):
         return f"{self.challenge.name}: {self.title}"

@@ -46,6 +46,7 @@ class Shop:
         self.ids = random_ids(self.random, "request", 1000)
         self.calls: dict[str, Call] = {}
         self.replies: defaultdict[str, list[Msg]] = defaultdict(list)  # by the name of the request
+        self.unsent: set[str] = set()  # the names of the requests that have not reached a gateway
         self.inbox = nc.new_inbox()
         self.held: list[tuple[Msg, Call]] | None = None  # requests that the catalog has not answered yet
 
@@ -80,14 +81,21 @@ class Shop:
 
     async def record_reply(self, msg: Msg) -> None:
         """Keep every reply of the gateway, including any second one."""
-        if (msg.headers or {}).get("Status") != "503":  # the server's own: there are no responders
-            self.replies[msg.subject.rpartition(".")[2]].append(msg)
+        name = msg.subject.rpartition(".")[2]
+        if (msg.headers or {}).get("Status") == "503":  # the server's own: there are no responders
+            self.unsent.add(name)
+        else:
+            self.replies[name].append(msg)
 
     async def send(self, name: str, payload: bytes) -> Msg:
-        """Send the gateway one request, and return its reply."""
-        await self.nc.publish("api.product", payload, reply=f"{self.inbox}.{name}")
-        deadline = time.monotonic() + TIME_LIMIT
+        """Send the gateway one request, again while there are no responders, and return its reply."""
+        self.unsent.add(name)
+        deadline, next_attempt = time.monotonic() + TIME_LIMIT, 0.0
         while not self.replies[name]:
+            if name in self.unsent and time.monotonic() >= next_attempt:
+                self.unsent.remove(name)
+                next_attempt = time.monotonic() + 0.2
+                await self.nc.publish("api.product", payload, reply=f"{self.inbox}.{name}")
             assert time.monotonic() < deadline, (
                 f"Replies: {quote(payload)} got no reply within {TIME_LIMIT} s."
             )
@@ -162,8 +170,8 @@ async def play_concurrency(shop: Shop) -> None:
 
 async def play_retries(shop: Shop) -> None:
     """Let attempts fail in each way, but never often enough in a row to open the breaker."""
+    await expect(shop, shop.new_call(["silent"]))  # first, so that the SIGTERM finds it in progress
     await expect(shop, shop.new_call(["503", "503"]))
-    await expect(shop, shop.new_call(["silent"]))
     await expect(shop, shop.new_call(["503"] * 10), "503")
     await expect(shop, shop.new_call())
     for failure in ("503", "silent"):

@@ -88,7 +88,7 @@ async def race(nc: Client, source: str, target: str) -> None:
 
 
 async def pass_money_on(nc: Client, first: str) -> None:
-    """Move an account's money through new accounts. Each transfer reaches one copy, and the other needs it."""
+    """Move an account's money through new accounts. Each transfer depends on the one before it."""
     chain = [first, *random_ids(Random(SEED), "savings", 16)]
     for number, (source, target) in enumerate(pairwise(chain)):
         await transfer(nc, make_entry(source, target, balance_of(source)))
@@ -98,7 +98,7 @@ async def pass_money_on(nc: Client, first: str) -> None:
 
 
 async def setup(nc: Client, folder: Path) -> None:
-    """Create the journal, with the opening balances of all accounts but the last."""
+    """Create the journal, with the opening balances. The last account has none."""
     await nc.jetstream().add_stream(
         name="JOURNAL", subjects=["journal.entries"], num_replicas=SERVERS, duplicate_window=DUPLICATE_WINDOW,
         deny_delete=True, deny_purge=True,
@@ -106,7 +106,8 @@ async def setup(nc: Client, folder: Path) -> None:
     random = Random(SEED)
     accounts.extend(random_ids(random, "account", 6 if STAGE == "races" else 3))
     unused_ids.extend(random_ids(random, "transfer", 60))
-    for account in accounts[:-1]:
+    # "retries" delays only the first few deliveries from the journal, and one of them must be a transfer.
+    for account in accounts[: 1 if STAGE == "retries" else -1]:
         entry = make_entry("bank", account, random.randint(500, 999))
         await store(nc, "journal.entries", entry, entry["id"])
         booked[entry["id"]] = entry

@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import signal
 import time
 
 import nats
@@ -79,11 +80,16 @@ class Gateway:
 
 
 async def main() -> None:
-    """Answer requests, forever."""
+    """Answer requests until SIGTERM arrives."""
     nc = await nats.connect(os.environ["NATS_URL"], max_reconnect_attempts=-1, reconnect_time_wait=0.2)
+    gateway, stopping = Gateway(nc), asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
     service = await nats.micro.add_service(nc, name="gateway", version="1.0.0")
-    await service.add_endpoint(name="product", subject="api.product", handler=Gateway(nc).receive)
-    await asyncio.Event().wait()
+    await service.add_endpoint(name="product", subject="api.product", handler=gateway.receive)
+    await stopping.wait()
+    await service.stop()
+    await asyncio.gather(*gateway.tasks)
+    await nc.drain()
 
 
 asyncio.run(main())

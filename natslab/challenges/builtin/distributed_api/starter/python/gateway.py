@@ -3,6 +3,7 @@
 import asyncio
 import json
 import os
+import signal
 import time
 
 import nats
@@ -31,10 +32,15 @@ class Gateway:
 
 
 async def main() -> None:
-    """Answer requests, forever."""
+    """Answer requests until SIGTERM arrives."""
     nc = await nats.connect(os.environ["NATS_URL"], max_reconnect_attempts=-1, reconnect_time_wait=0.2)
-    await nc.subscribe("api.product", queue="gateway", cb=Gateway(nc).receive)
-    await asyncio.Event().wait()
+    gateway, stopping = Gateway(nc), asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
+    requests = await nc.subscribe("api.product", queue="gateway", cb=gateway.receive)
+    await stopping.wait()
+    await requests.drain()
+    # your code here
+    await nc.drain()
 
 
 asyncio.run(main())
