@@ -79,7 +79,7 @@ def test_three_wrong_solutions_break_guarantees_of_the_brief(challenge, tmp_path
     solutions = solutions_of(challenge, "wrong")
     assert len(solutions) >= 3
     for solution in solutions:
-        assert solution.guarantee in guarantees and challenge.find_stage(solution.stage)
+        assert set(solution.guarantee.split("|")) <= set(guarantees) and challenge.find_stage(solution.stage)
         solution.write(tmp_path)  # its edits still apply
 
 
@@ -110,7 +110,7 @@ def test_shop_takes_back_stock_and_money_when_the_reference_compensates(tmp_path
 def test_stage_rejects_a_wrong_solution(solution, tmp_path):
     grade = solution.grade(tmp_path, stage=solution.stage, only=solution.only)
     assert grade.status == "failed", grade.report()
-    assert grade.results[0].reason.startswith(f"{solution.guarantee}:"), grade.report()
+    assert re.match(f"({solution.guarantee}):", grade.results[0].reason), grade.report()
 
 
 @pytest.mark.soak
@@ -145,4 +145,4 @@ def test_wrong_solution_fails_at_its_stage(solution, tmp_path):
     grade = solution.grade(tmp_path)
     result = grade.results[-1]
     assert (result.stage.name, result.status) == (solution.stage, "failed"), grade.report()
-    assert result.reason.startswith(f"{solution.guarantee}:"), grade.report()
+    assert re.match(f"({solution.guarantee}):", result.reason), grade.report()

@@ -50,7 +50,7 @@ class Solution:
     challenge: Challenge
     title: str
     stage: str = ""  # at which it must fail
-    guarantee: str = ""  # that it breaks
+    guarantee: str = ""  # that it breaks; alternatives are separated by "|"
     edits: tuple = ()
     file: str = ""
     quick: bool = False  # whether `make test` runs its stage
