@@ -38,7 +38,6 @@ async def main() -> None:
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, stopping.set)
     requests = await nc.subscribe("api.product", queue="gateway", cb=gateway.receive)
     await stopping.wait()
-    await requests.drain()
     # your code here
     await nc.drain()
 
