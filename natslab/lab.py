@@ -40,6 +40,7 @@ from natslab.servers.config.topology import (
 )
 from natslab.servers.programs.launch import CommandLike
 from natslab.servers.programs.manager import Programs
+from natslab.servers.programs.messages import EXPLORED_PAYLOAD
 from natslab.servers.proxy.link import Link
 from natslab.servers.proxy.wires import LinkEnd
 from natslab.session import Session, current_session
@@ -381,6 +382,7 @@ class Lab:
             # Real services reserve far more for their streams than they use in a short run.
             servers = dataclasses.replace(single() if servers == 1 else cluster(servers), storage=MB**2)
         lab = await cls._start(servers, name, True, lambda _: None)
+        lab.hub.max_reported_payload = EXPLORED_PAYLOAD
         try:
             yield lab
         finally:

@@ -71,7 +71,7 @@ def test_repeated_message_fails_only_on_request(bill, exactly_once):
     assert result.exit_code == exactly_once and mentions(result.text(), "INVOICES", "order-1"), (
         result.report()
     )
-    assert exactly_once or mentions(result.text(), "database")
+    assert result.compared == ["INVOICES"] and (exactly_once or mentions(result.text(), "database"))
 
 
 def test_workload_keeps_its_connection_and_subscription_during_a_restart(bill):
@@ -87,6 +87,13 @@ await echo.next_msg(30)
     result = bill(INVOICE, ACK, orders=waits_for_invoices, only="restart delivery orders 1")
     result.check()
     assert "n1 is up" in labels(result)
+
+
+def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
+    port = free_port()
+    workload = f"NATS_URL=127.0.0.1:{port} python orders.py"
+    result = bill(INVOICE, ACK, workload=workload, port=port, only="drop publish orders 1")
+    assert result.not_reached, result.report()
 
 
 def test_exit_status_of_the_workload_judges_a_file_that_reset_empties(bill, tmp_path):
@@ -236,6 +243,20 @@ def test_lab_from_files_has_the_users_accounts_and_permissions(explore, tmp_path
     assert mentions(result.replay_command(result.finding), "--from nats.conf", "--user billing")
     with pytest.raises(LabError, match="billing"):
         explore(files="nats.conf", user="biling")
+
+
+def test_diagram_shows_only_the_named_message_even_if_its_id_is_deep_in_a_programs_payload(explore):
+    program = f"""{PULL}    await nc.publish("charge", b"x" * 1000 + b" job-%b-f00d" % msg.data)
+    {RECORD}
+    await msg.ack()"""
+    more = """
+        async def invariant(nc, folder):
+            assert (folder / "done").read_text().split().count("2") == 1, "job-2-f00d was charged twice"
+    """
+    diagram = explore(program, more, only="kill before ack 2").finding.diagram()
+    assert (
+        diagram.count("job-2-f00d") >= 2 and "JOBS #2, attempt 2" in diagram and "JOBS #1" not in diagram
+    ), diagram
 
 
 def test_output_of_a_program_that_does_not_start_is_shown(explore, capsys):

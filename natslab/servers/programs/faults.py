@@ -18,14 +18,13 @@ from natslab.clients.header_block import parse_header_lines
 from natslab.servers.programs.conversation import Meaning, parse_pub_ack
 from natslab.servers.programs.frames import Frame
 from natslab.servers.programs.injector import KERNEL_ACTIONS
-from natslab.servers.programs.messages import Fault, Step, Struck
+from natslab.servers.programs.messages import EXPLORED_PAYLOAD, Fault, Step, Struck
 
 if TYPE_CHECKING:
     from natslab.servers.programs.relay import Relay
 
 _WATCHDOG = 0.01  # seconds between checks for a stop that arrived after its SIGCONT
 _MAX_BLOCKING = 0.005  # seconds; the event loop's timers are too coarse for shorter delays
-_MAX_PAYLOAD = 256  # bytes of a struck message that are reported
 _F_SETSIG = getattr(fcntl, "F_SETSIG", 0)  # Linux only
 
 
@@ -85,7 +84,7 @@ def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step
 
 def _hand_over(relay: Relay, fault: Fault, step: Step) -> None:
     """Have the kernel carry out a fault. That takes a moment, in which the program must not get past it."""
-    relay.shared.send(Struck(fault, step, relay.observer.server))
+    relay.shared.send(Struck(fault, step, relay.observer.server, account=relay.observer.account))
     relay.write()
     if fault.action == "restart":
         relay.muted = True
@@ -164,7 +163,7 @@ def _report(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step: St
         kind="PubAck" if ack else step.kind,
         **name_point(fault, step),
         reply=meaning.reference,
-        payload=frame.payload[:_MAX_PAYLOAD].decode(errors="replace"),
+        payload=frame.payload[:EXPLORED_PAYLOAD].decode(errors="replace"),
         request=awaited == "request",
         headers=list(parse_header_lines(frame.headers)),
         ack=ack,
