@@ -17,7 +17,7 @@ from natslab.cli import main
 from natslab.commands import parse
 from natslab.commands.learning.roster_report import format_report
 from natslab.errors import CommandError
-from natslab.faults import explorer
+from natslab.faults import search
 from natslab.faults.scenario import Scenario
 from natslab.learning import progress, roster
 from tests.kit.capstones import Solution
@@ -45,7 +45,7 @@ def recorded(folder):
 def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tmp_path, monkeypatch):
     (tmp_path / "mine").mkdir()
     monkeypatch.chdir(tmp_path / "mine")  # the folder of lessons is found from below
-    monkeypatch.setattr(explorer, "REPEATS", 1)
+    monkeypatch.setattr(search, "REPEATS", 1)
     first = run_in_terminal("natslab challenge check doubler --out kept -- python ../worker.py")
     assert first.exit_code == 1, first.output
     (reason,) = (line for line in first.stdout.splitlines() if line.startswith("Once each:"))
