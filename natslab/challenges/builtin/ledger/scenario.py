@@ -87,16 +87,27 @@ async def race(nc: Client, source: str, target: str) -> None:
     )
 
 
+async def pass_money_on(nc: Client, first: str) -> None:
+    """Move an account's money through new accounts. Each transfer depends on the one before it."""
+    chain = [first, *random_ids(Random(SEED), "savings", 16)]
+    for number, (source, target) in enumerate(pairwise(chain)):
+        await transfer(nc, make_entry(source, target, balance_of(source)))
+        if number < 4:  # later, no balance request may make a copy catch up before its next decision
+            for _ in range(4):
+                await check_balance(nc, target)
+
+
 async def setup(nc: Client, folder: Path) -> None:
-    """Create the journal, with the opening balances of all accounts but the last."""
+    """Create the journal, with the opening balances. The last account has none."""
     await nc.jetstream().add_stream(
         name="JOURNAL", subjects=["journal.entries"], num_replicas=SERVERS, duplicate_window=DUPLICATE_WINDOW,
         deny_delete=True, deny_purge=True,
     )  # fmt: skip
     random = Random(SEED)
     accounts.extend(random_ids(random, "account", 6 if STAGE == "races" else 3))
-    unused_ids.extend(random_ids(random, "transfer", 50))
-    for account in accounts[:-1]:
+    unused_ids.extend(random_ids(random, "transfer", 60))
+    # "retries" delays only the first few deliveries from the journal, and one of them must be a transfer.
+    for account in accounts[: 1 if STAGE == "retries" else -1]:
         entry = make_entry("bank", account, random.randint(500, 999))
         await store(nc, "journal.entries", entry, entry["id"])
         booked[entry["id"]] = entry
@@ -108,11 +119,7 @@ async def workload(nc: Client, folder: Path) -> None:
     if STAGE == "races":
         for source in accounts[:-1]:
             await race(nc, source, last)
-        # Each of these transfers reaches one copy, and the other must learn of it.
-        for source, target in pairwise([last, *random_ids(Random(SEED), "savings", 4)]):
-            await transfer(nc, make_entry(source, target, balance_of(source)))
-            for _ in range(4):
-                await check_balance(nc, target)
+        await pass_money_on(nc, last)
         return
     if STAGE == "transfers":
         await check_balance(nc, last)
