@@ -14,7 +14,6 @@ Status: TypeAlias = Literal["passed", "failed", "undecided"]
 
 _EXIT_CODES = {"passed": 0, "failed": 1, "undecided": 2}
 _SIGNS = {"passed": "[x]", "failed": "[/]", "undecided": "[?]"}
-_STALL = "it stopped taking work"
 _OUTPUT_LINES = 8  # of the program's output, after a failure
 
 
@@ -34,10 +33,6 @@ class StageResult:
     reason: str = ""
     finding: Finding | None = None
     measured: str = ""
-
-    def __post_init__(self) -> None:
-        if self.reason.startswith(_STALL):  # no assertion reports it, so none has named the guarantee
-            self.reason = f"No stalls: {self.reason}."
 
 
 @dataclass(repr=False)

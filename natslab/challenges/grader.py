@@ -125,7 +125,9 @@ def _summarise(stage: Stage, exploration: Exploration) -> StageResult:
         finding = exploration.finding
         assert finding is not None
         if finding.broken:
-            return StageResult(stage, "failed", finding.reason, finding)
+            # No assertion reports a stall, so none has named the guarantee.
+            reason = f"No stalls: {finding.reason}." if finding.stalled else finding.reason
+            return StageResult(stage, "failed", reason, finding)
         reason = finding.reason.removesuffix(f". {IGNORE_HINT}")
         return StageResult(stage, "undecided", f"The run cannot be judged: {reason}.", finding)
     if not exploration.held and (stage.faults or exploration.total):

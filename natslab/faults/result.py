@@ -40,6 +40,7 @@ class Finding:
     timed: whether it depends on timing.
     skipped: whether an ack wait was skipped in it.
     broken: whether it failed.
+    stalled: whether it failed because the program stopped taking work.
     view: the view that draws it; "" for none.
     folder: where it was last saved; None if it was not.
     """
@@ -56,6 +57,7 @@ class Finding:
     broken: bool = False
     view: str = "sequence"
     folder: Path | None = None
+    stalled: bool = False
 
     @property
     def fault(self) -> str:

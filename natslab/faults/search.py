@@ -277,4 +277,5 @@ class _Search:
             timed=is_timed(outcome.schedule),
             skipped=outcome.skipped,
             broken=outcome.status == "broken",
+            stalled=outcome.stalled,
         )

@@ -46,7 +46,9 @@ def little_patience(monkeypatch):
 def test_pull_that_is_lost_in_a_restart_is_a_stall(explore, schedule):
     program = PULLS_BY_HAND.replace("PULL", "1").replace("WAIT", "None")
     result = explore(program, AT_LEAST_ONCE, only=schedule, timeout=SHORT)
-    assert result.exit_code == 1 and mentions(result.finding.reason, "w", "stopped"), result.report()
+    assert result.exit_code == 1 and result.finding.stalled and mentions(result.finding.reason, "w"), (
+        result.report()
+    )
     assert "n1 is up" in labels(result)
 
 
