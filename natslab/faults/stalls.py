@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from natslab.faults.consumers import Consumers, find_ack_wait
 from natslab.faults.plan import Pace
@@ -14,6 +14,7 @@ from natslab.servers.programs.injector import MISSED_HEARTBEATS
 MIN_PATIENCE = 10.0  # seconds
 #: Seconds. A program whose lost pull expires even later counts as stalled.
 MAX_EXPIRY = 120.0
+_FEW_DELIVERIES = 10
 _NOTICEABLE = 1.0  # seconds; a shorter wait does not extend a run's deadline
 
 
@@ -66,7 +67,7 @@ class StallWatch:
 
 
 def find_suspicions(tracker: Tracker, consumers: Consumers, copies: list[Copy]) -> Iterator[Suspicion]:
-    """Yield the copies that have lost their connection, and the consumers whose work nobody asks for."""
+    """Yield the copies that have lost their connection, and the consumers whose work nobody takes."""
     running = [copy for copy in copies if copy.state == "running"]
     if tracker.running or not running or not all(copy.status.connected for copy in running):
         return
@@ -78,12 +79,32 @@ def find_suspicions(tracker: Tracker, consumers: Consumers, copies: list[Copy]) 
         is_gone, since = consumer in consumers.gone, tracker.worked
         if is_gone:
             text = f"{work}, and the program did not create another for {{}}"
+        elif ignored_at := _find_ignored_redelivery(tracker, consumer, info):
+            text = f"{work}, and the program did not acknowledge a redelivery for {{}}"
+            settled = (at for other in tracker.consumers.values() for at in other.settled_at.values())
+            yield Suspicion((consumer, "ignored"), text, max([ignored_at, *settled]))
+            continue
         elif info.get("num_waiting") or info.get("push_bound"):
             continue
         else:
             text = f"{work}, and nothing asked for them for {{}}"
             since = max(since, reading.last.at)
         yield Suspicion(consumer, text, since, _find_last_chance(tracker, consumers, consumer) + MIN_PATIENCE)
+
+
+def _find_ignored_redelivery(tracker: Tracker, consumer: Consumer, info: dict[str, Any]) -> float:
+    """Return when a connected program got a message that it had left unanswered before; 0 if none did.
+
+    With a small `max_deliver` that ends by itself, and may be how the program gives up on a message.
+    """
+    if not info["num_ack_pending"] or 0 < info["config"].get("max_deliver", 0) <= _FEW_DELIVERIES:
+        return 0.0
+    deliveries = (
+        [step.at for step in steps if step.connection not in tracker.closed]
+        for key, steps in tracker.unanswered.items()
+        if key[:2] == consumer
+    )
+    return min((times[1] for times in deliveries if times[1:]), default=0.0)
 
 
 def _find_last_chance(tracker: Tracker, consumers: Consumers, consumer: Consumer) -> float:

@@ -71,6 +71,7 @@ class Tracker:
     running: those of them that are not over yet.
     consumers: those that the programs read.
     holdings: by (stream, consumer, sequence).
+    unanswered: by the same key, a message's deliveries since its last ack of any kind, or the last fault.
     subscriptions: the subjects of the open ones, by connection and ID.
     closed: the numbers of the connections that have closed.
     started: when each copy's process last started; `starts` counts them all.
@@ -87,6 +88,7 @@ class Tracker:
         self.running: dict[Fault, Struck] = {}
         self.consumers: dict[Consumer, Reading] = {}
         self.holdings: dict[tuple[str, str, int], Holding] = {}
+        self.unanswered: dict[tuple[str, str, int], list[Step]] = {}
         self.subscriptions: dict[tuple[int, str], str] = {}
         self.closed: set[int] = set()
         self.started: dict[str, float] = {}
@@ -213,6 +215,10 @@ class Tracker:
     def _add_attempt(self, step: Step, attempt: Attempt) -> None:
         """Record a delivery, or the acknowledgement that ends it."""
         key = attempt.stream, attempt.consumer, attempt.seq
+        if step.kind == "delivery":
+            self.unanswered.setdefault(key, []).append(step)
+        elif step.kind in ("progress", *_SETTLING):
+            self.unanswered.pop(key, None)
         if step.kind in ("delivery", "undelivered"):
             reading = self.consumers.setdefault(key[:2], Reading(step, step))
             self.holdings[key] = Holding(step, attempt)
@@ -242,6 +248,7 @@ class Tracker:
     def _add_fault(self, struck: Struck) -> None:
         """Record that a fault has struck or ended."""
         self.active = self.worked = self.fault_ended = time.time()
+        self.unanswered.clear()
         action = struck.fault.action
         is_lost_publish = struck.step.kind == "publish" and action in _SERVER_FAULTS
         if struck.ended:

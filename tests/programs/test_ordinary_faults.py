@@ -86,6 +86,12 @@ def test_slow_worker_is_not_accused(explore):
     explore(slow, AT_LEAST_ONCE, only="drop ack 1", timeout=SHORT).check()
 
 
+def test_worker_that_never_acknowledges_a_redelivery_has_stalled(explore):
+    skips = f"{PULL}    if msg.metadata.num_delivered == 1:\n        {RECORD}\n        await msg.ack()"
+    result = explore(skips, "CONSUMER = {'ack_wait': 2}", only="drop ack 2", timeout=SHORT)
+    assert result.finding.stalled and mentions(result.finding.reason, "redelivery"), result.report()
+
+
 def test_worker_that_only_reports_progress_is_undecided(explore):
     hangs = "while nc.stats['reconnects']:\n        await msg.in_progress()\n        await asyncio.sleep(1.2)"
     more = "CONSUMER = {'ack_wait': 2}"

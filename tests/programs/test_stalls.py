@@ -12,6 +12,8 @@ from natslab.servers.programs.messages import Fault, Status, Step, Struck
 CONSUMER = ("JOBS", "w")
 DELIVERY = Step(0, "worker", 1, "delivery", "jobs", 1, "$JS.ACK.JOBS.w.1.1.1.1.0")
 PROGRESS = Step(15, "worker", 1, "progress", reference=DELIVERY.reference)
+AGAIN = Step(30, "worker", 1, "delivery", "jobs", 2, "$JS.ACK.JOBS.w.2.1.2.1.0")
+BOUND = {"num_ack_pending": 1, "push_bound": True}
 DISCONNECT = Step(0, "worker", 1, "disconnect")
 
 
@@ -46,6 +48,12 @@ def find_stall_time(steps, *, status=None, gone=False, config=(), **info):
         pytest.param([DELIVERY], {"num_ack_pending": 1}, 40, id="a living holder has the ack wait"),
         pytest.param(
             [DELIVERY, PROGRESS], {"num_ack_pending": 1}, 55, id="and again after its last in-progress ack"
+        ),
+        pytest.param([DELIVERY], BOUND, None, id="a subscriber is at work"),
+        pytest.param([DELIVERY, AGAIN], BOUND, 50, id="it ignores the redelivery too"),
+        pytest.param([DELIVERY, PROGRESS, AGAIN], BOUND, None, id="it had reported progress"),
+        pytest.param(
+            [DELIVERY, AGAIN], BOUND | {"config": {"max_deliver": 3}}, None, id="max_deliver ends it"
         ),
         pytest.param([DELIVERY, DISCONNECT], {"num_ack_pending": 1}, 20, id="a dead one has not"),
         pytest.param([DELIVERY], {"gone": True, "config": {"idle_heartbeat": 10**10}}, 50, id="heartbeats"),

@@ -150,8 +150,7 @@ def test_id_is_recognised_in_a_verdict(ids, verdict):
 @pytest.mark.parametrize(
     ("ids", "verdict"),
     [
-        (range(1, 26), "it stopped taking work: the consumer worker still had 1 undelivered and 1 "
-         "unacknowledged messages, and nothing asked for them for 20 s"),
+        (range(1, 26), "consumer worker had 1 undelivered and 1 unacknowledged for 20 s"),
         (range(1, 26), "the stream INVOICES has 2 messages on invoices.created, but 3 without faults"),
         (range(100000, 100025), "the stream JOBS has 100002 messages"),
         (numbered(25), "the consumer order-2 is gone"),
