@@ -14,6 +14,7 @@ from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.servers.cluster import leaders
 from natslab.servers.programs.faults import name_point
+from natslab.servers.programs.injector import IDLE
 from natslab.servers.programs.messages import Struck
 from natslab.servers.proxy.link import Link
 from natslab.sources.ack_subject import parse
@@ -31,7 +32,8 @@ def note_fault(lab: Lab, struck: Struck, **details: object) -> None:
 async def restart(lab: Lab, struck: Struck, pause: float, spare: Callable[[str], Awaitable[None]]) -> None:
     """Kill the program's server, and start it after `pause` seconds. `spare(server)` is awaited first."""
     server = lab.fleet.servers[struck.server]
-    note_fault(lab, struck, seconds=pause, server=struck.server)  # what the program sends is lost already
+    if struck.step.kind == IDLE:  # at a frame, the proxy has reported it
+        note_fault(lab, struck, seconds=pause, server=struck.server)
     await spare(struck.server)
     await server.kill()
     await asyncio.sleep(pause)

@@ -50,6 +50,7 @@ def test_pull_that_is_lost_in_a_restart_is_a_stall(explore, schedule):
         result.report()
     )
     assert "n1 is up" in labels(result)
+    assert ("ack JOBS #1 (lost)" in labels(result)) == ("delivery" in schedule)
 
 
 def test_lost_pull_that_expires_later_is_waited_for_and_reported(explore):
@@ -140,7 +141,7 @@ def test_deleted_consumer_must_be_created_again(explore, schedule, creates_again
         WORKER.replace("continue", f"{repair}continue"), AT_LEAST_ONCE, only=schedule, timeout=SHORT
     )
     assert result.verdict == ("held" if creates_again else "broken"), result.report()
-    assert "consumer w deleted" in labels(result)
+    assert "consumer w deleted" in labels(result) and result.finding.stalled != creates_again
 
 
 def test_watcher_has_time_to_miss_heartbeats_after_a_restart(explore):

@@ -86,7 +86,8 @@ await echo.next_msg(30)
 """
     result = bill(INVOICE, ACK, orders=waits_for_invoices, only="restart delivery orders 1")
     result.check()
-    assert "n1 is up" in labels(result)
+    assert {"n1 is up", "ack ORDERS #1 (lost)", "ack ORDERS #1"} <= set(labels(result))
+    assert result.finding.diagram().split("\n\n")[1].split()[:3] == ["workload", "n1", "billing"]
 
 
 def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):

@@ -88,6 +88,8 @@ def _hand_over(relay: Relay, fault: Fault, step: Step) -> None:
     relay.write()
     if fault.action == "restart":
         relay.muted = True
+        point = {"kind": step.kind, "server": relay.observer.server, **name_point(fault, step)}
+        relay.observer.note("fault", action=fault.action, seconds=relay.shared.injector.pause, **point)
     elif fault.action == "delete-consumer":
         relay.hold()
 

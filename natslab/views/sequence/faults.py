@@ -32,7 +32,10 @@ _TEXTS = {
     "delay": ("{client} received {the} {time} late.", ""),
     "disconnect": ("{client} lost its connection {when}.", "connection dropped"),
     "sigterm": ("{client} was sent SIGTERM {when}.", "SIGTERM"),
-    "restart": ("{server} was killed {when}, and restarted {time} later.", "{server} killed"),
+    "restart": (
+        "{server} was killed {when}, and restarted {time} later.",
+        "{server} stops receiving from {client}",
+    ),
     "delete-consumer": ("The consumer {consumer} was deleted {when}.", "consumer {consumer} deleted"),
     "kill leader": ("{server} was killed {when}.", "{server} killed"),
     "partition": ("{server} was partitioned from the cluster {when}.", "{server} partitioned"),

@@ -143,7 +143,7 @@ def _find_fault_end(steps: list[Step], start: int) -> int | None:
 def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], list[str]]:
     """Return the lanes to the left and to the right of the server's, at most `limit` on each side.
 
-    Programs are on the right. Without any, the clients whose first step is to receive are.
+    Programs other than the workload are on the right. Without any, the clients whose first step is to receive are.
     """
     first: dict[str, Step] = {}
     for row in rows:
@@ -151,7 +151,7 @@ def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], 
             first.setdefault(row.step.client, row.step)
     if not state.detail:  # a lane keeps its side when its first step scrolls out of the picture
         first |= {step.client: step for step in reversed(state.steps) if step.client in first}
-    right = [client for client in first if client.partition("+")[0] in state.programs]
+    right = [client for client in first if client.partition("+")[0] in state.programs.keys() - {"workload"}]
     right = right or [client for client, step in first.items() if step.direction == "received"]
     sides = [client for client in first if client not in right], sorted(right, key=natural_key)
     left, right = (side if len(side) <= limit else [*side[: limit - 1], OTHERS] for side in sides)

@@ -72,6 +72,7 @@ class State(ViewState, kw_only=True):
     unreadable: int = 0  # reports that were ignored because their data is damaged
     faults: list[str] = []
     programs: dict[str, str] = {}  # label -> its last state
+    muted: dict[str, tuple[float, float | None]] = {}  # client -> from when until when its messages were lost
     direct: bool = False  # a client has connected directly, so its messages are not seen
     other_name: str = ""  # "the fault-free run"; "" if there is nothing to compare with
     other_steps: list[Step] = []
@@ -110,12 +111,27 @@ def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> Non
         steps = [Step("", "note", f"{event.name} is up", tone="ink3")]
     else:
         steps = _make_steps(state, event)
+    _mark_muted(state, event, steps)
     for step in steps:
         if _is_wanted(state, step):
             step.n, step.t = event.n, event.t
             bisect.insort(state.steps, step, key=lambda step: step.t)
     while len(state.steps) > max_steps:
         _forget_step(state)
+
+
+def _mark_muted(state: State, event: events.Event, steps: list[Step]) -> None:
+    """Mark as lost what a client sends between its server's restart fault and the end of its connection."""
+    if isinstance(event, events.Snap) and event.what == "fault" and event.data.get("action") == "restart":
+        state.muted[str(event.data.get("client"))] = event.t, None
+    elif isinstance(event, events.Conn) and event.state == "closed" and event.client in state.muted:
+        since, until = state.muted[event.client]
+        state.muted[event.client] = since, until or event.t
+    for step in steps:
+        if step.direction == "sent" and not step.lost and step.client in state.muted:
+            since, until = state.muted[step.client]
+            if since <= event.t <= (until or event.t):
+                step.lost, step.label = True, f"{step.label} (lost)"
 
 
 def _forget_step(state: State) -> None:
