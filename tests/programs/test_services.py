@@ -86,7 +86,7 @@ await echo.next_msg(30)
 """
     result = bill(INVOICE, ACK, orders=waits_for_invoices, only="restart delivery orders 1")
     result.check()
-    assert {"n1 is up", "ack ORDERS #1 (lost)", "ack ORDERS #1"} <= set(labels(result))
+    assert {"n1 is up", "publish invoices (lost)", "publish invoices"} <= set(labels(result))
     assert result.finding.diagram().split("\n\n")[1].split()[:3] == ["workload", "n1", "billing"]
 
 

@@ -143,7 +143,7 @@ def _find_fault_end(steps: list[Step], start: int) -> int | None:
 def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], list[str]]:
     """Return the lanes to the left and to the right of the server's, at most `limit` on each side.
 
-    Programs other than the workload are on the right. Without any, the clients whose first step is to receive are.
+    Programs are on the right, except a workload. Without any, the clients that begin by receiving are.
     """
     first: dict[str, Step] = {}
     for row in rows:
