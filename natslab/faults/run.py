@@ -351,7 +351,9 @@ class _Run:
         tracker, copies = self._tracker, self._services.copies
         assert self._workload is not None
         if not self._workload.done():
-            if tracker.struck:  # it may be waiting for a redelivery
+            # It may be waiting for a redelivery. Skipping sooner would put that before its later messages.
+            is_overdue = time.monotonic() - self._started > self._pace.working + PUBLISHER_QUIET
+            if tracker.struck and is_overdue and time.time() - tracker.active > PUBLISHER_QUIET:
                 await self._describe_backlog()
             return "the workload had not finished"
         self._workload.result()

@@ -218,6 +218,27 @@ def test_work_on_a_timer_is_waited_for_and_struck(explore):
     assert result.failures[0].reason == "done ['1', '2', '2']"
 
 
+@pytest.mark.parametrize(
+    ("wait", "done"),
+    [
+        ("await asyncio.sleep(2)", "1 2 1"),
+        ("while not (await js.consumer_info('JOBS', 'w')).ack_floor.stream_seq: pass", "1 1 2"),
+    ],
+    ids=["pauses", "waits for the ack"],
+)
+def test_ack_wait_is_skipped_during_the_workload_only_if_that_waits_for_it(explore, wait, done):
+    more = f"""
+        import asyncio
+        async def workload(nc, folder):
+            js = nc.jetstream()
+            await js.publish("jobs", b"1")
+            {wait}
+            await js.publish("jobs", b"2")
+    """
+    (failure,) = explore(more=more, only="drop ack 1").failures
+    assert failure.skipped and failure.reason == f"done {done.split()}"
+
+
 def test_request_that_a_fault_makes_fail_leaves_the_verdict_to_the_invariant(explore):
     service = f"""
 async def handle(msg):
