@@ -182,7 +182,8 @@ def test_start_passes_every_option_on(tmp_path):
     options = list(inspect.signature(Lab.start).parameters)
     assert options == list(inspect.signature(Lab.up).parameters)[:-1]
     assert all(f"\n{name}: " in inspect.getdoc(Lab.up) for name in options)
-    fields = {field.name for field in dataclasses.fields(Topology)} - {"names", "clusters", "hubs"}
+    internal = {"names", "clusters", "hubs", "storage"}  # only `Lab.temporary` sets the storage
+    fields = {field.name for field in dataclasses.fields(Topology)} - internal
     assert fields == {"wires", *LabOptions.__annotations__} <= set(options)
 
     given = {
