@@ -1,4 +1,4 @@
-"""What all runs of an exploration share, and how one of them ends."""
+"""The settings of an exploration, the outcome of one run, and the interface of a driver."""
 
 from __future__ import annotations
 

@@ -36,7 +36,7 @@ class Difference(NamedTuple):
 
 
 class _Signature(NamedTuple):
-    """What identifies a step in any run, and its payload."""
+    """A step's identity across runs, and its payload."""
 
     identity: tuple[str, str, str]
     detail: str
