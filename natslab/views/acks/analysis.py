@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 from natslab.views.acks.cache import per_render
-from natslab.views.acks.state import IDLE_AFTER, Cell, Consumer, State, Totals, compute_totals
+from natslab.views.acks.state import (
+    IDLE_AFTER,
+    Cell,
+    Consumer,
+    State,
+    Totals,
+    compute_totals,
+    unsettled_cells,
+)
 
 #: The server counters that the cells must match when idle, with their labels.
 COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "pending"}
@@ -12,7 +20,7 @@ COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "p
 @per_render
 def exhausted_seqs(consumer: Consumer) -> list[int]:
     """Return the sorted sequences of the consumer's messages that reached max_deliver."""
-    return sorted(s for s, c in consumer.cells.items() if c.state == "exhausted")
+    return sorted(c.seq for c in unsettled_cells(consumer) if c.state == "exhausted")
 
 
 @per_render
@@ -32,9 +40,7 @@ def overdue_cells(state: State, consumer: Consumer) -> list[Cell]:
     """Return the cells due for redelivery, by sequence: their ack wait or nak delay has passed."""
     now = state.now
     cells = []
-    for cell in consumer.cells.values():
-        if not cell.waits:
-            continue
+    for cell in unsettled_cells(consumer):
         status = consumer.shown(cell, now)
         due = consumer.due(cell)
         if status == "expired" or (status == "nak" and due is not None and due < now - 0.05):
@@ -59,7 +65,7 @@ def is_full(consumer: Consumer) -> bool:
 def next_deadline(state: State, consumer: Consumer) -> tuple[float, Cell] | None:
     """Return (tape time, cell) of the consumer's earliest ack deadline that has not passed, or None."""
     ends = [
-        (end, cell.seq) for cell in consumer.cells.values() if (end := consumer.deadline(cell)) is not None
+        (end, cell.seq) for cell in unsettled_cells(consumer) if (end := consumer.deadline(cell)) is not None
     ]
     ends = [e for e in ends if e[0] >= state.now - 0.05]
     return (min(ends)[0], consumer.cells[min(ends)[1]]) if ends else None
@@ -99,7 +105,7 @@ def severity(state: State, consumer: Consumer) -> int:
         return 5
     if is_full(consumer):
         return 4
-    if overdue_cells(state, consumer) or any(c.state == "nak" for c in consumer.cells.values()):
+    if overdue_cells(state, consumer) or any(c.state == "nak" for c in unsettled_cells(consumer)):
         return 3
     return 2 if consumer.pending else 1 if exhausted_seqs(consumer) else 0
 

@@ -7,7 +7,7 @@ from natslab.drawing.scene import Action
 from natslab.drawing.text import short_name
 from natslab.views.acks import analysis
 from natslab.views.acks.lanes import ack_actions
-from natslab.views.acks.state import Consumer, State
+from natslab.views.acks.state import Consumer, State, unsettled_cells
 
 #: verb -> what it means for the message
 REPLIES = {"ack": "it is processed", "nak": "deliver it again", "term": "never deliver it again"}
@@ -39,7 +39,11 @@ def fetch_actions(consumers: list[Consumer]) -> list[Action]:
 
 def build_controls(state: State, consumers: list[Consumer]) -> list[Action]:
     """Return the detailed level's buttons for the drawn consumers, of which the first has the focus."""
-    held = [(c, seq) for c in consumers for seq in sorted(c.cells) if ack_actions(c, c.cells[seq])]
+    held = [
+        (c, seq)
+        for c in consumers
+        for seq in sorted(cell.seq for cell in unsettled_cells(c) if ack_actions(c, cell))
+    ]
     target = find_target(state, held)
     replies = [reply_action(verb, *target, named=len(consumers) > 1) for verb in REPLIES] if target else []
     # Fetch comes first, so that it stays in place when the others come and go.

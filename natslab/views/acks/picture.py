@@ -14,7 +14,7 @@ from natslab.views.acks.controls import build_controls
 from natslab.views.acks.lanes import Lanes
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.simple import draw_simple
-from natslab.views.acks.state import State, compute_totals
+from natslab.views.acks.state import State, compute_totals, unsettled_cells
 from natslab.views.acks.summary import (
     describe,
     describe_timed,
@@ -119,9 +119,10 @@ def legend(state: State, plan: Plan) -> list[Legend]:
     totals = [compute_totals(state, c) for c in [*plan.lanes, *plan.bands]]
     inferred = naks = 0
     for consumer in [*plan.lanes, *plan.bands]:
-        for cell in consumer.cells.values():
-            inferred += consumer.shown(cell, state.now) == "expired"
-            if consumer is plan.expanded and plan.how == "cells" and cell.seq > consumer.floor:
+        inferred += sum(consumer.shown(cell, state.now) == "expired" for cell in unsettled_cells(consumer))
+    if plan.expanded is not None and plan.how == "cells":
+        for cell in plan.expanded.cells.values():
+            if cell.seq > plan.expanded.floor:
                 inferred += sum(a.end == "expired" and a.n < cell.attempt for a in cell.attempts)
                 naks += sum(a.end == "nak" and a.n < cell.attempt for a in cell.attempts)
     # Earlier attempts are triangles too, so they need an entry even if no retry is pending.

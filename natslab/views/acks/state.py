@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from typing import Any
 
 import msgspec
@@ -280,13 +281,19 @@ class State(ViewState, kw_only=True):
 
 
 @per_render
+def unsettled_cells(consumer: Consumer) -> list[Cell]:
+    """Return the cells that are waiting for an ack or exhausted; usually few of thousands."""
+    return [cell for cell in consumer.cells.values() if cell.state not in SETTLED]
+
+
+@per_render
 def compute_totals(state: State, consumer: Consumer) -> Totals:
     """Return a consumer's message counts by state at `state.now`, counting each message once."""
-    count = dict.fromkeys((*WAITING, *SETTLED, "exhausted"), 0)
+    count = Counter([cell.state for cell in consumer.cells.values() if cell.state in SETTLED])
     redelivered, given_up = consumer.again, 0
-    for cell in consumer.cells.values():
+    for cell in unsettled_cells(consumer):
         count[consumer.shown(cell, state.now)] += 1
-        redelivered += cell.attempt > 1 and cell.state not in SETTLED
+        redelivered += cell.attempt > 1
         given_up += cell.attempt > 1 and cell.state == "exhausted" and cell.t <= consumer.says_t
     # The server stops counting an exhausted message when a late ack reaches it. With ack policy "all" that
     # depends on how many others are pending, so only its counter can tell.

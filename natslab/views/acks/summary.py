@@ -8,7 +8,7 @@ from natslab.views._contract import Table, describe_outage, describe_staleness, 
 from natslab.views.acks import analysis
 from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.plan import Plan, build_plan
-from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals
+from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals, unsettled_cells
 
 STATE_LABELS = {
     "flight": "ack pending",
@@ -203,7 +203,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
         ]
         delayed = [
             c.seq
-            for c in waiting[0].cells.values()
+            for c in unsettled_cells(waiting[0])
             if c.state == "nak" and c.last is not None and c.last.delay
         ]
         note = _describe_deadline(state, consumers, timed)
