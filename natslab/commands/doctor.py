@@ -58,9 +58,13 @@ def _run_checks() -> Iterator[Check]:
     yield _check_package("JupyterLab", "jupyterlab", essential=False)
     yield _check_extension()
     yield _check_program("Graphviz (view.dot() as a picture)", "dot")
-    yield _check_program(
-        "Chromium (make pictures, browser tests)", os.environ.get("NATSLAB_CHROMIUM") or "chromium"
-    )
+    yield _check_program("Chromium (make pictures, browser tests)", find_chromium() or "chromium")
+
+
+def find_chromium() -> str | None:
+    """Return the browser's path: NATSLAB_CHROMIUM, or Chromium on the PATH. None if there is neither."""
+    names = ("chromium-headless-shell", "chromium", "chromium-browser")  # the first needs a third less CPU
+    return os.environ.get("NATSLAB_CHROMIUM") or next(filter(None, map(shutil.which, names)), None)
 
 
 def _run_probe(name: str, probe: Callable[[], str]) -> Check:

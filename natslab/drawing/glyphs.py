@@ -68,6 +68,11 @@ def legend_glyph(glyph: str, key: str, x: float, y: float, classes: str) -> list
             return [shape("M0 -7L7 0L0 7L-7 0Z")]
         case "hourglass":
             return [shape("M-4 -5.5H4L-4 5.5H4Z", width=1.25)]
+        case "eye":
+            return [
+                shape("M-7 0C-3.5 -6 3.5 -6 7 0C3.5 6 -3.5 6 -7 0Z", width=1.25, part="s"),
+                disc(2, "fill ink"),
+            ]
         case "wall":
             return [shape("M0 -9.5V9.5")]
         case "twin":

@@ -153,7 +153,7 @@ class Legend(msgspec.Struct, frozen=True, omit_defaults=True):
     classes: str
     glyph: Literal[
         "circle", "tick", "half", "square", "cross", "diamond", "line", "twin", "dashed", "ring", "triangle",
-        "wall", "plus", "lost", "arc", "bar", "number", "box", "dot", "hourglass",
+        "wall", "plus", "lost", "arc", "bar", "number", "box", "dot", "hourglass", "eye",
     ]  # fmt: skip
     word: str
     count: int | None = None

@@ -129,8 +129,8 @@ def _measure(in_pane: bool) -> list[Row]:
     try:
         from playwright.sync_api import sync_playwright
 
+        from natslab.commands.doctor import find_chromium
         from tests.browser.jupyter import FLAGS, close_notebook, open_notebook, running
-        from tests.plugins.missing_programs import find_chromium
     except ImportError as e:
         return [_left_out(f"{e.name} is not installed")]
     program = find_chromium()

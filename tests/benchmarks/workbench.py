@@ -54,8 +54,8 @@ def _ours(profile: dict[str, Any]) -> float:
 def _loads() -> list[float]:
     from playwright.sync_api import sync_playwright
 
+    from natslab.commands.doctor import find_chromium
     from tests.browser.jupyter import FLAGS, running
-    from tests.plugins.missing_programs import find_chromium
 
     program = find_chromium()
     if program is None:

@@ -21,10 +21,10 @@ from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
 from natslab.authoring.outputs import run_lesson
+from natslab.commands.doctor import find_chromium
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.browser.reader import read, reading
-from tests.plugins.missing_programs import find_chromium
 from tests.programs.samples import documented_exploration
 
 IMAGES = manual.VIEWS.parent / "images"

@@ -108,6 +108,14 @@ def test_equal_findings_about_the_connections_of_one_client_are_one(shop, target
     assert diagnosis.exit_status == 2 and "rule clients" in " ".join(diagnosis.overview.checked)
 
 
+def test_equal_advice_is_given_once_for_all_names(shop):
+    extend.rule("owner")(
+        lambda reports: [extend.Finding(s, "x", advice="Adopt it.") for s in reports.streams]
+    )
+    (line,) = (line for line in run(f"natslab doctor {shop['app']}").text().splitlines() if "Adopt" in line)
+    assert "ORDERS" in line and "LOGS" in line
+
+
 @pytest.mark.parametrize("target", ["app", "all", "archive"])
 def test_rule_sees_neither_credentials_nor_the_doctors_own_connections(shop, target):
     seen = []

@@ -12,6 +12,7 @@ from typing import NamedTuple
 
 import pytest
 
+from natslab.commands.doctor import find_chromium
 from natslab.peers import catalogue
 
 NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"
@@ -21,12 +22,6 @@ class Program(NamedTuple):
     find: Callable[[], str | None]
     needed_by: str
     installation: str
-
-
-def find_chromium():
-    """The browser's path: NATSLAB_CHROMIUM, or Chromium on the PATH. None if there is neither."""
-    names = ("chromium-headless-shell", "chromium", "chromium-browser")  # the first needs a third less CPU
-    return os.environ.get("NATSLAB_CHROMIUM") or next(filter(None, map(shutil.which, names)), None)
 
 
 PROGRAMS = {

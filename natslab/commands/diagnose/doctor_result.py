@@ -11,7 +11,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.escaping import one_line
-from natslab._util.text import ESCAPED_BRACE, format_elapsed
+from natslab._util.text import ESCAPED_BRACE, format_elapsed, join_names
 from natslab.commands import doctor as machine
 from natslab.commands.common.report import Report, ReportTable
 from natslab.commands.common.results import wrap_html
@@ -118,16 +118,13 @@ class Diagnosis(Report):
         return bundle
 
     def _footer(self) -> list[str]:
-        """Return the advice for each finding and, if there is no problem, what was and was not checked.
+        """Return the findings' advice and, if there is no problem, what was and was not checked.
 
         Returns a list of lines; [] if no NATS was examined.
         """
         if self.overview is None:
             return []
-        advice = [
-            f"{finding.name}: {finding.advice}" for finding in self.findings[:MAX_ROWS] if finding.advice
-        ]
-        advice += self._archive_notes()
+        advice = [*_merge_advice(self.findings[:MAX_ROWS]), *self._archive_notes()]
         if self.overview.troubles and self._captured is None:
             return [one_line(text, 600) for text in advice]
         if self._captured is not None:
@@ -166,6 +163,15 @@ class Diagnosis(Report):
         log = [self.log.terminal()] if self.log else []
         summary = "\n".join(one_line(line, 1000) for line in lines)
         return "\n\n".join([self.empty, *map(_format_finding, self.findings), summary, *log])
+
+
+def _merge_advice(findings: list[Finding]) -> list[str]:
+    """Return each distinct piece of advice once, after the names that it applies to."""
+    names: dict[str, dict[str, None]] = {}
+    for finding in findings:
+        if finding.advice:
+            names.setdefault(finding.advice, {})[finding.name] = None
+    return [f"{one_line(join_names(group), 200)}: {advice}" for advice, group in names.items()]
 
 
 def _format_finding(finding: Finding) -> str:

@@ -114,7 +114,7 @@ def _build_legend(state: State, sections: list[Bucket]) -> list[Legend]:
         Legend("ghost", "square", "removed", 0 if all(e.kept for e in entries) else gone),
         Legend("done fill", "tick", "accepted", sum(t.ok for t in tries)),
         Legend("dead fill", "cross", "rejected", sum(not t.ok for t in tries)),
-        Legend("edge ink", "ring", "watcher", watching),
+        Legend("edge ink none", "eye", "watcher", watching),
     ]
     return [item for item in legend if item.count]
 
