@@ -95,7 +95,7 @@ format: $(STAMP)  ## format the code, and apply ruff's fixes
 soak: $(COLAB)/.installed  ## run the long versions of the tests
 	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6'
 	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
-	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) -m soak --timeout 900 tests --ignore=tests/browser \
+	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) --maxschedchunk 1 -m soak --timeout 900 tests --ignore=tests/browser \
 	  --ignore=tests/notebooks/test_binder.py
 	NATSLAB_SOAK=1 $(PYTEST) -n $(BROWSERS) -m soak --timeout 900 tests/browser
 	$(MAKE) binder
