@@ -62,10 +62,9 @@ def test_updates_pause_for_a_sleeping_browser_and_end_with_a_killed_one(browser,
         before = set(psutil.Process().children(recursive=True))
         doomed = browser.browser_type.launch(executable_path=require("chromium"), args=FLAGS)
         started = set(psutil.Process().children(recursive=True)) - before
+        # The outermost one, because a wrapper script may stay running beside the browser.
         (main,) = (
-            p
-            for p in started
-            if "--remote-debugging-pipe" in (line := " ".join(p.cmdline())) and "--type=" not in line
+            p for p in started if p.parent() not in started and "--remote-debugging-pipe" in p.cmdline()
         )
         try:
             notebook = open_notebook(doomed, jupyter, "culled.ipynb")
