@@ -178,6 +178,7 @@ class LabConnection(BaseClient):
         self.mishaps: deque[Exception] = deque(maxlen=20)
         self._user_callbacks: dict[str, Callable[..., Awaitable[None]]] = {}
         self._phase = "connecting"
+        self._severed = False
         self._failed_attempts = 0
         self._disconnect_reason = ""
 
@@ -308,8 +309,11 @@ class LabConnection(BaseClient):
         """Call the user's error_cb, then count a dropped message, or else append the error to `mishaps`.
 
         An error that leaves the connection open also goes to `_on_server_error`. During the first connect,
-        raise _AbortConnect instead, for any non-OSError or once every server has failed.
+        raise _AbortConnect instead, for any non-OSError or once every server has failed. A killed client
+        reports nothing.
         """
+        if self._severed:  # on another thread, it may read the end of its socket before `sever` runs
+            return
         callback = self._user_callbacks.get("error_cb")
         if callback is not None:
             await callback(e)
@@ -381,7 +385,7 @@ class LabConnection(BaseClient):
 
     def _prepare_sever(self) -> None:
         """Disable reconnecting, report the client as closed, unregister it, and discard its unsent data."""
-        self.options["allow_reconnect"] = False
+        self._severed, self.options["allow_reconnect"] = True, False
         self._mark_closed("its connection was cut")
         self._pending.clear()
         self._pending_data_size = 0

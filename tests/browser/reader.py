@@ -33,10 +33,15 @@ FINISHED = """() => {
 
 @contextlib.contextmanager
 def reading(browser, jupyter, name, size=LAPTOP):
-    """Open a learner's copy of the lesson in a window of this size; the page's `lesson` is its panel."""
+    """Open a learner's copy of the lesson in a window of this size; the page's `lesson` is its panel.
+
+    It lacks the explorations, which take many minutes and have tests/notebooks/test_explorations.py.
+    """
     folder = jupyter.docs / "reader"
     folder.mkdir(exist_ok=True)
-    (folder / name).write_text(json.dumps(learner_edition(json.loads((LESSONS / name).read_text()))))
+    copy = learner_edition(json.loads((LESSONS / name).read_text()))
+    copy["cells"] = [cell for cell in copy["cells"] if "exploration" not in cell["metadata"].get("tags", ())]
+    (folder / name).write_text(json.dumps(copy))
     notebook = open_notebook(browser, jupyter, f"reader/{name}", size[0], height=size[1])
     try:
         notebook.page.evaluate("() => { window.lesson = jupyterapp.shell.currentWidget }")

@@ -51,7 +51,8 @@ def test_each_experiment_is_live_and_wholly_on_screen(browser, jupyter, name):
         for cell in read(page):
             if "%natslab up" in cell["source"]:
                 expect(stage).to_be_visible()
-            if not (pictures := page.evaluate("seen.pictures.splice(0)")):
+            pictures = page.evaluate("seen.pictures.splice(0)")
+            if not pictures or "natslab.explore(" in cell["source"]:  # its lab is not the pane's
                 continue
             print(cell["id"], pictures)
             shown += 1

@@ -85,3 +85,22 @@ def test_client_can_be_tapped_and_killed(lab):
 
     lab.tap("till")
     asyncio.run(main())
+
+
+def test_killed_client_reports_no_error_even_if_it_reads_first(lab):
+    async def main():
+        errors, closed = [], asyncio.Event()
+
+        async def on_error(error):
+            errors.append(error)
+
+        async def on_close():
+            closed.set()
+
+        client = await nats.connect(lab.url, name="till", error_cb=on_error, closed_cb=on_close)
+        client.sever = closed.wait  # as on a thread that wakes up before the kill is complete
+        lab.run("natslab kill till")
+        await asyncio.wait_for(closed.wait(), TIMEOUT)
+        return errors
+
+    assert asyncio.run(main()) == []
