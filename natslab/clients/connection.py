@@ -309,8 +309,8 @@ class LabConnection(BaseClient):
         """Call the user's error_cb, then count a dropped message, or else append the error to `mishaps`.
 
         An error that leaves the connection open also goes to `_on_server_error`. During the first connect,
-        raise _AbortConnect instead, for any non-OSError or once every server has failed. A killed client
-        reports nothing.
+        raise _AbortConnect instead, for any non-OSError or once every server has failed. After a kill, errors
+        are ignored.
         """
         if self._severed:  # on another thread, it may read the end of its socket before `sever` runs
             return
@@ -385,7 +385,8 @@ class LabConnection(BaseClient):
 
     def _prepare_sever(self) -> None:
         """Disable reconnecting, report the client as closed, unregister it, and discard its unsent data."""
-        self._severed, self.options["allow_reconnect"] = True, False
+        self._severed = True
+        self.options["allow_reconnect"] = False
         self._mark_closed("its connection was cut")
         self._pending.clear()
         self._pending_data_size = 0
