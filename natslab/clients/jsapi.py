@@ -27,6 +27,7 @@ from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 
 PREFIX = "$JS.API"
 _RETRY_DELAY = 0.2  # seconds before a transient error is retried
+_STORE_FAILED = "error creating store for stream"
 
 _LIST_PAGE, _SUBJECTS_PAGE = 256, 100_000  # the server's fixed page sizes
 _INFO_SIZE = 2048  # bytes assumed for the info of one stream or consumer
@@ -174,6 +175,7 @@ class Api:
         """
         data = b"" if body is None else json.dumps(body).encode()
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
+        has_retried_store = False
         while True:
             message = await self.call_raw(subject, data, timeout=timeout)
             try:
@@ -186,7 +188,11 @@ class Api:
             if "error" not in reply:
                 return reply
             error = make_api_error(subject, body or {}, reply["error"])
-            if self.should_retry is None or not self.should_retry(error) or time.monotonic() >= deadline:
+            if error.description == _STORE_FAILED and not has_retried_store:
+                # After deleting an account's last stream, the server removes the empty directories in the
+                # background, which can be just as it creates the next stream's directory in them.
+                has_retried_store = True
+            elif self.should_retry is None or not self.should_retry(error) or time.monotonic() >= deadline:
                 raise await self.enrich_error(error, subject, body or {})
             await asyncio.sleep(_RETRY_DELAY)
 

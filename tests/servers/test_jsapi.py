@@ -236,3 +236,28 @@ def test_braces_in_user_input_are_not_formatted() -> None:
 )
 def test_stream_and_consumer_are_parsed_from_the_subject(subject: str, want: tuple[str, str]) -> None:
     assert parse_api_subject(subject) == want
+
+
+@pytest.mark.parametrize("failures", [1, 2])
+def test_a_stream_whose_store_cannot_be_created_is_tried_once_more(
+    lab: Lab, call: Any, failures: int
+) -> None:
+    call("STREAM.CREATE.KEPT", {"name": "KEPT"})
+    [kept] = lab.servers["n1"].store.glob("**/streams/KEPT")
+    obstacle, replies = kept.with_name("NEW"), []
+
+    def obstruct(subject: str, request: bytes, reply: bytes) -> None:
+        replies.append(reply)
+        if len(replies) < failures:
+            obstacle.touch()
+        elif obstacle.is_file():
+            obstacle.unlink()
+
+    obstacle.touch()
+    if failures == 1:
+        assert call("STREAM.CREATE.NEW", {"name": "NEW"}, on_exchange=obstruct)["did_create"]
+    else:
+        with pytest.raises(JetStreamError) as caught:
+            call("STREAM.CREATE.NEW", {"name": "NEW"}, on_exchange=obstruct)
+        assert caught.value.code == 10049
+    assert len(replies) == 2
