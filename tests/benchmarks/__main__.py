@@ -8,6 +8,7 @@ from __future__ import annotations
 import importlib
 import os
 import platform
+import subprocess
 import sys
 import time
 from pathlib import Path
@@ -56,6 +57,15 @@ def _table(rows: list[Row]) -> str:
     return "\n".join(out)
 
 
+def _run(name: str) -> list[Row]:
+    """Run a benchmark in its own process. A failure becomes a missed row, so that the others still run."""
+    try:
+        return msgspec.convert(child("__main__", "--rows", name, timeout=1200), list[Row])
+    except (RuntimeError, subprocess.TimeoutExpired) as error:
+        print(error, file=sys.stderr, flush=True)
+        return [Row(name, None, "", False, note="it failed; see the error above")]
+
+
 def main(names: list[str]) -> int:
     """Run the named benchmarks, or all. Return the exit code: 1 if a target was missed, 2 for an unknown
     name.
@@ -66,8 +76,7 @@ def main(names: list[str]) -> int:
     results: dict[str, list[Row]] = {}
     for name in names or NAMES:
         print(f"{name} ...", file=sys.stderr, flush=True)
-        # Run each in a separate process, so that they cannot affect each other.
-        results[name] = msgspec.convert(child("__main__", "--rows", name, timeout=1200), list[Row])
+        results[name] = _run(name)
     rows = [row for found in results.values() for row in found]
     print(_table(rows))
     report = {

@@ -31,7 +31,7 @@ from tests.kit.foreign import PASSWORD, Foreign
 
 SERVERS, STREAMS = 5, 500
 ROUNDS = 10  # polls in which every consumer changes; they fill the tape's memory
-BATCH = 5  # polls per sample: a single poll is lost in the noise of the servers' GC
+BATCH = 10  # polls per sample: a single poll is lost in the noise of the servers' GC
 
 
 async def _fill(shop: Foreign, streams: int) -> None:
@@ -128,7 +128,7 @@ def _watch(viewer: str, watcher: str, app: str, streams: int, pids: list[int]) -
         there.view(name).player.scene()
         found["draw"] = max(found["draw"], (time.thread_time() - start, name))
     found["plain"] = [_round(there, pids, False) for _ in range(3)]
-    found["whole"] = [_round(there, pids, True)]
+    found["whole"] = [_round(there, pids, True) for _ in range(3)]
     found["memory"] = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
     there.detach()
     return found
