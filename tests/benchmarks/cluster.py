@@ -25,6 +25,7 @@ import nats.errors
 import nats.js.errors
 from nats.aio.client import Client
 
+from natslab.clients.jsapi import Api
 from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import SYS, Passwords
@@ -170,8 +171,9 @@ def rate(fleet: Fleet, what: Callable[[Client, Client], Awaitable[int]]) -> floa
         js = probe.jetstream()
         with contextlib.suppress(nats.js.errors.NotFoundError):
             await js.delete_stream("BENCH")
-        info = await js.add_stream(name="BENCH", subjects=["bench.>"], num_replicas=SERVERS)
-        leader = info.cluster.leader if info.cluster else ""
+        # Unlike nats-py, Api tries again if the server is still removing the deleted stream's directories.
+        config = {"name": "BENCH", "subjects": ["bench.>"], "num_replicas": SERVERS}
+        leader = (await Api(probe).call("STREAM.CREATE.BENCH", config))["cluster"].get("leader")
         await probe.close()
         other, third = [name for name in fleet.servers if name != leader]
         here, there = (

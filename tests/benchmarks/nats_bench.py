@@ -24,14 +24,15 @@ from tests.benchmarks.publish import _raw, _until_pong
 REPEATS = 5
 PUBLISH = "bench pub foo --size 16 --msgs 1000000"
 SYNC = "bench js pub sync jsfoo --msgs 5000"
+FAST = "bench js pub fast jsfoo --msgs 100000"
 #: The commands to measure. PUBLISH runs at the same time as `bench sub`.
 LINES = (
     PUBLISH,
     "bench sub foo --size 16 --msgs 1000000",
     SYNC,
     "bench js pub async jsfoo --msgs 100000",
-    "bench js pub atomic jsfoo --msgs 50000",
-    "bench js pub fast jsfoo --msgs 100000",
+    "bench js pub batch jsfoo --msgs 50000",
+    FAST,
     "bench js fetch --msgs 100000",
     "bench js consume --msgs 100000",
     "bench js ordered --msgs 100000",
@@ -73,6 +74,12 @@ def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
     return float(found[1].replace(",", ""))
 
 
+def _has_fast_mode(program: str) -> bool:
+    """Return whether the nats CLI has `bench js pub fast`, which 0.4.0 lacks."""
+    usage = subprocess.run([program, "bench", "js", "pub", "--help"], capture_output=True, check=False)
+    return b"js pub fast" in usage.stdout + usage.stderr
+
+
 def _bare(lab: natslab.Lab) -> float:
     """Publish to a stream on a raw socket, reading but not parsing each ack. Return messages per second."""
     where, count = urlsplit(lab.url), 5_000
@@ -100,6 +107,9 @@ def run() -> list[Row]:
         serving = parse("bench service serve svc").run()
         limits: dict[str, Callable[[], float]] = {PUBLISH: lambda: _raw(lab), SYNC: lambda: _bare(lab)}
         for line in LINES:
+            if line == FAST and program is not None and not _has_fast_mode(program):
+                rows.append(Row(line, None, "", None, note="this version of nats has no such command"))
+                continue
             other = limits.get(line)
             if program is not None:
                 other = lambda line=line: _theirs(program, home, lab, line)  # noqa: E731

@@ -154,7 +154,8 @@ async def _evidence(lab: Watched) -> tuple[dict[_Way, list[float]], list[bool], 
             for e in events
             if (isinstance(e, Leader) and e.leader) or (isinstance(e, Raft) and e.a != old and e.b != old)
         ]
-        kinds = [kind for kind in kinds if kind != "appended"]
+        # After a split vote, the election has several rounds of votes.
+        kinds = [kind for kind in dict.fromkeys(kinds) if kind != "appended"]
         ordered.append(kinds[:4] == ["vote", "voted", "append", "leader"])
         loop().run(lab.fleet.servers[old].start())
         await asyncio.sleep(3)
