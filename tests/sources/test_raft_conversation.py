@@ -390,6 +390,20 @@ def test_quorum_loss_and_recovery_are_emitted() -> None:
     assert w.said()[-1] == "appended n3>n2"
 
 
+def test_a_leader_that_steps_down_just_after_the_quorum_returned_has_not_lost_it_again() -> None:
+    w = Wire()
+    w.talk.group(G).peers = frozenset(("n1", "n2", "n3"))
+    w.append("n1", "n2", 3, 5, commit=5)
+    w.talk.report_quorum(G, True, 12.0, "inferred", "n1")
+    w.t = 17.0
+    w.appended("n2", "n1", 3, 5)
+    w.vote("n2", "n1", 4)
+    w.talk.report_quorum(G, True, 17.02, "observed")
+    assert [e.lost for e in w.events if isinstance(e, Quorum)] == [True, False]
+    w.talk.report_quorum(G, True, 28.0, "inferred")
+    assert [e.lost for e in w.events if isinstance(e, Quorum)] == [True, False, True]
+
+
 def test_forgetting_a_group_removes_its_state() -> None:
     w = Wire()
     w.append("n1", "n2", 3, 5)

@@ -62,7 +62,7 @@ class Group:
     # follower -> time of its last successful append
     responded_at: dict[str, float] = field(default_factory=dict)
     lost: bool = False  # the quorum is lost
-    lost_at: float = 0.0
+    changed_at: float = -1e9  # when the quorum was last lost or regained
 
     def has_quorum(self, since: float) -> bool:
         """Return whether the group has a leader, and enough followers responded to it after `since`.
@@ -273,13 +273,13 @@ class RaftTracker:
         """Emit a Quorum event if the group's quorum changes to `lost`, or back.
 
         A loss is ignored while enough followers respond to the leader: a partitioned old leader reports only
-        on its own side. A change updates the group's `lost` and `lost_at`, and emits its merged messages
-        first.
+        on its own side. It is also ignored just after a recovery: a leader that steps down for a returning
+        follower's election still reports the old loss. A change emits the group's merged messages first.
         """
         state = self.group(group)
-        if lost == state.lost or (lost and state.has_quorum(t - FRESH)):
+        if lost == state.lost or (lost and (state.has_quorum(t - FRESH) or t - state.changed_at < FRESH)):
             return
-        state.lost, state.lost_at = lost, t
+        state.lost, state.changed_at = lost, t
         self._flush_merged(group)
         self._emit(Quorum(t=t, source="raft", place=place, how=how, group=group, lost=lost))
 
@@ -386,7 +386,7 @@ class RaftTracker:
         self._set_leader(group, leader, append.term, received.t, received.how)
         if append.commit > group.commit:
             group.commit = append.commit
-            if group.lost and received.t > group.lost_at:
+            if group.lost and received.t > group.changed_at:
                 self.report_quorum(group.name, False, received.t, received.how, leader)
 
     def _handle_response(
@@ -434,7 +434,7 @@ class RaftTracker:
         group = self.group(name)
         if message.ok and requester == group.leader and not received.lost:
             group.responded_at[a] = received.t
-            if group.lost and group.has_quorum(group.lost_at + WINDOW):
+            if group.lost and group.has_quorum(group.changed_at + WINDOW):
                 self.report_quorum(name, False, received.t, "inferred", requester)
         return True
 
