@@ -84,8 +84,9 @@ def strike_sent(relay: Relay, frame: Frame, meaning: Meaning, fault: Fault, step
 
 def _hand_over(relay: Relay, fault: Fault, step: Step) -> None:
     """Have the kernel carry out a fault. That takes a moment, in which the program must not get past it."""
+    relay.write()  # first, or the fault could overtake the message at which it strikes
     relay.shared.send(Struck(fault, step, relay.observer.server, account=relay.observer.account))
-    relay.write()
+    relay.shared.flush()
     if fault.action == "restart":
         relay.muted = True
         point = {"kind": step.kind, "server": relay.observer.server, **name_point(fault, step)}
