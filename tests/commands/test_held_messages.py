@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Callable
 
 import pytest
@@ -181,6 +182,8 @@ def test_late_ack_is_accepted_with_a_note(go: Bench, wait_for: Callable[..., flo
     go("con next {S} c --hold")
     other = go("con next {S} c --wait 5s --no-ack --as bob")
     assert other[0].attempt == 2
+    # natslab times the ack wait from the message's arrival, which is a little later than the server does.
+    wait_for(lambda: time.time() - go.lab.held[go.stream, "c", 1].at > 0.05)
     said = go("natslab ack {S} c 1")
     assert_message(said.notes, snapshot, "50ms")
     assert pending(go) == 0
