@@ -105,8 +105,9 @@ class Api:
     ) -> dict[str, Any]:
         """Send a request to `subject` (without the prefix: "STREAM.INFO.ORDERS"), and return the JSON reply.
 
-        Errors that `should_retry` accepts are retried. Over a leafnode connection, a snapshot's chunk size is
-        capped, and extra requests estimate the size of a list of subjects or deleted messages.
+        Errors that `should_retry` accepts are retried, and a failure to create a stream's store is retried
+        once. Over a leafnode connection, a snapshot's chunk size is capped, and extra requests estimate the
+        size of a list of subjects or deleted messages.
 
         Raises JetStreamError if the server refuses, NoResponders if JetStream is not available, Timeout, and
         ClientError if the reply would be too large for that leafnode connection, or if the server is too old
