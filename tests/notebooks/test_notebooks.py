@@ -64,7 +64,7 @@ def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
         assert picture.data["image/svg+xml"].startswith('<svg class="natslab')
         assert picture.data["text/plain"].startswith("[")
         assert len(picture.data["image/svg+xml"]) <= 60_000
-        assert "image/png" in picture.data, "run `make pictures`"
+        assert "image/png" not in picture.data, "a PNG copy makes the lesson five times as large"
     widgets = [
         o for o in outputs(notebook) if "application/vnd.jupyter.widget-view+json" in o.get("data", {})
     ]
