@@ -12,6 +12,7 @@ from types import ModuleType
 #: list it under the package's current path.
 MOVED = {
     "natslab.auth.lab_operator": "natslab.servers.cluster.operator",
+    "natslab.authoring.nbval_history": "natslab.authoring.nbval_plugin",
     "natslab.authoring.verbs": "natslab.authoring.commands",
     "natslab.bench.answers": "natslab.bench.replies",
     "natslab.bench.asking": "natslab.bench.requesting",

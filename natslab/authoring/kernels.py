@@ -1,7 +1,7 @@
 """Connect to the kernels that natslab starts over Unix sockets instead of TCP.
 
 jupyter_client picks five free ports a second before the kernel binds them. Any program that starts in the
-meantime can take one, and then the kernel never answers. This module is also a pytest plugin for nbval runs.
+meantime can take one, and then the kernel never answers.
 """
 
 from __future__ import annotations
@@ -48,7 +48,7 @@ def jupyter_server_config(runtime_dir: Path) -> dict[str, dict[str, str]]:
 
 
 def pytest_configure() -> None:
-    """Make Unix sockets the default of this pytest process; nbval has no option for the transport."""
+    """Make Unix sockets the default of every kernel that this process starts; a hook for a conftest.py."""
     from jupyter_client.manager import KernelManager
 
     initialize = KernelManager.__init__

@@ -40,10 +40,3 @@ def for_nbclient(notebook: Any, tags: tuple[str, ...] = (SKIP, RAISES)) -> Itera
                 del cell.metadata["tags"]
             else:
                 cell.metadata.tags = original
-
-
-def for_nbval(notebook: Any) -> None:
-    """Tag the cells that nbclient skips so that nbval skips them too."""
-    for cell in notebook.cells:
-        if SKIP in tags_of(cell) and not _has_marker(cell, _NBVAL[SKIP]):
-            cell.metadata.tags = [*tags_of(cell), "nbval-skip"]

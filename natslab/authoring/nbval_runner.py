@@ -14,7 +14,7 @@ from xml.etree import ElementTree
 import click
 
 from natslab._util.files import rewriting, write_atomic
-from natslab.authoring import execute, kernels, nbval_history, nbval_marks
+from natslab.authoring import execute
 from natslab.authoring.attempts import attempt_tasks
 from natslab.errors import CommandError
 from natslab.learning import marks
@@ -57,7 +57,6 @@ def run_notebook_tests(
             except CommandError as e:
                 unreadable.append(_report(target, [("file", "it cannot be tested", f"{e.what} {e.hint}")]))
                 continue
-            nbval_marks.for_nbval(notebook)
             write_atomic(target, json.dumps(notebook))  # nbval reads only UTF-8 without a byte order mark
         names = list(notebooks_by_name)
         command = [sys.executable, "-m", "pytest", "-v" if verbose else "-q"]
@@ -65,15 +64,13 @@ def run_notebook_tests(
         # one broken notebook must not stop the others
         command.append("--continue-on-collection-errors")
         command += ["-p", "natslab.cli.quick_nbval"]
-        command += ["-p", kernels.__name__, "-p", nbval_history.__name__]
         # Otherwise pytest compiles natslab again, into files that `pip uninstall` leaves behind.
         command.append("--assert=plain")
         command += ["--nbval-current-env", "--nbval-cell-timeout", str(timeout)]
-        rules = source / "sanitize.cfg"
-        if rules.is_file():
-            # A copy: pytest looks for settings beside every path it is given.
-            write_atomic(Path(folder, rules.name), rules.read_bytes())
-            command += ["--nbval-sanitize-with", str(Path(folder, rules.name))]
+        # With this file, the plugin also handles notebooks that do not mention natslab.
+        # It is a copy, because pytest looks for settings beside every path it is given.
+        write_atomic(Path(folder, "sanitize.cfg"), (source / "sanitize.cfg").read_bytes())
+        command += ["--nbval-sanitize-with", "sanitize.cfg"]
         strict = [n for n in names if any(cell.get("outputs") for cell in notebooks_by_name[n].cells)]
         lax = [n for n in names if n not in strict]
         runs = [[*command, "--nbval", *strict]] if strict else []
@@ -91,7 +88,7 @@ def run_notebook_tests(
                 codes.append(_test_tasks(Path(folder) / name, timeout))
         if junit is not None:
             _merge_junit(sorted(Path(folder).glob("results-*.xml")), junit)
-    return max(codes + unreadable)
+    return max(1 if code < 0 else code for code in codes + unreadable)  # negative: killed by a signal
 
 
 def _test_tasks(lesson: Path, timeout: int) -> int:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 from typing import Literal, TypeAlias
 
 from natslab._util.escaping import escape_controls, escape_line
+from natslab._util.varying import mark_varying
 from natslab.challenges.definition import Challenge, Stage
 from natslab.faults.replay import Replay
 from natslab.faults.result import ExplorationFailed, Finding, display_report
@@ -93,7 +94,9 @@ class Grade:
         lines = [line for result in self.results for line in self.describe_stage(result)]
         if not self:
             lines += self._describe_failure(self.results[-1])
-        return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in self.notes)]))
+        return mark_varying(
+            "measured", "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in self.notes)]))
+        )
 
     def describe_stage(self, result: StageResult) -> list[str]:
         """Return the line with a stage's status, and one on what was measured, if anything."""

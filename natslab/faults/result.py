@@ -10,6 +10,7 @@ from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, escape_line
 from natslab._util.text import join_names, pluralize
+from natslab._util.varying import mark_varying
 from natslab.errors import Cancelled, LabError
 from natslab.faults.margin import Margin
 from natslab.faults.replay import Replay
@@ -186,7 +187,9 @@ class Exploration:
             lines += [margin.describe() for margin in self.margins if not (margin.is_wide and self.finding)]
         replayable = [run for run in (*self.failures, *self.undecided) if run.number]
         notes = [*(self._replay(replayable[0]).notes if replayable else ()), *self.notes]
-        return "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in notes)]))
+        return mark_varying(
+            "exploration", "\n".join(map(escape_line, [*lines, *(f"Note: {note}" for note in notes)]))
+        )
 
     def _describe_failure(self, failure: Finding) -> list[str]:
         """Return the lines about one failure."""

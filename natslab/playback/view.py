@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab._util.escaping import escape_controls
 from natslab._util.text import join_names
+from natslab._util.varying import mark_varying
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import limit_height, to_svg
 from natslab.playback import html_page
@@ -117,7 +118,7 @@ class View:
     def text(self) -> str:
         """Return the view as plain text: "[name]" and the summary, then the table if it has rows."""
         summary, table = self.describe(), self.player.table().text()
-        return f"[{self.name}] {summary}" + (f"\n\n{table}" if table else "")
+        return mark_varying("view", f"[{self.name}] {summary}" + (f"\n\n{table}" if table else ""))
 
     def picture(self, *, patterns: bool = False) -> Picture:
         """Return a static `Picture` of the view as it is now, which stays visible without a kernel.
@@ -228,7 +229,7 @@ class View:
         return [sender for sender in (*in_cell, *self._senders) if sender.is_open]
 
     def __repr__(self) -> str:
-        return f"[{self.name}] the live view"
+        return mark_varying("view", f"[{self.name}] the live view")
 
     def _repr_mimebundle_(self, **kwargs: Any) -> Any:
         """Return (MIME bundle, metadata) of the widget, with the view's identity and a text fallback added.
@@ -267,13 +268,13 @@ class Picture:
         origin: dict[str, Any] | None = None,
     ) -> None:
         self.name = name
-        self.text = text
+        self.text = mark_varying("view", text)
         self.svg = svg
         self._extra_mime = more or {}
         self._origin = origin
 
     def __repr__(self) -> str:
-        return escape_controls(self.text)
+        return mark_varying("view", escape_controls(self.text))
 
     def _repr_mimebundle_(self, **_: Any) -> Any:
         """Return the MIME bundle: the text, the SVG, and any entry for an exported page.

@@ -14,6 +14,7 @@ import nats.errors
 from nats.js import JetStreamContext
 from nats.js.errors import NotFoundError
 
+from natslab._util.varying import mark_varying
 from natslab.clients.subject import check_subject
 from natslab.commands.common.results import Text
 from natslab.errors import ClientError, NatslabError
@@ -70,7 +71,7 @@ class Drill:
         if self.downtime is None:
             return f"{self.name}: no outage yet"
         summary = f"{self.name}: {self.lost} of {self.acked} acknowledged messages are lost"
-        return f"{summary}\nmeasured: the next ack came after {self.downtime:.1f} s"
+        return mark_varying("measured", f"{summary}\nmeasured: the next ack came after {self.downtime:.1f} s")
 
     @property
     def latency(self) -> float:
@@ -174,7 +175,7 @@ def compare(*drills: Drill) -> Text:
             lines.append(
                 f"measured: {drill.name:{width}} {label:>9} {'■' * round(_BAR_WIDTH * value / largest)}"
             )
-    return Text("\n".join(lines[1:]))
+    return Text(mark_varying("measured", "\n".join(lines[1:])))
 
 
 def stored(stream: str, on: str) -> int:

@@ -1,11 +1,11 @@
-"""natslab's pytest plugin: its fixtures, and sanitize rules for `pytest --nbval notebooks/`.
+"""natslab's pytest plugin: its fixtures, and its support for `pytest --nbval notebooks/`.
 
-The rules mask what NATS randomises. They apply only to notebooks that mention natslab in their code, beside
-the user's own rules. Every pytest run loads this module, so it must import nothing slow.
+Every pytest run loads this module, so it must import nothing slow.
 """
 
 from __future__ import annotations
 
+import importlib
 import os
 import sys
 from collections.abc import Generator
@@ -31,15 +31,9 @@ for _finder in sys.meta_path:
 
 
 def pytest_collectstart(collector: Any) -> None:
-    """Give a collector's folder its markers, and an nbval collector natslab's rules and MIME types."""
+    """Give a collector's folder its markers."""
     if isinstance(collector.parent, pytest.Collector) and collector.parent.path.is_dir():
         _add_conftest_markers(collector.parent)
-    user_files = getattr(collector, "get_sanitize_files", None)
-    if user_files is not None:
-        collector.get_sanitize_files = lambda: [*_sanitize_files(collector.nb), *user_files()]
-        # Ignore the MIME entries beside the widget of a view or card, as nbval ignores the widget itself.
-        mime_types = (f"application/vnd.natslab.{kind}+json" for kind in ("view", "card"))
-        collector.skip_compare = (*collector.skip_compare, *mime_types)
 
 
 def _add_conftest_markers(folder: pytest.Collector) -> None:
@@ -56,15 +50,6 @@ def _add_conftest_markers(folder: pytest.Collector) -> None:
                 folder.add_marker(mark)
 
 
-def _sanitize_files(notebook: Any) -> list[str]:
-    """Return [path of natslab's sanitize.cfg] if the notebook's code mentions natslab, else []."""
-    from natslab.learning.lessons import shipped
-
-    rules = shipped() / "sanitize.cfg"
-    uses_natslab = any("natslab" in cell.source for cell in notebook.cells if cell.cell_type == "code")
-    return [str(rules)] if uses_natslab and rules.is_file() else []
-
-
 def pytest_addoption(parser: pytest.Parser) -> None:
     """Add the option that chooses where a failed test's files are kept."""
     parser.getgroup("natslab").addoption(
@@ -76,7 +61,9 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Register the marker."""
+    """Register the marker and, if nbval is to run notebooks, the hooks for them."""
+    if config.getoption("nbval", False) or config.getoption("nbval_lax", False):
+        config.pluginmanager.register(importlib.import_module("natslab.authoring.nbval_plugin"))
     config.addinivalue_line(
         "markers", "natslab(servers=1, **options): the options of natslab.Lab.start for the test's lab"
     )

@@ -2,16 +2,14 @@
 
 from __future__ import annotations
 
-import configparser
-import re
 import threading
 from collections.abc import Callable, Iterator
-from pathlib import Path
 
 import pytest
 
 import natslab
 from natslab import frontend
+from natslab.authoring.masks import open_masks
 from natslab.errors import NatslabError, Timeout
 from natslab.lab import Lab
 from natslab.magics.editor.complete import complete
@@ -26,14 +24,6 @@ WaitFor = Callable[..., float]
 
 def output_of(line: str) -> str:
     return repr(go(line))
-
-
-def sanitized(text: str) -> str:
-    """Return the text with server names masked as they are when notebook outputs are compared."""
-    rules = configparser.RawConfigParser()
-    rules.read(Path(__file__).parents[2] / "notebooks" / "sanitize.cfg")
-    rule = rules["server that was called by what it does"]
-    return re.sub(rule["regex"], rule["replace"], text)
 
 
 def refusal(line: str, *facts: object) -> str:
@@ -185,14 +175,17 @@ def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
 
 def test_isolate_and_heal_a_server(lab: Lab, snapshot) -> None:
     old = lab.leader("ORDERS")
-    first = output_of("natslab cut --isolate 'leader(ORDERS)'")
+    with open_masks() as masks, pytest.MonkeyPatch.context() as patch:
+        patch.setenv(*masks.environment.popitem())
+        first = output_of("natslab cut --isolate 'leader(ORDERS)'")
+        masked, _ = masks.mask_text(first, first)
     assert {pair for pair, link in lab.fleet.links.items() if link.state == "cut"} == {
         pair for pair in lab.fleet.links if old in pair
     }
-    assert old not in sanitized(first)
+    assert old not in masked
     texts = [
         by_role(first, leader=old),
-        sanitized(first),
+        masked,
         output_of("natslab heal"),
         output_of("natslab cut --isolate n1"),
     ]

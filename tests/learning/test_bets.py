@@ -3,15 +3,14 @@
 from __future__ import annotations
 
 import ast
-import configparser
-import re
 
 import pytest
 
+from natslab.authoring.masks import open_masks
 from natslab.commands.learning.bet import AnswerCard, BetCard
 from natslab.commands.learning.task import TaskCard
 from natslab.errors import CommandError
-from natslab.learning import bets, lessons
+from natslab.learning import bets
 from natslab.learning.tasks import Task, Verdict
 from tests.kit.wording import mentions
 
@@ -120,15 +119,15 @@ def test_number_may_have_thousands_separators() -> None:
 
 
 def test_sanitizer_masks_the_html_of_every_card() -> None:
-    rules = configparser.RawConfigParser()
-    rules.read(lessons.shipped() / "sanitize.cfg")
-    rule = next(rules[name] for name in rules if name.startswith("card"))
     card = BetCard(bets.parse_bet("copies", COPIES))
     answered = AnswerCard(card, bets.parse_answer(card.bet, ["5"], "{} copies"))
     checked = TaskCard(Task("radio", ast.parse("")), Verdict("not yet", "the radio is silent"))
     for shown in (card, answered, checked):
         stored = f'<div class="natslab-result">{shown.html(False)}</div>'
-        assert re.sub(rule["regex"], rule["replace"], stored) == "CARD", stored
+        output = {"output_type": "display_data", "data": {"text/html": stored}}
+        with open_masks() as masks:
+            _, (masked,) = masks.mask_outputs({"metadata": {}}, [], [output])
+        assert masked["data"] == {"text/html": "CARD"}, stored
 
 
 def test_large_whole_numbers_stay_distinct():

@@ -1,9 +1,8 @@
-"""The structure of every lesson; `test_lessons.py` runs them."""
+"""The structure of every lesson; `pytest --nbval notebooks/` runs them."""
 
 from __future__ import annotations
 
 import re
-import shutil
 import subprocess
 import sys
 from collections import Counter
@@ -131,10 +130,8 @@ def test_no_answer_renders_as_a_nested_list(path: Path) -> None:
         assert not re.search(r"^> \d+\. \d+\.$", cell.source, re.MULTILINE), cell.id
 
 
-def test_plain_nbval_ignores_random_nats_values(tmp_path: Path) -> None:
-    lesson = next(path for path in LESSONS if path.name.startswith("03"))
-    shutil.copy(lesson, tmp_path)
-    command = [sys.executable, "-m", "pytest", "-q", "--nbval", "-p", "no:cacheprovider", lesson.name]
+def test_natslab_test_passes_a_shipped_lesson(tmp_path: Path) -> None:
+    command = [sys.executable, "-m", "natslab", "test", "03-request-reply.ipynb"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout
 

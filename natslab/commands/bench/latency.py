@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.text import format_size, format_wait
+from natslab._util.varying import mark_varying
 from natslab.bench.latency import measure
 from natslab.bench.meter import Meter
 from natslab.bench.raw_client import BenchError, RawClient
@@ -48,7 +49,9 @@ class Latency(Result):
         """Return the message count and route, then a line with the latency percentiles and the maximum."""
         percentiles = ", ".join(f"{p:g} % within {format_wait(self.within(p))}" for p in (50, 90, 99, 99.9))
         summary = f"{cli_count(len(self.took), 'message')} of {format_size(self.size)} went {self.where}"
-        return f"{summary}\nmeasured: {percentiles}, maximum {format_wait(self.took[-1])}"
+        return mark_varying(
+            "measured", f"{summary}\nmeasured: {percentiles}, maximum {format_wait(self.took[-1])}"
+        )
 
     def json(self) -> Any:
         """Return a dict with the message count and size, and the percentiles, min and max in seconds."""

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 from natslab._util.text import format_size, format_wait
+from natslab._util.varying import mark_varying
 from natslab.bench.meter import Meter, bucket_of
 from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import BenchJob
@@ -68,7 +69,10 @@ class Measured(Result):
     def text(self) -> str:
         """Return the summary, a "measured:" line with the rates, and the results of any receivers."""
         return "\n".join(
-            [f"{self.did}\nmeasured: {self.measured()}", *(receiver.text() for receiver in self.heard)]
+            [
+                mark_varying("measured", f"{self.did}\nmeasured: {self.measured()}"),
+                *(receiver.text() for receiver in self.heard),
+            ]
         )
 
     @property

@@ -1,7 +1,7 @@
 """Resolve a server argument, which is a name or a role: leader(ORDERS), follower(ORDERS), meta.
 
 A message about a server chosen by role gives both: "n2, the leader of ORDERS, is dead." The name varies
-between runs, so the lessons' `sanitize.cfg` masks such lines.
+between runs, so a command passes such a line to `mark_varying`, and notebook tests mask it.
 """
 
 from __future__ import annotations

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from natslab._util.text import join_names
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, flag, multi_flag, split_commas
 from natslab.commands.common.registry import NATSLAB
@@ -90,7 +91,9 @@ def rotate(context: Context, name: str, server: str | None, key: str | None) -> 
     certificate, target = lab.certificates[name], pick_server(server)
     lab.server(target.name).rotate(name, key)
     return Text(
-        f"{target.phrase} presents the certificate {name} to new connections.",
+        mark_varying(
+            "elected server", f"{target.phrase} presents the certificate {name} to new connections."
+        ),
         **_certificate_json(certificate),
     )
 

@@ -7,6 +7,7 @@ import contextlib
 
 import click
 
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, flag, switch
 from natslab.commands.common.quorum import fetch_cluster_voters
@@ -173,7 +174,9 @@ def reload(context: Context, server: str | None) -> Text:
     """
     target = pick_server(server)
     target.server.reload(context.body)
-    result = Text(f"{target.phrase} reloaded the configuration.", server=target.name)
+    result = Text(
+        mark_varying("elected server", f"{target.phrase} reloaded the configuration."), server=target.name
+    )
     lab = context.lab
     result.notes += config_check.as_notes(lab.do(lab.fleet.server(target.name).config_warnings()))
     return result
@@ -185,7 +188,11 @@ def _fault_result(target: ServerRef, message: str, *, append_name: bool = True) 
     `append_name` adds the name again at the end, to complete a suggested command.
     """
     name = f" {target.name}" if append_name else ""
-    return Text(f"{target.phrase} {message}{name}", server=target.name, state=target.server.state)
+    return Text(
+        mark_varying("elected server", f"{target.phrase} {message}{name}"),
+        server=target.name,
+        state=target.server.state,
+    )
 
 
 def _running(names: tuple[str, ...]) -> list[str]:

@@ -12,6 +12,7 @@ import msgspec
 
 from natslab._util.escaping import escape_text, one_line
 from natslab._util.text import command, format_size, join_names, pluralize
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, FILE, NUMBER, combine_flags, flag, switch
 from natslab.commands.common.registry import NATSLAB
@@ -214,7 +215,7 @@ def remove(context: Context, server: str | None, force: bool) -> Text:
     degraded = lab.remove(target.name, force=force)
     left = f"{join_names(lab.servers)} {'is' if len(lab.servers) == 1 else 'are'} left."
     result = Text(
-        f"{target.phrase} is no longer in the lab. {left}",
+        mark_varying("elected server", f"{target.phrase} is no longer in the lab. {left}"),
         server=target.name,
         streams=degraded,
         **_lab_json(lab),

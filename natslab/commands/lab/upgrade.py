@@ -7,6 +7,7 @@ import dataclasses
 import click
 
 from natslab._util.text import join_names
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag, switch
 from natslab.commands.common.registry import NATSLAB
@@ -37,7 +38,10 @@ def upgrade(context: Context, server: str | None, to: str | None, force: bool) -
     # Omit the installed version's number: it differs between machines, and outputs are compared.
     version = f"{outcome.version}, with API level {outcome.api_level}" if to else "the installed version"
     when = "already" if was_up and outcome.before == outcome.version else "now"
-    result = Text(f"{target.phrase} {when} runs {version}.", **dataclasses.asdict(outcome))
+    result = Text(
+        mark_varying("elected server", f"{target.phrase} {when} runs {version}."),
+        **dataclasses.asdict(outcome),
+    )
     for label, names in (
         ("Unavailable during the restart, having no other replica", outcome.interrupted),
         ("Lost, because the messages were stored only in this server's memory", outcome.lost),

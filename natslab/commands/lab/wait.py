@@ -14,6 +14,7 @@ from collections.abc import Awaitable, Callable
 import click
 
 from natslab._util.text import command, join_names, pluralize
+from natslab._util.varying import mark_varying
 from natslab.clients.reports import StreamInfo
 from natslab.commands.common import quorum
 from natslab.commands.common.context import Context
@@ -52,7 +53,10 @@ async def leader(context: Context, stream: str, consumer: str | None, timeout: f
 
     async def probe(fleet: Fleet) -> Text:
         group = await _find_led_group(fleet, stream, consumer)
-        return Text(f"{group.leader}, the leader of {group.name}, has a quorum.", leader=group.leader)
+        return Text(
+            mark_varying("elected server", f"{group.leader}, the leader of {group.name}, has a quorum."),
+            leader=group.leader,
+        )
 
     return await _poll(context, probe, timeout)
 

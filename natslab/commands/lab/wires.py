@@ -8,6 +8,7 @@ from typing import Any
 import click
 
 from natslab._util.text import join_names
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.flags import parse_seconds as duration
@@ -198,7 +199,7 @@ class LinkChange:
             {"a": link.a, "b": link.b, "type": link.type, "state": link.state, "delay": link.delay}
             for link in self.links
         ]
-        return Text(message, wires=entries)
+        return Text(mark_varying("elected server", message), wires=entries)
 
 
 def _change_links(

@@ -11,6 +11,7 @@ import click
 
 from natslab._util.escaping import one_line
 from natslab._util.text import format_size
+from natslab._util.varying import mark_varying
 from natslab.clients.reports import Connection, Connections, Healthz, Load, decode
 from natslab.commands.common.context import Context
 from natslab.commands.common.expression import compile_condition
@@ -318,7 +319,7 @@ def connection_report(
     title = f"Top {len(rows):,} Connections out of {len(conns):,} by {sort}"
     counts = Counter((conn.server.name, conn.server.cluster) for conn in conns)
     per_server = [[name, cluster, f"{n:,}"] for (name, cluster), n in sorted(counts.items())]
-    return Report(
+    report = Report(
         [
             ReportTable.from_items(title, columns, rows),
             ReportTable("Connections per server", ["Server", "Cluster", "Connections"], per_server),
@@ -326,6 +327,9 @@ def connection_report(
         [c.json() for c in rows],
         "There is no connection of that kind",
     )
+    if reasons:
+        mark_varying("close reason", report.text())
+    return report
 
 
 class _AccountTotals:

@@ -1,0 +1,25 @@
+"""Record the lines of natslab's own text that vary between runs, for a notebook test to mask.
+
+Printed text has no metadata, so a kernel under test appends these lines to a file, which
+`natslab.authoring.masks` reads. Outside a test, nothing is recorded.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+from typing import Literal
+
+FILE_VARIABLE = "NATSLAB_VARYING"  # environment variable: the existing file to append to
+
+Kind = Literal["view", "elected server", "measured", "exploration", "close reason"]
+
+
+def mark_varying(kind: Kind, text: str) -> str:
+    """Return `text`; in a notebook test, also record that natslab produced it, and which mask applies."""
+    if path := os.environ.get(FILE_VARIABLE):
+        # A child process may outlive the test and its file.
+        with contextlib.suppress(OSError), open(os.open(path, os.O_WRONLY | os.O_APPEND), "wb") as file:
+            file.write(f"{json.dumps([kind, text])}\n".encode())
+    return text
