@@ -19,7 +19,7 @@ from natslab.loop import loop, run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.server import LEARNER, Target
 from natslab.servers.config.topology import single
-from natslab.servers.process import disk
+from natslab.servers.process import binary, disk
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.server import StateChange
 from tests.kit.disk import full_disk
@@ -177,12 +177,34 @@ def test_killed_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None
     assert heard[-1].why.endswith("code 0")
 
 
+@pytest.mark.skipif(sys.platform == "darwin", reason="macOS does not report that a child continues")
 def test_frozen_from_outside_is_noticed(fleet: Fleet, wait_for: WaitFor) -> None:
     server = fleet.servers["n1"]
     os.kill(server.pid, signal.SIGSTOP)
     wait_for(lambda: server.state == "frozen")
     os.kill(server.pid, signal.SIGCONT)
     wait_for(lambda: server.state == "up")
+
+
+def test_thaw_needs_no_notification_from_the_system(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
+    """macOS sends no SIGCHLD when a child continues."""
+    server = fleet.servers["n1"]
+    run(server.freeze())
+    with monkeypatch.context() as patch:
+        patch.setitem(server._supervisor._listeners, server.pid, lambda event, code: None)
+        run(server.thaw())
+        assert server.state == "up"
+    assert routed(fleet, "orders") == "orders"
+
+
+def test_server_binary_can_have_another_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "broker-v2").symlink_to(binary.find())
+    monkeypatch.setenv(binary.ENV_VARIABLE, str(tmp_path / "broker-v2"))
+    fleet = run(Fleet.start(single()))
+    try:
+        assert routed(fleet, "orders") == "orders"
+    finally:
+        run(fleet.stop())
 
 
 def test_lame_duck_notifies_clients_and_then_stops(fleet: Fleet, wait_for: WaitFor) -> None:

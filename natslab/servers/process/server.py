@@ -193,8 +193,7 @@ class Server:
                 "starting",
                 hint=f"Only a frozen server can be thawed. To freeze it, run `%natslab freeze {self.name}`.",
             )
-            await self._signal(signal.SIGCONT)
-            await self._wait_for_state("up", "lame duck", "down", timeout=PROCESS_TIMEOUT)
+            await uninterrupted(self._resume())
 
     async def lame_duck(self) -> None:
         """Enter lame duck mode (SIGUSR2): the server notifies its clients, closes them gradually and exits.
@@ -438,12 +437,13 @@ class Server:
 
         Raises ServerError if the server exits first or takes more than 30 s.
         """
-        file = self.folder / f"nats-server_{self.pid}.ports"
+        pattern = f"*_{self.pid}.ports"  # it begins with the name of the server's executable
         deadline = time.monotonic() + _START_TIMEOUT
         while self.state != "down":
             with contextlib.suppress(OSError, ValueError):  # missing or incomplete
-                ports: dict[str, list[str]] = json.loads(file.read_bytes())
-                return ports
+                for file in self.folder.glob(pattern):
+                    ports: dict[str, list[str]] = json.loads(file.read_bytes())
+                    return ports
             if time.monotonic() > deadline:
                 raise ServerError(
                     f"Server {self.name} did not start within {_START_TIMEOUT:.0f} s.",
@@ -515,10 +515,15 @@ class Server:
         with contextlib.suppress(ServerError):
             await self._signal(signal.SIGTERM)
             if self.state == "frozen":
-                await self._signal(signal.SIGCONT)
+                await self._resume()
             await self._wait_for_state("down", timeout=_STOP_TIMEOUT)
             return
         await self._kill(reason)
+
+    async def _resume(self) -> None:
+        """Send SIGCONT, and restore the state from before the server was frozen."""
+        await self._signal(signal.SIGCONT)
+        self._on_process_event("continued", 0)  # macOS does not notify the supervisor of this
 
     async def _kill(self, reason: str) -> None:
         """Send SIGKILL and wait for the exit. `reason` goes into the StateChange."""
