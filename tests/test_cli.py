@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import signal
 import subprocess
 import sys
@@ -15,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import nbformat
+import psutil
 import pytest
 from nbclient import NotebookClient
 
@@ -310,6 +312,15 @@ def runtime_dir() -> Iterator[Path]:
 def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
     (tmp_path / "work").mkdir()
     env["JUPYTER_RUNTIME_DIR"] = str(runtime_dir)
+    env |= {"PATH": os.defpath, "VIRTUAL_ENV": "/another", "HOME": str(tmp_path), "SHELL": "/bin/bash"}
+    (tmp_path / ".bash_profile").write_text(
+        "PATH=/usr/bin:/bin; PROMPT_COMMAND='command -v natslab > ~/found'"
+    )
+    (tmp_path / "config").mkdir()
+    (tmp_path / "config" / "jupyter_server_config.py").write_text(
+        "import jsonschema, pathlib\n"
+        "(pathlib.Path.home() / 'formats').write_text(' '.join(jsonschema.FormatChecker.checkers))"
+    )
     process = subprocess.Popen(
         [*NATSLAB, "lab", "--no-browser", f"--ServerApp.port={free_port()}",
          "--IdentityProvider.token=secret"],
@@ -321,7 +332,9 @@ def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterat
 
 
 @pytest.mark.live
-def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path, runtime_dir: Path) -> None:
+def test_lab_opens_the_lessons(
+    jupyterlab: subprocess.Popen[str], tmp_path: Path, runtime_dir: Path, wait_for: Callable[..., float]
+) -> None:
     def get(path: str, body: bytes | None = None) -> Any:
         # JupyterLab picks another port if the requested one is taken by the time it starts.
         (info,) = runtime_dir.glob("jpserver-*.json")
@@ -346,6 +359,20 @@ def test_lab_opens_the_lessons(jupyterlab: subprocess.Popen[str], tmp_path: Path
     # A TCP port can be taken before the kernel binds it, and then the notebook hangs.
     kernel = get("/api/kernels", b"{}")
     assert json.loads((runtime_dir / f"kernel-{kernel['id']}.json").read_bytes())["transport"] == "ipc"
+    # The IRI format's grammar would take most of the server's start-up time.
+    assert "iri" not in (tmp_path / "formats").read_text().split()
+    # Kernels and terminals find the course's commands, although another environment was active.
+    program = shutil.which("natslab", path=os.path.dirname(sys.executable))
+    (server,) = psutil.Process(jupyterlab.pid).children()
+    variables = server.children()[0].environ()
+    assert (shutil.which("natslab", path=variables["PATH"]), variables["VIRTUAL_ENV"]) == (
+        program,
+        sys.prefix,
+    )
+    found = tmp_path / "found"
+    found.touch()
+    get("/api/terminals", b"{}")
+    wait_for(lambda: found.read_text().strip() == program)
 
 
 def test_kernels_use_tcp_if_the_runtime_folder_cannot_hold_sockets(tmp_path: Path, runtime_dir: Path) -> None:

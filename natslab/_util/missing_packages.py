@@ -1,11 +1,14 @@
-"""Recognise that a cell failed for lack of a Python package, which restarting the kernel cannot fix."""
+"""Advise on what to install if a Python package is missing, or natslab is too old."""
 
 from __future__ import annotations
 
 import importlib.util
 import re
+import shlex
 import sys
 from collections.abc import Iterable
+
+UPGRADE_HINT = "Upgrade natslab: install it again from a newer wheel or from its repository."
 
 #: Lessons use these in child processes, whose import errors do not reach the kernel.
 _LESSON_PACKAGES = re.compile(r"""(?:^from |^import |-m["', ]+)(pytest|faststream)\b""", re.MULTILINE)
@@ -28,3 +31,23 @@ def suggest_installation(failure: str, cells: Iterable[str] = ()) -> str:
         f"This Python cannot import {' or '.join(missing)}. Install what is missing with `%pip install`, "
         "then continue from the first cell that uses it."
     )
+
+
+def suggest_extra(extra: str) -> str:
+    """Return advice to install one of natslab's extras, wherever natslab was installed from.
+
+    If this Python has pip, the advice is a command. That names the extra's packages and not natslab, whose
+    name on a package index could be anyone's.
+    """
+    from importlib.metadata import distributions
+
+    packages = {
+        requirement.partition(";")[0]
+        for distribution in distributions(name="natslab")
+        for requirement in distribution.requires or ()
+        if re.search(rf"; extra == .{extra}.$", requirement) and not requirement.startswith("natslab")
+    }
+    if packages and importlib.util.find_spec("pip"):
+        command = [sys.executable, "-m", "pip", "install", "--prefer-binary", *sorted(packages)]
+        return f"To install it, run: {shlex.join(command)}"
+    return f"Repeat the command that installed natslab, with [{extra}] after natslab's name or path."

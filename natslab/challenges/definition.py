@@ -14,6 +14,7 @@ import msgspec
 from msgspec import Meta
 
 from natslab._util.files import MB, decode_text, read_bytes, writing_together
+from natslab._util.missing_packages import UPGRADE_HINT
 from natslab._util.text import did_you_mean, join_names
 from natslab.errors import CommandError
 from natslab.faults.explorer import MAX_DEPTH, TIMEOUT
@@ -136,7 +137,7 @@ def read_challenge(folder: Path) -> Challenge:
         if isinstance(version := fields.get("format"), int) and version > FORMAT:
             raise CommandError(
                 f"{path} needs a newer version of natslab (format {version}).",
-                "To upgrade natslab, run this in an up-to-date clone: pip install .",
+                UPGRADE_HINT,
             )
         manifest = msgspec.convert(fields, _Manifest)
         _check_manifest(manifest, folder)

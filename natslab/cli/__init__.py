@@ -106,11 +106,10 @@ def _require_module(name: str, label: str, extra: str) -> None:
     """Raise CommandError, naming the pip `extra` to install, if the module `name` is missing."""
     import importlib.util
 
+    from natslab._util.missing_packages import suggest_extra
+
     if importlib.util.find_spec(name) is None:
-        raise CommandError(
-            f"{label} is not installed.",
-            f"To install it, run this in your clone of natslab: pip install '.[{extra}]'",
-        )
+        raise CommandError(f"{label} is not installed.", suggest_extra(extra))
 
 
 # --- lab -----------------------------------------------------------------------------------------
@@ -145,7 +144,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         click.echo(f"Kept your modified copy: {name}")
     for problem in problems:
         click.echo(escape_line(problem), err=True)
-    command = [sys.executable, "-m", "jupyterlab", f"--ServerApp.root_dir={folder}",
+    command = [sys.executable, "-m", "natslab.cli.jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate",
                f"--LabApp.default_url=/lab/tree/{outline.FILE}"]  # fmt: skip
     if not browser:

@@ -10,6 +10,7 @@ from pathlib import Path
 import msgspec
 
 from natslab._util.files import MB, Batch, read_json, write_atomic
+from natslab._util.missing_packages import UPGRADE_HINT
 from natslab.errors import CommandError
 
 FILE = "natslab-course.json"  # not hidden: the panel finds a folder by it, and Jupyter serves no dot files
@@ -33,7 +34,7 @@ def read_selection(folder: Path) -> list[str] | None:
         if fields["format"] > FORMAT:
             raise CommandError(
                 f"{path} was written by a newer version of natslab (format {fields['format']}).",
-                "To upgrade natslab, run this in an up-to-date clone: pip install .",
+                UPGRADE_HINT,
             )
         names: list[str] | None = msgspec.convert(fields["only"], list[str] | None)
         return names

@@ -35,7 +35,7 @@ def shipped() -> Path:
         if folder.is_dir():
             return folder
     raise CommandError(
-        "The lessons are not installed.", "To reinstall natslab, run this in your clone of it: pip install ."
+        "The lessons are not installed.", "Install natslab again, from a wheel or from its repository."
     )
 
 

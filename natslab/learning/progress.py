@@ -24,6 +24,7 @@ from natslab._util.files import (
     load_json,
     read_bytes,
 )
+from natslab._util.missing_packages import UPGRADE_HINT
 from natslab.errors import CommandError
 from natslab.learning import course
 
@@ -138,7 +139,7 @@ def parse_records(content: bytes, label: str, problems: list[str] | None = None)
             if fields["format"] > FORMAT:
                 raise CommandError(
                     f"{label} was written by a newer version of natslab (format {fields['format']}).",
-                    "To upgrade natslab, run this in an up-to-date clone: pip install .",
+                    UPGRADE_HINT,
                 )
         elif (record := _parse_record(fields)) is not None:
             records.append(record)

@@ -20,6 +20,7 @@ from pathlib import Path, PurePosixPath
 import msgspec
 
 from natslab._util.files import MB, LimitError, decode_text, load_json, read_bytes, read_stream
+from natslab._util.missing_packages import UPGRADE_HINT
 from natslab.errors import CommandError
 from natslab.learning import lessons, progress
 from natslab.learning.work_files import COURSE_MARKERS, INDEX, explain_excluded_name, find_files, is_generated
@@ -231,7 +232,7 @@ def _parse_index(content: bytes, label: str) -> dict[str, _Entry]:
     if (version := msgspec.convert(fields.get("format"), int)) > FORMAT:
         raise CommandError(
             f"{label} was written by a newer version of natslab (format {version}).",
-            "To upgrade natslab, run this in an up-to-date clone: pip install .",
+            UPGRADE_HINT,
         )
     return msgspec.convert(fields.get("files"), dict[str, _Entry])
 

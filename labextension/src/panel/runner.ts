@@ -78,7 +78,7 @@ export class CommandRunner {
       const reply = (await kernel.requestExecute({ code: LOAD, store_history: false }).done).content;
       const failed = reply.status !== 'ok';
       const errorText = failed && 'ename' in reply ? `${reply.ename}: ${reply.evalue}` : '';
-      const hint = failed ? this.trans.__('Install natslab in the environment of the kernel, from your clone of it: %1', 'pip install .') : '';
+      const hint = failed ? this.trans.__('Install natslab in the environment of the kernel, or start JupyterLab with: %1', 'natslab lab') : '';
       return this.finishEntry(entry, errorText, hint, failed);
     } catch {
       return this.finishEntry(entry, this.trans.__('The kernel has stopped.'), '', true);

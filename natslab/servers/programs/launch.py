@@ -118,10 +118,12 @@ def _search_path() -> str:
     """Return PATH with this Python's folder added: first, unless the user has activated another environment.
 
     A kernel or a test often runs from an environment that is not activated, and `python` should mean that.
+    conda's base environment does not count, because conda activates it in every shell.
     """
     folders = [os.path.dirname(sys.executable), os.environ.get("PATH", os.defpath)]
-    active = os.environ.get("VIRTUAL_ENV") or os.environ.get("CONDA_PREFIX") or sys.prefix
-    return os.pathsep.join(folders if Path(active) == Path(sys.prefix) else reversed(folders))
+    conda = None if os.environ.get("CONDA_DEFAULT_ENV") == "base" else os.environ.get("CONDA_PREFIX")
+    active = {Path(prefix) for prefix in (os.environ.get("VIRTUAL_ENV"), conda) if prefix}
+    return os.pathsep.join(folders if active <= {Path(sys.prefix)} else reversed(folders))
 
 
 def login_variables(fleet: Fleet, user: str) -> dict[str, str]:
