@@ -3,10 +3,20 @@
 from __future__ import annotations
 
 import json
+import os
 import re
+import shutil
+import subprocess
+import tarfile
+import zipfile
 from pathlib import Path
 
 import pytest
+from hatchling.builders.sdist import SdistBuilder
+from hatchling.builders.wheel import WheelBuilder
+
+import hatch_build
+from tests.plugins.missing_programs import require
 
 ROOT = Path(__file__).parents[1]
 HOME = ROOT / "labextension"
@@ -72,3 +82,62 @@ def test_chrome_css_defines_no_colours():
     assert set(re.findall(r"rgb\([^)]*\)", css)) <= {"rgb(0 0 0 / .06)", "rgb(0 0 0 / .14)"}, (
         "but for shadows"
     )
+
+
+@pytest.mark.live
+def test_typescript_has_no_type_errors():
+    """An installation without node_modules does not check the types."""
+    command = [require("typescript"), "node_modules/typescript/lib/tsc.js", "--noEmit", "--isolatedModules"]
+    subprocess.run(command, cwd=HOME, check=True)
+
+
+def write_files(folder, *names):
+    for name in names:
+        (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        (folder / name).write_text('{"version": "0"}')
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    """A tiny checkout that has been built, on a machine without Node.js."""
+    monkeypatch.setenv("PATH", str(tmp_path / "bin"))
+    monkeypatch.delenv("NATSLAB_SKIP_JS", raising=False)
+    write_files(tmp_path, "labextension/install.json", "labextension/server-extension.json")
+    write_files(tmp_path, *hatch_build.BUNDLES, f"{hatch_build.EXTENSION}/package.json")
+    for name in ("pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "natslab/__init__.py"):
+        shutil.copy(ROOT / name, tmp_path / name)
+    return tmp_path
+
+
+def downloads_node(project):
+    return any("nodejs" in name for name in WheelBuilder(str(project)).config.dependencies)
+
+
+@pytest.mark.parametrize("source", ["labextension/src/panel/new.ts", "natslab/drawing/static/card.css"])
+def test_changed_source_is_rebuilt_without_node_modules_except_in_an_sdist(project, source):
+    os.utime(project / hatch_build.BUNDLES[0], (0, 0))
+    assert not downloads_node(project)
+    write_files(project, source)
+    assert downloads_node(project)
+    (project / "PKG-INFO").write_text("Metadata-Version: 2.4\nName: natslab\nVersion: 1\n")
+    assert not downloads_node(project)
+
+
+@pytest.mark.live
+def test_node_that_cannot_require_es_modules_is_not_used(monkeypatch):
+    monkeypatch.setenv("PATH", os.path.dirname(require("typescript")), prepend=os.pathsep)
+    assert hatch_build._find_system_node()
+    monkeypatch.setenv("NODE_OPTIONS", "--no-experimental-require-module")  # like Node.js 18
+    assert not hatch_build._find_system_node()
+
+
+def test_files_that_lessons_write_are_not_packaged(project):
+    course = {"00-first.ipynb", "course.toml", "sanitize.cfg"}
+    write_files(
+        project / "notebooks", *course, "lesson-30/app.creds", "natslab-progress.jsonl", "Untitled.ipynb"
+    )
+    (wheel,) = WheelBuilder(str(project)).build(versions=["standard"])
+    (sdist,) = SdistBuilder(str(project)).build()
+    with zipfile.ZipFile(wheel) as zipped, tarfile.open(sdist) as tarred:
+        for names in zipped.namelist(), tarred.getnames():
+            assert {name.partition("/notebooks/")[2] for name in names} - {""} == course

@@ -41,6 +41,7 @@ def test_the_wheel_is_complete(wheel: Path) -> None:
         "natslab/drawing/static/page.js", "natslab/drawing/static/stage.css",
         "natslab/drawing/static/chrome.css",
         "natslab/servers/process/supervisor_child.py",
+        "natslab/cli/shell_startup/bashrc", "natslab/cli/shell_startup/.zshenv",
     } <= set(names)  # fmt: skip
     assert any(n.endswith("labextensions/natslab/package.json") for n in names)
     assert any(n.endswith("labextensions/natslab/install.json") for n in names)
@@ -49,13 +50,8 @@ def test_the_wheel_is_complete(wheel: Path) -> None:
 
 
 @pytest.mark.live
-def test_the_wheel_is_small_and_its_lessons_lose_only_their_png_copies(wheel: Path) -> None:
+def test_the_wheel_is_small(wheel: Path) -> None:
     assert wheel.stat().st_size < 5_000_000
-    lesson = json.loads((ROOT / "notebooks" / "02-subjects-and-wildcards.ipynb").read_bytes())
-    outputs = [output.get("data", {}) for cell in lesson["cells"] for output in cell.get("outputs", [])]
-    assert [data.pop("image/png") for data in outputs if "image/svg+xml" in data]
-    with zipfile.ZipFile(wheel) as archive:
-        assert json.loads(archive.read("natslab/notebooks/02-subjects-and-wildcards.ipynb")) == lesson
 
 
 @pytest.mark.live

@@ -1,6 +1,7 @@
-// Usage: node scripts/build.mjs [--development] [--stage]
-// esbuild bundles the widgets and the script of exported pages; tsc and rspack build the JupyterLab extension.
+// Usage: node scripts/build.mjs [--development] [--no-check] [--stage]
+// esbuild bundles the widgets and the script of exported pages; esbuild and rspack build the JupyterLab extension.
 // --development: build the extension unminified, with source maps. The esbuild bundles are always as released.
+// --no-check: skip the type check, which is the only step that needs TypeScript and JupyterLab's packages.
 // --stage: build only the esbuild bundles, which takes milliseconds.
 import { spawnSync } from 'node:child_process';
 import { rmSync } from 'node:fs';
@@ -45,12 +46,20 @@ for (const bundle of bundles) {
 }
 
 if (!process.argv.includes('--stage')) {
-  if (!development) {
-    for (const path of ['lib', 'tsconfig.tsbuildinfo', '../natslab/labextension']) {
-      rmSync(join(root, path), { recursive: true, force: true });
-    }
+  if (!process.argv.includes('--no-check')) {
+    // esbuild compiles each file without seeing the others.
+    runNode(packagePath('typescript', 'lib', 'tsc.js'), '--noEmit', '--isolatedModules');
   }
-  runNode(packagePath('typescript', 'lib', 'tsc.js'));
+  rmSync(join(root, 'lib'), { recursive: true, force: true });
+  await build({
+    absWorkingDir: root,
+    entryPoints: ['src/**/*.ts', 'src/**/*.tsx'],
+    outbase: 'src',
+    outdir: 'lib',
+    target: 'es2022',
+    sourcemap: development,
+    logLevel: 'warning'
+  });
   runNode(
     packagePath('@jupyter/builder', 'lib', 'build-labextension.js'),
     '--core-package-file',
