@@ -100,7 +100,7 @@ def test_readme_lists_every_page() -> None:
 
 def test_nothing_installs_natslab_from_a_package_index() -> None:
     # The name is not ours there, so anyone could publish a package under it.
-    by_name = re.compile(r"pip install (-\S+ )*['\"]?natslab(?![-\w])")
+    by_name = re.compile(r"(pip install|uv add|tool install|uvx) ([-\w]+ )*['\"]?natslab(?![-\w]|\S* @ )")
     patterns = "*.md", "docs/*.md", "notebooks/*.ipynb", "natslab/**/*.py", "labextension/src/**/*.ts*"
     paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
     assert not [path for path in paths if by_name.search(path.read_text(encoding="utf-8"))]

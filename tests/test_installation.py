@@ -1,0 +1,144 @@
+"""The commands of docs/installation.md work outside the checkout. Most of these tests download packages."""
+
+import json
+import os
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tomllib
+import urllib.request
+from pathlib import Path
+
+import pytest
+
+from tests.kit.checkout import ROOT, copy_checkout
+
+PAGE = (ROOT / "docs/installation.md").read_text(encoding="utf-8")
+RECIPES = {
+    f"{section.split()[1]}-{'uv' if block.startswith('uv') else 'pip'}": block
+    for section in PAGE.split("\n## ")
+    for block in re.findall(r"```sh\n(.*?)```", section, re.DOTALL)
+}
+
+
+def test_page_has_every_recipe_and_the_required_versions():
+    assert set(RECIPES) == {
+        f"{use}-{tool}" for use in ("course", "fixture", "tools") for tool in ("pip", "uv")
+    }
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+    extras = project["optional-dependencies"]
+    required = {
+        f"python{project['requires-python']}",
+        *project["dependencies"],
+        *extras["lab"],
+        *extras["ci"],
+    }
+    stated = {name.lower() + versions for name, versions in re.findall(r"\| (\S+) \| `(>=.*?)`", PAGE)}
+    assert stated and stated <= required
+
+
+def run(script, folder, env=None):
+    subprocess.run(["sh", "-exc", script], cwd=folder, env=env, check=True)
+
+
+@pytest.fixture(scope="module")
+def repository(tmp_path_factory):
+    folder = copy_checkout(tmp_path_factory.mktemp("repository"))
+    run("git init -q; git add .; git -c user.name=test -c user.email= commit -qm test --no-gpg-sign", folder)
+    return folder
+
+
+@pytest.fixture(scope="module", params=["wheel", "git"])
+def source(request, repository):
+    if request.param == "git":
+        return f"git+{repository.as_uri()}"
+    subprocess.run([sys.executable, "-m", "build"], cwd=repository, check=True)  # by way of the sdist
+    return next(repository.glob("dist/*.whl")).as_uri()
+
+
+@pytest.fixture(scope="module")
+def programs(tmp_path_factory):
+    """A folder with uv and python3."""
+    folder = tmp_path_factory.mktemp("programs")
+    subprocess.run([sys.executable, "-m", "pip", "install", "-q", "--target", folder, "uv"], check=True)
+    (folder / "bin/python3").symlink_to(Path(sys.executable).resolve())
+    return folder / "bin"
+
+
+@pytest.fixture
+def env(tmp_path, programs):
+    """The variables of a user who has not installed natslab."""
+    inherited = {
+        name: value for name, value in os.environ.items() if name not in ("PYTHONPATH", "VIRTUAL_ENV")
+    }
+    yield inherited | {
+        "PATH": f"{tmp_path}/bin:{programs}:/usr/bin:/bin",
+        "UV_TOOL_DIR": str(tmp_path / "tools"),
+        "UV_TOOL_BIN_DIR": str(tmp_path / "bin"),
+        "JUPYTER_CONFIG_DIR": str(tmp_path / "config"),
+        "JUPYTER_RUNTIME_DIR": str(tmp_path / "runtime"),
+        "BROWSER": "true",
+    }
+    shutil.rmtree(tmp_path)  # hundreds of megabytes
+
+
+def assert_opens_the_course(command, folder, env):
+    with subprocess.Popen(
+        command.split(), cwd=folder, env=env, stderr=subprocess.PIPE, text=True, start_new_session=True
+    ) as process:
+        try:
+            for line in process.stderr:
+                print(line, end="")
+                if "token=" in line:
+                    break
+            (file,) = Path(env["JUPYTER_RUNTIME_DIR"]).glob("jpserver-*.json")
+            url = "http://127.0.0.1:{port}/lab?token={token}".format(**json.loads(file.read_bytes()))
+            with urllib.request.urlopen(url) as page:
+                assert '"name": "natslab"' in page.read().decode(), "the extension is loaded"
+            assert (folder / "natslab-lessons/course.natslab").is_file()
+        finally:
+            os.killpg(process.pid, signal.SIGTERM)
+            process.communicate()
+
+
+@pytest.mark.live
+@pytest.mark.soak
+@pytest.mark.parametrize("name", RECIPES)
+def test_recipe_works(name, source, env, tmp_path):
+    env["SOURCE"] = source
+    script = RECIPES[name]
+    if name.startswith("course"):
+        install, _, start = script.strip().rpartition("\n")
+        run(install, tmp_path, env)
+        assert_opens_the_course(start, tmp_path, env)
+        script = f"{start.split()[0]} test 00-meet-the-lab.ipynb"
+    elif name.startswith("fixture"):
+        (tmp_path / "test_shop.py").write_text("def test_shop(nats_lab):\n    nats_lab.run('pub orders 1')\n")
+        create = "uv init --bare --name shop" if "uv" in name else "python3 -m venv env; . env/bin/activate"
+        script = f"{create}\n{script}"
+    run(script, tmp_path, env)
+
+
+@pytest.mark.live
+@pytest.mark.soak
+def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_path):
+    run(f"git clone -q --depth 1 {repository.as_uri()} clone", tmp_path, env)
+    clone = tmp_path / "clone"
+    env.pop("MAKEFLAGS", None)
+    assert_opens_the_course("make lab", clone, env)
+    run("echo 'console.log(\"just-pulled\");' >> labextension/src/index.ts", clone)
+    run("make .venv/.installed-lab; grep -rq just-pulled .venv/share/jupyter/labextensions", clone, env)
+    assert not (clone / "labextension/node_modules").exists()
+    assert int(subprocess.check_output(["du", "-sk", clone]).split()[0]) * 1024 < 450e6
+
+
+@pytest.mark.live
+@pytest.mark.soak
+@pytest.mark.parametrize("extras", ["", "--extra lab", "--all-extras"])
+def test_intel_macs_need_no_compiler(extras, env, tmp_path):
+    resolve = "uv pip compile -q --python-platform x86_64-apple-darwin"
+    run(f"{resolve} pyproject.toml {extras} -o '{tmp_path}/chosen.txt'", ROOT, env)
+    # nkeys has no wheel, but is pure Python.
+    run(f"{resolve} chosen.txt --only-binary :all: --no-binary nkeys", tmp_path, env)
