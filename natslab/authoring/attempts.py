@@ -1,92 +1,125 @@
-"""Trying each task of a lesson as learners would: with the gap, the wrong solutions, and the solution."""
+"""Attempts at a lesson's tasks. Each runs in a new kernel and an empty folder, as after "Reset this task"."""
 
 from __future__ import annotations
 
 import copy
-from dataclasses import dataclass
-from pathlib import Path
+import re
+from dataclasses import dataclass, field
 from typing import Any, Literal
 
-from natslab.authoring import execute, nbval_marks, outputs
+from natslab.authoring import nbval_marks, outputs
 from natslab.learning import editions, marks
+from natslab.learning.sections import sections
 from natslab.learning.tasks import SIGNS
 
 Kind = Literal["gap", "wrong solution", "solution"]
 
+_EXERCISE = re.compile(r"\s*%%natslab (predict|answer|check)\b")
 
-@dataclass
+
+@dataclass(frozen=True)
 class Attempt:
-    """One way of filling a task's cell, and the `check` cell that ran after it."""
+    """One way of filling a task's cell: `source` replaces the whole cell in the lesson `notebook`."""
 
+    notebook: Any = field(repr=False)
     task: str
     kind: Kind
-    check: Any
+    source: str
+    earlier_solved: bool = True  # whether earlier tasks have the author's solutions, or their gaps
 
-    @property
-    def verdict(self) -> str:
-        """The text of the check's last result output; "" if it has none."""
-        texts = [output.data.get("text/plain", "") for output in self.check.outputs if "data" in output]
+    def cells(self) -> list[Any]:
+        """Return copies of the cells that the task needs, followed by this attempt and the check."""
+        gap, check = task_cells(self.notebook)[self.task]
+        between = [i for i in range(gap + 1, check) if _is_setup(self.notebook.cells[i])]
+        cells = []
+        for i in [*needed_cells(self.notebook, gap), gap, *between, check]:
+            cell, may_fail = copy.deepcopy(self.notebook.cells[i]), False
+            if i == gap:
+                cell.source, may_fail = self.source, self.kind == "gap"  # a gap may leave a block empty
+            elif i == check:
+                cell.source = marks.without_regions(cell.source)  # learners get no hidden tests
+            elif i > gap:
+                may_fail = self.kind != "solution"  # it may need what the solution defines
+            elif marks.is_solution(cell) and not self.earlier_solved:
+                cell.source, may_fail = marks.learner_source(cell), True
+            if may_fail:
+                cell.metadata.tags = [*editions.tags_of(cell), nbval_marks.RAISES]
+            cells.append(cell)
+        return cells
+
+    def run(self, timeout: int = 60) -> str:
+        """Run the cells, each for up to `timeout` seconds, and return the text of the check's verdict.
+
+        Raises CommandError if a cell fails.
+        """
+        notebook = copy.copy(self.notebook)
+        notebook.cells, notebook.metadata = self.cells(), copy.deepcopy(notebook.metadata)
+        hint = (
+            'To see why, choose "Reset this task" in JupyterLab and run this attempt. A task must not depend '
+            "on a skippable section, or on cells that its heading's `needs` leaves out."
+        )
+        outputs.run_cells(f"Task {self.task}", notebook, timeout, hint)
+        texts = [out.data.get("text/plain", "") for out in notebook.cells[-1].outputs if "data" in out]
         return "".join(texts[-1:])
 
-    @property
-    def fault(self) -> str:
-        """A message for the author if the check rejects the solution or accepts something else, or ""."""
-        done = self.verdict.startswith(SIGNS["done"])
-        if self.kind == "solution":
-            return (
-                ""
-                if done
-                else (
-                    "The check rejects the solution. A wrong solution that ran earlier may have left "
-                    "state behind."
-                )
-            )
-        if done:
+    def describe_fault(self, verdict: str) -> str:
+        """Return a message for the author if `verdict` is not the right one for this attempt, or ""."""
+        is_accepted = verdict.startswith(SIGNS["done"])
+        if is_accepted == (self.kind == "solution"):
+            return ""
+        if is_accepted:
             return (
                 f"The check accepts the {self.kind}. Add an assert that distinguishes it from the solution."
             )
-        return ""
+        return 'The check rejects the solution. Try it in JupyterLab after "Reset this task".'
 
 
-def attempt_tasks(path: Path, timeout: int = 60) -> list[Attempt]:
-    """Run the lesson once, trying each task with its gap, wrong solutions and solution; return the attempts.
-
-    Raises CommandError if a cell fails, or has unpaired or misspelled marks. Without tasks it runs nothing
-    and returns [].
-    """
-    notebook = execute.read_notebook(path)
+def find_attempts(notebook: Any) -> list[Attempt]:
+    """Return the gap, the `wrong` cells and the solution of each task. Raises CommandError for a bad mark."""
     editions.learner_edition(notebook)
-    checks = {
-        exercise.cell: exercise.id
-        for exercise in editions.find_exercises(notebook)
-        if exercise.kind == "task" and not exercise.is_stage
-    }
-    cells: list[Any] = []
-    attempts, wrong, start = [], [], None
-    for number, cell in enumerate(notebook.cells):
-        if editions.WRONG in editions.tags_of(cell):
-            wrong.append(cell.source)
-        elif number in checks and start is not None and not nbval_marks.is_skipped(cell):
-            solution, *between = cells[start:]
-            del cells[start:]
-            tries: list[tuple[Kind, str]] = [("gap", marks.learner_source(solution))]
-            tries += [("wrong solution", source) for source in wrong]
-            tries.append(("solution", solution.source))
-            for kind, source in tries:
-                filled, *rest, check = copy.deepcopy([solution, *between, cell])
-                filled.source = source
-                check.source = marks.without_regions(check.source)  # learners get no hidden tests
-                # These cells may need what the solution defines; a gap may even leave a block empty.
-                for tolerant in {"gap": [filled, *rest], "wrong solution": rest, "solution": []}[kind]:
-                    tolerant.metadata.tags = [*editions.tags_of(tolerant), nbval_marks.RAISES]
-                cells += [filled, *rest, check]
-                attempts.append(Attempt(checks[number], kind, check))
-            wrong, start = [], None
-        elif cell.cell_type == "code":
-            if marks.is_solution(cell):
-                start = len(cells)
-            cells.append(cell)
-    if attempts:
-        notebook.cells = cells
-        outputs.run_cells(path.name, notebook, timeout)
+    attempts, start = [], 0
+    for task, (gap, check) in task_cells(notebook).items():
+        wrong = [cell for cell in notebook.cells[start:check] if editions.WRONG in editions.tags_of(cell)]
+        start = check
+        if not nbval_marks.is_skipped(notebook.cells[check]):
+            attempts += [
+                Attempt(notebook, task, "gap", marks.learner_source(notebook.cells[gap])),
+                *(Attempt(notebook, task, "wrong solution", cell.source) for cell in wrong),
+                Attempt(notebook, task, "solution", notebook.cells[gap].source),
+            ]
     return attempts
+
+
+def task_cells(notebook: Any) -> dict[str, tuple[int, int]]:
+    """Return the indexes of the solution cell and the check, by task id, for the tasks that have both."""
+    exercises = editions.find_exercises(notebook)
+    checks = {task.cell: task.id for task in exercises if task.kind == "task" and not task.is_stage}
+    tasks, gap = {}, None
+    for index, cell in enumerate(notebook.cells):
+        if index in checks and gap is not None:
+            tasks[checks[index]], gap = (gap, index), None
+        elif _is_setup(cell) and marks.is_solution(cell):
+            gap = index
+    return tasks
+
+
+def needed_cells(notebook: Any, target: int) -> list[int]:
+    """Return the indexes of the cells to run before `target`; see labextension/src/resume/plan.ts."""
+    indexes = list(range(target))
+    if parts := [part for part in sections(notebook) if part.heading[0] <= target]:
+        *earlier, section = parts
+        metadata = notebook.cells[section.heading[0]].metadata.get("natslab")
+        needs = metadata.get("needs") if isinstance(metadata, dict) else None
+        ids = [cell.get("id") for cell in notebook.cells]
+        if isinstance(needs, list) and all(cell_id in ids for cell_id in needs):
+            above = [i for part in earlier for i in part.code if ids[i] in needs]
+        else:
+            above = [i for part in earlier if not part.skippable for i in part.code]
+        indexes = [*above, *(i for i in section.code if i < target)]
+    return [i for i in indexes if _is_setup(notebook.cells[i])]
+
+
+def _is_setup(cell: Any) -> bool:
+    """Return whether a cell is code that can change a learner's lab, unlike a bet or a check."""
+    is_code = cell.cell_type == "code" and editions.WRONG not in editions.tags_of(cell)
+    return is_code and not _EXERCISE.match(cell.source)

@@ -15,8 +15,9 @@ import click
 
 from natslab._util.files import rewriting, write_atomic
 from natslab.authoring import execute
-from natslab.authoring.attempts import attempt_tasks
-from natslab.errors import CommandError
+from natslab.authoring.attempts import Attempt, find_attempts
+from natslab.authoring.review_questions import check_variants, find_reviewed_bets
+from natslab.errors import CommandError, NatslabError
 from natslab.learning import marks
 from natslab.learning.lessons import find_notebook, shipped
 
@@ -34,9 +35,9 @@ def run_notebook_tests(
 ) -> int:
     """Test the notebooks (by default all lessons) with nbval, print the results, and return the exit code.
 
-    The tasks of lessons that are not shipped are tried too. The options are those of `natslab test`. It tests
-    copies in a temporary folder, and writes `junit` if given. Raises CommandError if a notebook is missing or
-    two share a name.
+    The tasks and review questions of lessons that are not shipped are tested too. The options are those of
+    `natslab test`. It tests copies in a temporary folder, and writes `junit` if given. Raises CommandError if
+    a notebook is missing or two share a name.
     """
     source = shipped()
     chosen = [find_notebook(n) for n in notebooks] or sorted(source.glob("*.ipynb"))
@@ -84,23 +85,41 @@ def run_notebook_tests(
             click.echo("Rerunning the failed notebooks, one at a time.")
             codes = _run_parallel(failed, 1, folder)
         for name, notebook in notebooks_by_name.items():
-            if not (source / name).exists() and any(map(marks.is_marked, notebook.cells)):
-                codes.append(_test_tasks(Path(folder) / name, timeout))
+            if not (source / name).exists():
+                results = _test_tasks(notebook, timeout)
+                results += [_test_review_question(notebook, bet) for bet in find_reviewed_bets(notebook)]
+                codes += [_report(Path(folder) / name, results)] if results else []
         if junit is not None:
             _merge_junit(sorted(Path(folder).glob("results-*.xml")), junit)
     return max(1 if code < 0 else code for code in codes + unreadable)  # negative: killed by a signal
 
 
-def _test_tasks(lesson: Path, timeout: int) -> int:
-    """Try a lesson's tasks, print the results and write them beside it as JUnit XML; return the exit code."""
+def _test_tasks(notebook: Any, timeout: int) -> list[tuple[str, str, str]]:
+    """Run each attempt at a lesson's tasks, and return the results for `_report`."""
     try:
-        results = [
-            (f"task {attempt.task}, {attempt.kind}", attempt.verdict.partition("\n")[0], attempt.fault)
-            for attempt in attempt_tasks(lesson, timeout)
-        ]
+        attempts = find_attempts(notebook) if any(map(marks.is_marked, notebook.cells)) else []
     except CommandError as e:
-        results = [("tasks", "they cannot be run", f"{e.what} {e.hint}")]
-    return _report(lesson, results)
+        return [("tasks", "they cannot be run", f"{e.what} {e.hint}")]
+    return [_test_attempt(attempt, timeout) for attempt in attempts]
+
+
+def _test_attempt(attempt: Attempt, timeout: int) -> tuple[str, str, str]:
+    """Run one attempt at a task, and return the result for `_report`."""
+    name = f"task {attempt.task}, {attempt.kind}"
+    try:
+        verdict = attempt.run(timeout)
+    except CommandError as e:
+        return name, "it cannot be run", f"{e.what} {e.hint}"
+    return name, verdict.partition("\n")[0], attempt.describe_fault(verdict)
+
+
+def _test_review_question(notebook: Any, bet: str) -> tuple[str, str, str]:
+    """Run the variants of a bet, and return the result for `_report`."""
+    name = f"review question {bet}"
+    try:
+        return name, f"the answers are {'; '.join(check_variants(notebook, bet))}", ""
+    except NatslabError as e:
+        return name, "it cannot be asked", f"{e.what} {e.hint}"
 
 
 def _report(lesson: Path, results: list[tuple[str, str, str]]) -> int:

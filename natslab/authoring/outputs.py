@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import tempfile
 from pathlib import Path
 from typing import Any
@@ -17,12 +18,16 @@ KERNEL_METADATA = {
     "language_info": {"name": "python"},
 }
 _LIVE_MIME_TYPES = ("application/vnd.jupyter.widget-view+json", view.MIME, card.MIME)
+_HINT = "To see why, restart the kernel in JupyterLab and run the notebook there."
 
 
-def run_cells(name: str, notebook: Any, timeout: int) -> None:
+def run_cells(
+    name: str, notebook: Any, timeout: int, hint: str = _HINT, env: dict[str, str] | None = None
+) -> None:
     """Run the notebook in a new kernel and an empty folder, storing the outputs in its cells.
 
-    Raises CommandError that names the notebook `name` and the cell that failed.
+    `env` adds to the kernel's environment. Raises CommandError that names the notebook `name` and the cell
+    that failed, with the remedy `hint`.
     """
     from nbclient import NotebookClient
     from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
@@ -39,14 +44,13 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
         ]
         location = f"{name}: the cell `{''.join(lines[:1])}`"
 
-    hint = "To see why, restart the kernel in JupyterLab and run the notebook there."
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(notebook):
         try:
             NotebookClient(
                 notebook, timeout=timeout, kernel_name="python3", store_widget_state=False,
                 resources={"metadata": {"path": folder}}, on_cell_execute=on_cell_start,
                 extra_arguments=["--IPKernelApp.log_level=40"], config=kernels.kernel_config(),
-            ).execute()  # fmt: skip
+            ).execute(env=os.environ | (env or {}))  # fmt: skip
         except CellExecutionError as e:
             raise CommandError(f"{location} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
         except CellTimeoutError:
@@ -58,14 +62,14 @@ def run_cells(name: str, notebook: Any, timeout: int) -> None:
             raise CommandError(f"{location} caused the kernel to exit.", hint) from None
 
 
-def run_lesson(path: Path, timeout: int = 60) -> Any:
+def run_lesson(path: Path, timeout: int = 60, env: dict[str, str] | None = None) -> Any:
     """Run the lesson in a new kernel, and return it with its outputs but without what varies between runs.
 
     It adds the kernel's and nbgrader's metadata. The file is not changed. Raises CommandError if a cell
-    fails.
+    fails. `env` adds to the kernel's environment.
     """
     notebook = rules.read_lesson(path)
-    run_cells(path.name, notebook, timeout)
+    run_cells(path.name, notebook, timeout, env=env)
     notebook.metadata.update(KERNEL_METADATA)
     notebook.metadata.pop("widgets", None)
     for key in ("ran", "lesson"):

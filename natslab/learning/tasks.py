@@ -1,6 +1,6 @@
 """Tasks: the learner fills a gap, and a check reports the result in a sentence, never as an exception.
 
-The check is Python; comments supply the success message and the hints:
+The check is Python, and may use line magics; comments supply the success message and the hints:
 
     assert everything.count == 1, "two subscriptions, but only one of them matches"
     # done: one client heard both subjects, each message once
@@ -60,7 +60,7 @@ class Verdict:
 def parse_task(name: str, body: str) -> Task:
     """Return the task for a check cell's body. Raises CommandError for bad Python, or without an assert."""
     try:
-        code = ast.parse(body)
+        code = _parse_cell(body)
     except SyntaxError as e:
         raise CommandError(
             f"The check {name} is not valid Python: {e.msg}, line {e.lineno}.",
@@ -75,6 +75,18 @@ def parse_task(name: str, body: str) -> Task:
     done = " ".join(text for kind, text in directives if kind == "done")
     hints = [text for kind, text in directives if kind == "hint"]
     return Task(name, code, done, hints, click=dict(directives).get("click", ""))
+
+
+def _parse_cell(source: str) -> ast.Module:
+    """Return the syntax tree of a cell's source, in which magics have become calls. Raises SyntaxError."""
+    try:
+        return ast.parse(source)
+    except SyntaxError:
+        from IPython.core.inputtransformer2 import TransformerManager
+
+        transformer = TransformerManager()  # type: ignore[no-untyped-call]
+        transformer.cleanup_transforms = []  # they would change line numbers and multi-line strings
+        return ast.parse(transformer.transform_cell(source))
 
 
 def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> Verdict:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from pathlib import Path
+from xml.etree import ElementTree
 
 import nbformat
 import pytest
@@ -61,6 +62,30 @@ def test_documented_review_question_gets_its_answer_from_the_server(tmp_path: Pa
         ["%load_ext natslab\n%natslab up\nimport natslab\nlab = natslab.current()", variant.cell], tmp_path
     )
     assert done.cells[-1].outputs[-1].data["text/plain"] == variant.bet.options[1] == "3"
+
+
+def test_jetstream_task_is_tried_afresh_and_review_questions_run(typed: Typed) -> None:
+    code, raw = nbformat.v4.new_code_cell, nbformat.v4.new_raw_cell
+    add = "%js stream add CARS --subjects cars --defaults"
+    cells = [
+        code("%load_ext natslab\n%natslab up"),
+        code(f"### BEGIN SOLUTION\n{add} --max-msgs 2\n### END SOLUTION"),
+        raw(add, metadata={"tags": ["wrong"]}),
+        code(
+            "%%natslab check cars\nname = 'CARS'\ninfo = %js stream info {=name}\n"
+            "assert info.json()['config']['max_msgs'] == 2, 'no limit'"
+        ),
+    ]
+    for name, answer in {"good": "open('x', 'w').close()\nn / 1", "typo": "misspelt", "other": "9"}.items():
+        cells.append(code(f"%%natslab predict {name}\nHow many?\n- 1\n- 2"))
+        source = f"{name}: for n in 3,\nHow many?\n- 1\n- {{n}}\n---\n{answer}"
+        cells.append(raw(source, metadata={"tags": ["again"]}))
+    cells.append(raw("unknown: for n in 3, 4", metadata={"tags": ["again"]}))
+    nbformat.write(nbformat.v4.new_notebook(cells=cells), "70-cars.ipynb")
+    output = typed("natslab test 70-cars.ipynb --junit out.xml", 1)
+    failed = [case.get("name").split()[-1] for case in ElementTree.parse("out.xml").findall(".//failure/..")]
+    assert failed == ["typo", "other", "unknown"], output
+    assert mentions(output, "no limit", "[x]", "NameError", "misspelt") and not Path("x").exists()
 
 
 @pytest.mark.soak

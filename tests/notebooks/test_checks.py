@@ -3,35 +3,38 @@
 import nbformat
 import pytest
 
+from natslab.authoring.attempts import task_cells
 from natslab.learning.lessons import shipped
-from tests.kit.solutions import FOLDER, solutions_of, task_cells
+from tests.kit.solutions import FOLDER, QUICK, solutions_of
 
 LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if "-capstone-" not in path.name]
-#: Every solution starts a kernel, so `make test` tries only these tasks, and `make soak` the others.
-QUICK = {("15-acknowledgement", "reports"), ("31-authorization-and-inboxes", "stock")}
 
 
 def cases():
-    for solution in (solution for lesson in LESSONS for solution in solutions_of(lesson)):
-        marks = () if (solution.lesson.stem, solution.task) in QUICK else pytest.mark.soak
-        yield pytest.param(solution, id=str(solution), marks=marks)
+    for lesson in LESSONS:
+        for title, solution in solutions_of(lesson):
+            marks = () if (lesson.stem, solution.task) in QUICK else pytest.mark.soak
+            yield pytest.param(solution, id=f"{lesson.stem}-{solution.task}-{title}", marks=marks)
 
 
 @pytest.mark.parametrize("solution", list(cases()))
 def test_verdict_after_a_reset(solution):
-    verdict = solution.verdict()
-    assert verdict.startswith("[x]" if solution.right else "[/]"), verdict
+    verdict = solution.run(timeout=120)
+    assert verdict.startswith("[x]" if solution.kind == "solution" else "[/]"), verdict
     assert "Error:" not in verdict.partition("\n")[0], "the check itself failed"
 
 
 @pytest.mark.parametrize("lesson", LESSONS, ids=lambda path: path.stem)
 def test_every_task_has_two_right_solutions(lesson):
-    solutions = solutions_of(lesson)
+    solutions = [solution for _, solution in solutions_of(lesson)]
     tasks = task_cells(nbformat.read(lesson, as_version=4))
     assert len(tasks) >= 2 and {solution.task for solution in solutions} == set(tasks)
     for task in tasks:
-        assert sum(solution.right for solution in solutions if solution.task == task) >= 2, task
-    assert all(solution.cells() for solution in solutions)  # the cells that a section needs exist
+        assert sum(solution.kind == "solution" for solution in solutions if solution.task == task) >= 2, task
+    earlier_ids = set()
+    for cell in solutions[0].notebook.cells:
+        assert set(cell.metadata.get("natslab", {}).get("needs", [])) <= earlier_ids, cell.id
+        earlier_ids.add(cell.id)
 
 
 def test_every_file_of_solutions_belongs_to_a_lesson():

@@ -1,4 +1,4 @@
-"""Every task of every lesson, checked with its placeholder, its wrong solutions and its solution."""
+"""Every task, checked with its gap and its `wrong` cells; `test_checks.py` has the solutions."""
 
 from __future__ import annotations
 
@@ -9,10 +9,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.authoring.attempts import attempt_tasks
 from natslab.learning import editions
 from natslab.learning.lessons import shipped
-from tests.kit.solutions import needed_cells, task_cells
+from tests.kit.solutions import QUICK, attempts_of
 
 LESSONS = [
     path
@@ -24,36 +23,29 @@ LESSONS = [
 ]
 
 
-def runs():
-    """Lessons that start programs are slow, so `make test` runs only the cells that their tasks need."""
+def cases():
     for path in LESSONS:
-        is_slow = "%%writefile lesson-" in path.read_text(encoding="utf-8")
-        yield pytest.param(path, False, id=path.stem, marks=[pytest.mark.soak] * is_slow)
-        if is_slow:
-            yield pytest.param(path, True, id=f"{path.stem}-tasks-only")
+        for attempt in attempts_of(path):
+            if attempt.kind != "solution":
+                is_soak = attempt.kind == "gap" and (path.stem, attempt.task) not in QUICK
+                name = f"{path.stem}-{attempt.task}-{attempt.kind}"
+                yield pytest.param(attempt, id=name, marks=[pytest.mark.soak] * is_soak)
 
 
-def keep_only_tasks(path: Path, folder: Path) -> Path:
-    """Write a copy of a lesson with only its tasks and the cells that they need, and return its path."""
-    notebook, kept = nbformat.read(path, as_version=4), set()
-    for gap, check in task_cells(notebook).values():
-        kept.update(needed_cells(notebook, gap), range(gap, check + 1))
-    notebook.cells = [notebook.cells[index] for index in sorted(kept)]
-    nbformat.write(notebook, folder / path.name)
-    return folder / path.name
+@pytest.mark.parametrize("attempt", list(cases()))
+def test_checks_distinguish_empty_and_wrong_attempts(attempt) -> None:
+    verdict = attempt.run(timeout=120)
+    assert verdict.startswith("[ ]" if attempt.kind == "gap" else "[/]"), verdict
+    assert "Error" not in verdict
 
 
-@pytest.mark.parametrize(("path", "tasks_only"), list(runs()))
-def test_checks_distinguish_empty_wrong_and_right_attempts(
-    path: Path, tasks_only: bool, tmp_path: Path
-) -> None:
-    signs = {"gap": "[ ]", "wrong solution": "[/]", "solution": "[x]"}
-    tasks = [one.id for one in editions.find_exercises(json.loads(path.read_bytes())) if one.kind == "task"]
-    attempts = attempt_tasks(keep_only_tasks(path, tmp_path) if tasks_only else path)
-    assert {(one.task, one.kind) for one in attempts} == {(task, kind) for task in tasks for kind in signs}
-    for one in attempts:
-        assert one.verdict.startswith(signs[one.kind]), f"{one.task}, {one.kind}: {one.verdict}"
-        assert "Error" not in one.verdict
+@pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)
+def test_every_task_has_a_wrong_solution_and_is_stored_as_done(path: Path) -> None:
+    book = nbformat.read(path, as_version=4)
+    tasks = [exercise for exercise in editions.find_exercises(book) if exercise.kind == "task"]
+    assert {a.task for a in attempts_of(path) if a.kind == "wrong solution"} == {task.id for task in tasks}
+    for task in tasks:  # nbval compares each run with this
+        assert book.cells[task.cell].outputs[-1].data["text/plain"].startswith("[x]"), task.id
 
 
 @pytest.mark.parametrize("path", LESSONS, ids=lambda p: p.stem)

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import Any
 
 import natslab
+from natslab._util.redaction import redact
 from natslab.errors import LabError
 from natslab.lab import Lab
 from natslab.loop import loop
@@ -62,6 +63,10 @@ async def _run_in_child(cell: str) -> list[str]:
             await ended.wait()
         finally:  # the caller may have cancelled
             await manager.signal(pid, signal.SIGKILL)
+        if (folder / "error").exists():
+            raise OSError((folder / "error").read_text(encoding="utf-8"))
+        if not (folder / "seen").exists():
+            raise OSError(f"it exited, or took longer than {_TIMEOUT} s")
         values: list[str] = json.loads((folder / "seen").read_bytes())
         return values
     finally:
@@ -71,7 +76,7 @@ async def _run_in_child(cell: str) -> list[str]:
 def main(folder: str) -> None:
     """Run the file "cell" in `folder`, and write its values to "seen" as JSON; the child's entry point.
 
-    The process is killed after 20 seconds.
+    An exception is written to "error" instead. The process is killed after 20 seconds.
     """
     from IPython.core.interactiveshell import InteractiveShell
     from traitlets.config import Config
@@ -79,7 +84,11 @@ def main(folder: str) -> None:
     signal.alarm(_TIMEOUT)
     os.environ.pop("JPY_SESSION_NAME", None)  # no lesson runs here
     shell = InteractiveShell.instance(config=Config({"HistoryManager": {"enabled": False}}))
-    values = evaluate_cell(shell, Path(folder, "cell").read_text(encoding="utf-8"))
+    try:
+        values = evaluate_cell(shell, Path(folder, "cell").read_text(encoding="utf-8"))
+    except Exception as e:
+        disk.write(Path(folder, "error"), redact(" ".join(f"{type(e).__name__}: {e}".split()).rstrip(".")))
+        raise
     disk.write(Path(folder, "seen"), json.dumps(values))
 
 
