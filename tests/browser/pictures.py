@@ -1,26 +1,27 @@
-"""`make pictures`: run the lessons, store their outputs with PNG images, and regenerate the docs' images.
+"""`make pictures`: run the lessons, store their outputs, and regenerate the docs' images.
 
-Code hosts show a notebook without a kernel, and not all of them render SVG, so each SVG also gets a PNG.
 Pictures differ from run to run and fill the repository's history, so a lesson is written only if an output
 that the tests compare has changed, or if an argument names it (`24`) or a view that it shows (`raft`).
+A picture that is not named is kept, unless the code up to its cell differs from the last commit.
 A view's name also selects its images in docs/views.md, and `views` selects all of those.
 """
 
 from __future__ import annotations
 
-import base64
+import copy
 import io
-import re
+import subprocess
 import sys
 import tempfile
-from collections import defaultdict
 from pathlib import Path
 
 import nbformat
+from nbval.plugin import coalesce_streams
 from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
-from natslab.authoring.outputs import run_lesson
+from natslab.authoring.masks import Masks, open_masks
+from natslab.authoring.outputs import run_lesson, write_notebook
 from natslab.commands.doctor import find_chromium
 from tests import manual
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
@@ -28,54 +29,70 @@ from tests.browser.reader import read, reading
 from tests.programs.samples import documented_exploration
 
 IMAGES = manual.VIEWS.parent / "images"
-SANITIZE_RULES = re.findall(r"(?m)^regex: (.*)\nreplace: (.*)", (LESSONS / "sanitize.cfg").read_text("utf-8"))
-SCALE = 1.5  # PNG pixels per SVG pixel
 
 
-def still(browser: Browser, svg: str) -> str:
-    """Render the SVG and return it as a base64-encoded PNG."""
-    page = browser.new_page(viewport={"width": 900, "height": 600}, device_scale_factor=SCALE)
-    page.set_content(f"<body style='margin:0'>{svg}</body>")
-    data = page.locator("svg").first.screenshot(type="png")
-    page.close()
-    return base64.b64encode(data).decode()
-
-
-def store(browser: Browser, path: Path, always: bool) -> bool:
-    """Run one lesson; if it has changed, or `always`, write it back with PNGs and return True."""
-    stored, notebook = nbformat.read(path, 4), run_lesson(path)
-    pngs = {data["image/svg+xml"]: data.get("image/png") for data in pictures(stored)}
-    if not always and all(pngs.values()) and comparable(notebook) == comparable(stored):
-        return False
-    for data in pictures(notebook):
-        data["image/png"] = pngs.get(data["image/svg+xml"]) or still(browser, data["image/svg+xml"])
-    nbformat.write(notebook, path)
+def store(path: Path, wanted: list[str]) -> bool:
+    """Run a lesson; if it has changed, or is `wanted` by name or view, write it and return True."""
+    stored = nbformat.read(path, 4)
+    with open_masks() as masks:
+        notebook = run_lesson(path, env=masks.environment)
+        cells = zip(notebook.cells, stored.cells, strict=True)
+        if (
+            not wanted
+            and notebook.metadata == stored.metadata
+            and all(is_same(*pair, masks) for pair in cells)
+        ):
+            return False
+    if not path.name.startswith(tuple(wanted)):
+        keep_pictures(notebook, stored, read_committed(path), redrawn=wanted)
+    write_notebook(path, notebook)
     return True
 
 
-def pictures(notebook) -> list[dict[str, str]]:
-    """Return the MIME bundles of the outputs that have an SVG."""
-    bundles = (output.get("data", {}) for cell in notebook.cells for output in cell.get("outputs", []))
-    return [data for data in bundles if "image/svg+xml" in data]
+def read_committed(path: Path):
+    """Return the lesson as of the last commit, or an empty one. Its file does not show what was edited."""
+    shown = subprocess.run(["git", "show", f"HEAD:./{path.name}"], cwd=path.parent, capture_output=True)
+    return nbformat.v4.new_notebook() if shown.returncode else nbformat.reads(shown.stdout.decode(), 4)
 
 
-def comparable(notebook) -> list:
-    """Return the notebook's metadata and cells, with only what nbval compares of their outputs."""
-    cells = []
-    for cell in notebook.cells:
-        texts = defaultdict(str)  # a stream arrives in arbitrary pieces
-        ignored = "nbval-ignore-output" in cell.metadata.get("tags", []) or "NBVAL_IGNORE" in cell.source
-        for number, output in enumerate(o for o in cell.get("outputs", []) if o.output_type != "stream"):
-            data = output.get("data") or {"error": f"{output.get('ename')}: {output.get('evalue')}"}
-            texts.update({(number, kind): str(text) for kind, text in data.items() if kind != "image/png"})
-        for output in cell.get("outputs", []):
-            if output.output_type == "stream":
-                texts[output.name] += output.text
-        for key in texts:
-            for pattern, replacement in SANITIZE_RULES:
-                texts[key] = re.sub(pattern, replacement, texts[key])
-        cells.append((cell.id, cell.metadata, bool(texts) if ignored else texts))
-    return [notebook.metadata, *cells]
+def keep_pictures(notebook, stored, committed, redrawn: list[str]) -> None:
+    """Put the stored pictures into `notebook`, up to its first edited code cell, except `redrawn` views."""
+    code = ([c for c in book.cells if c.cell_type == "code"] for book in (notebook, stored, committed))
+    for cell, stored_cell, committed_cell in zip(*code, strict=False):
+        if cell.source != committed_cell.source:
+            return
+        for new, old in zip(pictures([cell]), pictures([stored_cell]), strict=False):
+            if view_of(new) == view_of(old) and view_of(new) not in redrawn:
+                new.update({mime: old[mime] for mime in ("text/plain", "image/svg+xml")})
+
+
+def pictures(cells) -> list[dict[str, str]]:
+    """Return the MIME bundles of the cells' outputs that are pictures of views."""
+    bundles = (output.get("data", {}) for cell in cells for output in cell.get("outputs", []))
+    return [data for data in bundles if f'data-view="{view_of(data)}"' in data.get("image/svg+xml", "")]
+
+
+def view_of(picture: dict[str, str]) -> str:
+    return picture.get("text/plain", "").partition("]")[0][1:]
+
+
+def is_same(cell, stored, masks: Masks) -> bool:
+    """Return whether two cells have the same id and metadata, and outputs that are equal for nbval."""
+    if (cell.id, cell.metadata) != (stored.id, stored.metadata):
+        return False
+    if (cell.get("execution_count") is None) != (stored.get("execution_count") is None):
+        return False  # nbval compares nothing in a cell that has never run
+    new, old = (coalesce_streams(copy.deepcopy(c.get("outputs", []))) for c in (cell, stored))
+    if "nbval-ignore-output" in cell.metadata.get("tags", []) or "NBVAL_IGNORE" in cell.source:
+        return bool(new) == bool(old)
+    new, old = map(comparable, masks.mask_outputs(cell, new, old))
+    return new == old
+
+
+def comparable(outputs) -> list:
+    """Return the contents of the outputs, with the streams last, because their position varies."""
+    ordered = sorted(outputs, key=lambda output: output.get("name", ""))
+    return [[output.get(key) for key in ("name", "text", "data", "ename", "evalue")] for output in ordered]
 
 
 SCREENSHOT = [
@@ -180,36 +197,38 @@ def fault_diagram() -> None:
         (IMAGES / "sequence-fault.svg").write_text(diagram.svg(patterns=False), "utf-8")
 
 
-def main() -> int:
-    """Regenerate everything, or the lessons and images named in the arguments. Return the exit code."""
+def take_screenshots(wanted: list[str]) -> int:
+    """Regenerate the named images of JupyterLab, or all if `wanted` is empty. Return the exit code."""
+    images = {screenshot: "routing.png", workbench: "workbench.png", animation: "lesson.gif"}
+    chosen = [take for take in images if not wanted or take.__name__ in wanted]
+    if not chosen:
+        return 0
     program = find_chromium()
     if program is None:
-        print("Install Chromium, or set NATSLAB_CHROMIUM.", file=sys.stderr)
+        print("The screenshots need Chromium. Install it, or set NATSLAB_CHROMIUM.", file=sys.stderr)
         return 1
-    wanted = sys.argv[1:]
     with sync_playwright() as playwright:
         browser = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)
-        for path in sorted(LESSONS.glob("*.ipynb")):
-            shown = {data["text/plain"].partition("]")[0][1:] for data in pictures(nbformat.read(path, 4))}
-            named = any(path.name.startswith(word) or word in shown for word in wanted)
-            if named or not wanted:
-                print(path.name, "written" if store(browser, path, always=named) else "unchanged")
-        if not wanted or "screenshot" in wanted:
-            screenshot(browser, IMAGES / "routing.png")
-            print("docs/images/routing.png")
-        if not wanted or "workbench" in wanted:
-            workbench(browser, IMAGES / "workbench.png")
-            print("docs/images/workbench.png")
-        if not wanted or "animation" in wanted:
-            animation(browser, IMAGES / "lesson.gif")
-            print("docs/images/lesson.gif")
+        for take in chosen:
+            take(browser, IMAGES / images[take])
+            print(f"docs/images/{images[take]}")
         browser.close()
+    return 0
+
+
+def main() -> int:
+    """Regenerate everything, or the lessons and images named in the arguments. Return the exit code."""
+    wanted = sys.argv[1:]
+    for path in sorted(LESSONS.glob("*.ipynb")):
+        shown = set(map(view_of, pictures(nbformat.read(path, 4).cells)))
+        if not wanted or any(path.name.startswith(word) or word in shown for word in wanted):
+            print(path.name, "written" if store(path, wanted) else "unchanged")
     if not wanted or "views" in wanted:
         views([*manual.pictures()])
         fault_diagram()
     elif images := [image for image in manual.pictures() if image[0].stem.partition("-")[0] in wanted]:
         views(images)
-    return 0
+    return take_screenshots(wanted)
 
 
 if __name__ == "__main__":
