@@ -1,0 +1,64 @@
+"""Only text that natslab has produced is masked."""
+
+import pytest
+from nbformat.v4 import new_code_cell, new_output
+
+from natslab._util.varying import mark_varying
+from natslab.authoring.masks import open_masks
+
+SVG = '<svg class="natslab" data-view="raft"><svg></svg>{}</svg>'
+TABLE = '<table class="natslab" data-view="raft">{}</table>'
+
+
+@pytest.fixture
+def passes(monkeypatch):
+    def compare(fresh, stored, mime="stdout", **cell):
+        outputs = (
+            [
+                new_output("stream", text=text)
+                if mime == "stdout"
+                else new_output("display_data", {mime: text})
+            ]
+            for text in (fresh, stored)
+        )
+        new, old = masks.mask_outputs(new_code_cell(**cell), *outputs)
+        return new == old
+
+    with open_masks() as masks:
+        monkeypatch.setenv(*masks.environment.popitem())
+        yield compare
+
+
+@pytest.mark.parametrize("mime", ["stdout", "text/plain"])
+@pytest.mark.parametrize(
+    ("kind", "fresh", "stored"),
+    [
+        ("view", "[queue] 3 messages\n\nw1  3", "[queue] 4 messages\n\nw1  2\nw2  2"),
+        ("elected server", "n2, the leader of X, is down.", "n1, the leader of X, is down."),
+        ("measured", "measured: 3", "measured: 4"),
+        ("exploration", "All held.", "All held.\nMargin of a: 1\nMargin of b: 2"),
+        ("close reason", "shop  Read Error", "shop  Client Closed"),
+        ("close reason", "shop  Client Closed", "shop  Read Error"),
+    ],
+)
+def test_text_is_masked_only_if_natslab_produced_it(passes, kind, fresh, stored, mime):
+    mark_varying(kind, "[queue] other text")
+    assert not passes(fresh, stored, mime)
+    mark_varying(kind, fresh)
+    assert passes(fresh, stored, mime)
+    assert passes(f"a\n{fresh}\nb\n{fresh}\n", f"a\n{stored}\nb\n{stored}\n", mime)
+    assert not passes(f"{fresh}\nmeasured: 0\n", f"{stored}\nmeasured: 20\n", mime)
+    assert not passes(f"0\n{fresh}", f"20\n{stored}", mime)
+
+
+@pytest.mark.parametrize("cell", [{"metadata": {"tags": ["measured"]}}, {"id": "24-10"}])
+def test_tagged_or_released_cell_may_print_measurements(passes, cell):
+    assert passes("measured: 3\nok", "measured: 4\nok", **cell)
+    assert not passes("measured: 3\nok", "measured: 4\nlost", **cell)
+
+
+@pytest.mark.parametrize("markup", [SVG, TABLE])
+def test_html_between_two_views_is_compared(passes, markup):
+    page = markup + "<p>{}</p>" + markup
+    assert passes(page.format(1, "same", 2), page.format(3, "same", 4), "text/html")
+    assert not passes(page.format(1, "new", 2), page.format(1, "old", 2), "text/html")
