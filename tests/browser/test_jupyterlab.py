@@ -257,9 +257,11 @@ def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any], jupy
           return content.scrollToItem(content.widgets.findIndex(shows)).then(() => null);
         }"""
     )
-    expect(page.locator(f".jp-Notebook {STAGE}")).to_be_visible()
+    expect(page.locator(f".jp-Notebook {STAGE} [data-key='sentence']")).to_be_visible()
     expect(page.locator(".natslab-still").first).to_be_hidden()
-    assert not [line for line in nb.console if line.startswith("pageerror")]
+    errors = [line for line in nb.console if line.startswith("pageerror")]
+    # anywidget reports a slow page before natslab's code has loaded; test_slow_page.py covers the recovery.
+    assert [line for line in errors if "[anywidget] Failed to initialize model" not in line] == []
 
 
 def test_static_image_fits_a_narrow_notebook(notebook: Callable[..., Any]) -> None:

@@ -1,5 +1,6 @@
 // A card as an anywidget module: it shows HTML from the kernel, and sends back button clicks and key presses.
 
+import { recoverFromSlowLoad } from '../slow-load';
 import { answerProbes, type ProbedModel } from '../stage/presence';
 import { createCard, GUESS_EVENT, keepFocus } from './controls';
 
@@ -53,4 +54,4 @@ function render({ model, el }: { model: CardModel & ProbedModel; el: HTMLElement
   };
 }
 
-export default { render };
+export default { initialize: recoverFromSlowLoad, render };

@@ -1,5 +1,6 @@
 // A chat as an anywidget module, in which the browser itself is the NATS client.
 
+import { recoverFromSlowLoad } from '../slow-load';
 import { h } from '../stage/dom';
 import { answerProbes, type ProbedModel } from '../stage/presence';
 import { followTheme } from '../stage/theme';
@@ -78,4 +79,4 @@ function render({ model, el }: { model: ChatModel & ProbedModel; el: HTMLElement
   return dispose;
 }
 
-export default { render };
+export default { initialize: recoverFromSlowLoad, render };

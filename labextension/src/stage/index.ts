@@ -1,5 +1,6 @@
 // The stage (the renderer) as an anywidget module. It draws any scene and knows nothing about NATS.
 
+import { recoverFromSlowLoad } from '../slow-load';
 import { Stage } from './stage';
 import type { Model } from './wire';
 
@@ -24,4 +25,4 @@ function render({ model, el, signal }: RenderProps): () => void {
   return dispose;
 }
 
-export default { render };
+export default { initialize: recoverFromSlowLoad, render };
