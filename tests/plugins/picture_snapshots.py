@@ -1,9 +1,9 @@
 """Compare everything that `tests.views.pictures.check` drew during a test with the test's snapshot.
 
-The snapshot is named `[pictures]`; `tests/views/outline.py` describes its format. Pictures that differ from
-run to run are not compared: those of hypothesis tests, of tests that use one of LIVE_FIXTURES, and of tests
-marked `live_pictures` because they start servers themselves. Values passed to `snapshotted` are always
-compared, with the snapshot named `[texts]`.
+The snapshot is named `[pictures]`, and that of `check_simple` is named `[simple]`; `tests/views/outline.py`
+describes their format. Pictures that differ from run to run are not compared: those of hypothesis tests, of
+tests that use one of LIVE_FIXTURES, and of tests marked `live_pictures` because they start servers
+themselves. Values passed to `snapshotted` are always compared, with the snapshot named `[texts]`.
 """
 
 import re
@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.views.outline import drawn_frames, outline, recorded_texts
+from tests.views.outline import drawn_frames, outline, recorded_texts, simple_frames
 
 LIVE_FIXTURES = {"lab", "fleet", "desk", "shop", "three"}
 REQUEST = pytest.StashKey[pytest.FixtureRequest]()
@@ -34,6 +34,7 @@ def _collect_frames(request):
     request.node.stash[REQUEST] = request
     yield
     drawn_frames.clear()
+    simple_frames.clear()
     recorded_texts.clear()
 
 
@@ -49,12 +50,13 @@ def pytest_pyfunc_call(pyfuncitem):
     actual = {"texts": list(recorded_texts)}
     if is_repeatable(pyfuncitem):
         actual["pictures"] = outline(drawn_frames)
+        actual["simple"] = outline(simple_frames)
     differences = []
     for name, value in actual.items():
         if value:
             snapshot = pyfuncitem.stash[REQUEST].getfixturevalue("snapshot")
             if snapshot(name=name) != value:
-                differences += [f"The {name} differ from the snapshot.", *snapshot.get_assert_diff()[:200]]
+                differences += [f"The snapshot [{name}] differs.", *snapshot.get_assert_diff()[:200]]
     if differences:
         pytest.fail(COLOUR.sub("", "\n".join([*differences, HINT])), pytrace=False)
     return result
@@ -74,3 +76,6 @@ def write_svgs(folder):
         (folder / f"{number:03}.svg").write_text(frame.svg, encoding="utf-8")
         if frame.narrow_svg:
             (folder / f"{number:03}-narrow.svg").write_text(frame.narrow_svg, encoding="utf-8")
+    for number, frame in enumerate(simple_frames, 1):
+        folder.mkdir(parents=True, exist_ok=True)
+        (folder / f"{number:03}-simple.svg").write_text(frame.svg, encoding="utf-8")

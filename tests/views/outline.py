@@ -34,6 +34,8 @@ class Frame:
 
 #: The frames of the running test.
 drawn_frames: list[Frame] = []
+#: Its frames of simple levels.
+simple_frames: list[Frame] = []
 #: The values that the running test passed to `snapshotted`.
 recorded_texts: list[object] = []
 

@@ -20,7 +20,7 @@ from natslab.drawing.scene import HEAD, NARROW, Circle, Group, Mark, Path, Rect,
 from natslab.drawing.shapes import path_points
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import text_width
-from tests.views.outline import Frame, drawn_frames, recorded_texts
+from tests.views.outline import Frame, drawn_frames, recorded_texts, simple_frames
 
 PANE_HEIGHT = 560  # of the tallest scene that is easy to read beside a lesson on a laptop
 APART = 4.0  # minimum pixels between two numbers on one line
@@ -151,12 +151,23 @@ def check(view: Any, state: Any, *, timed: bool = False) -> Scene:
     cells = [list(row) for row in (table.columns, *table.rows)] if table.rows else []
     drawn_frames.append(Frame(scene, svg, view.describe(state), cells, dot, check_narrow(view, again)))
     if getattr(view, "SIMPLE", False):
-        check_simple(view, again)
+        _draw_simple(view, again)
     return scene
 
 
-def check_simple(view: Any, state: Any) -> Scene:
-    """Check and return the simple level's scene, which is in no snapshot and may leave out table rows."""
+def check_simple(view: Any, state: Any, **settings: Any) -> Scene:
+    """Check and return the simple level's scene, and add it to the test's `[simple]` snapshot.
+
+    `settings` replace fields of the state, such as `mode`.
+    """
+    scene = _draw_simple(view, msgspec.structs.replace(state, **settings))
+    sentences = tuple("".join(text for text, _ in runs) for runs in (scene.sentence, scene.note))
+    simple_frames.append(Frame(scene, to_svg(scene), sentences))
+    return scene
+
+
+def _draw_simple(view: Any, state: Any) -> Scene:
+    """Check and return the simple level's scene, which may leave out table rows."""
     scene: Scene = view.draw(msgspec.structs.replace(state, detail=False, width=NARROW))
     assert unknown_classes(scene) == set()
     doubled = [key for key, n in keys(scene).items() if n > 1]

@@ -13,10 +13,10 @@ from natslab.drawing.scene import Scene
 from natslab.playback.player import Player
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
-from natslab.views._contract import list_views
+from natslab.views._contract import list_views, load_view
 from tests.kit import lives
 from tests.kit.replicas import TAPE
-from tests.views.pictures import check
+from tests.views.pictures import check, check_simple
 
 
 def recorded(path: Path) -> Iterable[Event]:
@@ -61,6 +61,24 @@ def test_view_is_valid_throughout_a_tape(view: str, life: str) -> None:
 def test_view_is_valid_on_second_release_tapes(name: str, view: str) -> None:
     tape = Tape.open(TAPE.parent / "released" / "5f1054a" / name)
     assert check_along(Player(tape, view), 8).marks
+
+
+@pytest.mark.parametrize("view", [name for name in list_views() if getattr(load_view(name), "SIMPLE", False)])
+def test_simple_level_halfway_and_at_the_end_of_each_tape(view: str) -> None:
+    tapes = [
+        Tape.open(TAPE.parent / "released" / "5f1054a" / name)
+        for name, views in SECOND_RELEASE.items()
+        if view in views.split()
+    ]
+    for life in LIVES.values():
+        tapes.append(Tape())
+        for event in itertools.islice(life(), 300):
+            tapes[-1].append(event)
+    for tape in tapes:
+        player = Player(tape, view)
+        for n in (tape.head // 2, tape.head):
+            check_simple(player.view, player.at(n))
+        tape.close()
 
 
 def check_along(player: Player, steps: int) -> Scene:

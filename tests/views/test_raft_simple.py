@@ -9,15 +9,13 @@ from natslab.drawing.legend import legend_height, legend_marks
 from natslab.drawing.scene import NARROW
 from natslab.tape.event import Snap
 from natslab.views import raft
-from tests.views.pictures import assert_inside, assert_legible, keyed, keys
+from tests.views.pictures import assert_inside, assert_legible, check_simple, keyed, keys
 from tests.views.rafts import Rig
 
 
 def draw(state, mode="paused"):
-    scene = raft.draw(replace(state, detail=False, width=NARROW, mode=mode))
-    assert scene.height <= 500 and not scene.legend and max(keys(scene).values()) == 1
-    assert_legible(scene)
-    assert_inside(scene)
+    scene = check_simple(raft, state, mode=mode)
+    assert scene.height <= 500 and not scene.legend and keys(scene)
     return scene
 
 

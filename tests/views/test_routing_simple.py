@@ -1,20 +1,15 @@
 """The simple level of the routing view, and the steps of its replay."""
 
-from msgspec.structs import replace
-
-from natslab.drawing.scene import NARROW
 from natslab.playback.player import Player
 from natslab.tape.event import Conn
 from natslab.views import routing
-from tests.views.pictures import assert_inside, assert_legible, keyed, keys, numbers
+from tests.views.pictures import check_simple, keyed, keys, numbers
 from tests.views.routings import Story, shop
 
 
 def draw(story):
-    scene = routing.draw(replace(story.state, detail=False, width=NARROW))
-    assert scene.height <= 500 and not scene.legend and max(keys(scene).values()) == 1
-    assert_legible(scene)
-    assert_inside(scene)
+    scene = check_simple(routing, story.state)
+    assert scene.height <= 500 and not scene.legend and keys(scene)
     return scene
 
 

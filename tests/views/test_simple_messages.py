@@ -11,16 +11,13 @@ from natslab.views import acks, queue, stream
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 from tests.views import acks_story, queues, test_stream
-from tests.views.pictures import assert_inside, assert_legible, keyed, keys
+from tests.views.pictures import check_simple, keyed, keys
 
 
 def draw(view, state, **settings):
     """Return the simple scene, after checking that it is legible and fits the lesson pane."""
-    scene = view.draw(replace(state, detail=False, width=NARROW, **settings))
+    scene = check_simple(view, state, **settings)
     assert scene.width == NARROW and scene.height <= 500 and not scene.legend
-    assert set(keys(scene).values()) <= {1}
-    assert_legible(scene)
-    assert_inside(scene)
     return scene
 
 
@@ -194,3 +191,11 @@ def test_stream_headline_counts_the_messages_that_were_not_stored(outcome):
     story.store(1, 2, 3, 4, 5)
     story.store(*[5 * ("duplicate" in outcome)] * 3, client="shop", **outcome)
     assert mentions(draw(stream, story.state).sentence[0][0], 5, 3)
+
+
+def test_stream_labels_each_message_with_its_payload():
+    story = test_stream.Story()
+    story.store(1, payload=b"ab")
+    story.store(2, payload=b"cd")
+    scene = draw(stream, story.state)
+    assert [text(scene, f"msg/ORDERS/{seq}/text") for seq in (1, 2)] == ["ab", "cd"]

@@ -77,6 +77,8 @@ def draw_server(topo: Seen, box: Box, node: Node) -> Mark:
     if node.says and node.says != node.cluster:
         title += f". It reports its cluster name as {sanitize_text(node.says)}"
     client_text = pluralize(len(clients), "client") if clients else "No clients"
+    if lost := sum(bool(client.lost) for client in clients):
+        client_text += " trying to reconnect" if lost == len(clients) else f", {lost} trying to reconnect"
     details = {"state": node.state, "clients": len(clients)}
     if node.version:
         details["version"] = node.version
