@@ -22,6 +22,15 @@ def test_find_and_report_by_leader_and_cluster(go):
     assert repr(report).splitlines()[-1].split() == [cluster.leader, "1"]
 
 
+def test_consumer_find_matches_at_most_the_given_replicas(go):
+    go("stream add S --subjects s --replicas 3")
+    go("consumer add S single --replicas 1")
+    go("consumer add S triple --replicas 3")
+    assert go("consumer find S --replicas 1").names == ["single"]
+    assert go("consumer find S --replicas 3").names == ["single", "triple"]
+    assert go("consumer find S --replicas 2 --invert").names == ["triple"]
+
+
 def test_consumer_report_stars_the_leader_only_among_several_replicas(go):
     go("stream add S --subjects s --replicas 3")
     single = go("consumer add S single --replicas 1").cluster.leader
