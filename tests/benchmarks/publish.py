@@ -91,11 +91,11 @@ def run() -> list[Row]:
     rate = {name: middle(samples) for name, samples in found.items()}
     rows = [
         at_least(
-            f"%nats pub --count {MESSAGES} / nats-py loop, {what}", ratio(found[name], found["bare"]), 1.0,
+            f"%nats pub --count {MESSAGES} / nats-py loop, {what}", ratio(found[name], found["bare"]), aim,
             ours=f"{rate[name]:,.0f}/s", bare=f"{rate['bare']:,.0f}/s",
             samples={k: found[k] for k in (name, "bare")},
         )
-        for name, what in (("same", "one payload"), ("numbered", "with {{Count}}"))
+        for name, what, aim in (("same", "one payload", 1.5), ("numbered", "with {{Count}}", 1.0))
     ]  # fmt: skip
     limit = Row(
         "the same / frames on a raw socket", ratio(found["same"], found["raw"]), "the limit", None,

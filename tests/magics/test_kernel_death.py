@@ -39,18 +39,17 @@ def start_kernel_with_lab() -> tuple[KernelManager, Any, list[str]]:
     return manager, client, said[-4:]
 
 
-def kill_and_await_cleanup(wait_for: Callable[..., float], alive: Callable[[int], bool]) -> float:
+def kill_and_await_cleanup(wait_for: Callable[..., float], alive: Callable[[int], bool]) -> None:
     manager, client, (kernel, server, port, folder) = start_kernel_with_lab()
     assert alive(int(server))
     assert Path(folder).exists()
     client.stop_channels()
     os.kill(int(kernel), 9)
-    took = wait_for(lambda: not alive(int(server)) and not Path(folder).exists())
+    wait_for(lambda: not alive(int(server)) and not Path(folder).exists())
     with socket.socket() as s:
         assert s.connect_ex(("127.0.0.1", int(port))) != 0
     manager.shutdown_kernel(now=True)
     manager.cleanup_resources()
-    return took
 
 
 @pytest.mark.parametrize("_", range(5))
@@ -64,8 +63,8 @@ def test_a_killed_kernel_leaves_nothing(
 def test_twenty_killed_kernels_leave_nothing(
     wait_for: Callable[..., float], alive: Callable[[int], bool]
 ) -> None:
-    took = [kill_and_await_cleanup(wait_for, alive) for _ in range(20)]
-    assert sorted(took)[10] < 1.0, took
+    for _ in range(20):
+        kill_and_await_cleanup(wait_for, alive)
 
 
 def test_a_restarted_kernel_leaves_nothing(

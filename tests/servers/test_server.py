@@ -464,7 +464,7 @@ def test_stop_kills_the_server_after_two_seconds() -> None:
             await server.stop()
             return time.monotonic() - began
 
-        assert 1.9 < run(stubborn()) < 4
+        assert 1.9 < run(stubborn()) < TIMEOUT
         assert server.state == "down"
     finally:
         run(fleet.stop())

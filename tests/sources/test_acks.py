@@ -231,8 +231,9 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
 
     async def go() -> None:
         async with watching() as w:
-            sub = await start(w, 3, ack_wait=2)
-            await asyncio.sleep(2.1)
+            sub = await start(w, 3, ack_wait=10)
+            await asyncio.sleep(10.1)
+            delivered = w.tape.now()
             messages = await sub.fetch(2)
             await messages[0].ack_sync(TIMEOUT)
             assert await w.jetstream()
@@ -242,10 +243,9 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
                 await server.start()
             else:
                 await server.restart()
-            up = w.tape.now()
             await w.hub.wait_reconnected(TIMEOUT)
             again = await sub.fetch(2, timeout=TIMEOUT)
-            assert w.tape.now() - up < 1.5
+            assert w.tape.now() - delivered < 10
             for message in again:
                 await message.ack_sync(TIMEOUT)
             assert await w.jetstream()

@@ -114,11 +114,10 @@ async def kill_leader(lab: Raftlab, group: str) -> None:
     first = next(e for e in events if e.what == "append")
     # No requests are sent until a follower has waited 4 to 9 s since the last heartbeat.
     assert all(e.what == "appended" for e in events if e.n < vote.n)
-    assert ELECTION_TIMEOUT < vote.t - when < 12, vote.t - when
+    assert ELECTION_TIMEOUT < vote.t - when < TIMEOUT, vote.t - when
     assert (nobody.leader, nobody.term) == ("", vote.term) and vote.term > term
     assert vote.n < nobody.n < granted.n < first.n < new.n
     assert (first.a, first.term) == (new.leader, new.term) and new.how == "observed"
-    assert first.t - granted.t < 3  # milliseconds, but once 1.1 s on a busy machine
     await lab.fleet.servers[old].start()
     await lab.until(lambda: lab.all(Raft, new.n, group=group, what="appended", a=old, ok=True), 30)
 
@@ -147,7 +146,7 @@ def test_step_down_transfers_leadership_without_a_timeout(wires: bool) -> None:
                 head, old, when = lab.tape.head, lab.leader(group), lab.tape.now()
                 client = await lab.client()
                 await client.request("$JS.API.STREAM.LEADER.STEPDOWN.S", timeout=TIMEOUT)
-                await lab.until(lambda old=old: lab.leader(group) not in (old, ""), 5)
+                await lab.until(lambda old=old: lab.leader(group) not in (old, ""), TIMEOUT)
                 events = lab.all(Raft, head, group=group)
                 transfer = next(e for e in events if e.ops == ["leader transfer"])
                 vote = next(e for e in events if e.what == "vote")

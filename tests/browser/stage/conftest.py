@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
+from functools import partial
 from typing import Any, Literal
 
 import msgspec
@@ -142,6 +143,53 @@ class StagePage:
         return self.mark(key).get_attribute(name)
 
 
+def load_stage(
+    stage: StagePage,
+    *messages: dict[str, Any],
+    width: int = 900,
+    height: int = 900,
+    body: str = "data-jp-theme-light='true'",
+    setup: str = "",
+    measure: bool = False,
+    pane: bool = False,
+    system: Literal["light", "dark"] = "light",
+    calm: bool = False,
+) -> StagePage:
+    """Replace the page's content with a new renderer, deliver `messages` to it, and return `stage`."""
+    module = STATIC / "stage.js"
+    if not module.is_file():
+        pytest.fail("The stage is not built. Build it: cd labextension && npm ci && node scripts/build.mjs")
+    css = "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
+    css += "* { animation-duration: 0s !important; }"  # or a card would be measured mid-animation
+    page = stage.page
+    page.goto("about:blank")
+    page.set_viewport_size({"width": width + 40, "height": height})
+    page.emulate_media(
+        color_scheme=system, reduced_motion="reduce" if calm else "no-preference", forced_colors="none"
+    )
+    page.set_content(
+        f"<!doctype html><html><head><style>{css}</style></head>"
+        f"<body style='margin:20px' {body}><div id=host style='width:{width}px'></div></body></html>"
+    )
+    # Move the mouse only now: replacing the content under it would confuse the pointer events.
+    page.mouse.move(1, 1)
+    page.evaluate(MODEL)
+    if setup:
+        page.evaluate(f"() => {{ {setup} }}")
+    page.evaluate(
+        """async ([code, attributes]) => {
+             const url = URL.createObjectURL(new Blob([code], { type: 'text/javascript' }));
+             window.stageModule = (await import(url)).default;
+             window.m = window.model(attributes);
+             const el = document.getElementById('host');
+             window.end = window.stageModule.render({ model: window.m, el });
+           }""",
+        [module.read_text(encoding="utf-8"), {"measure": measure, "pane": pane}],
+    )
+    stage.emit(*messages)
+    return stage
+
+
 @pytest.fixture(scope="session")
 def blank(browser: Browser) -> Iterator[Page]:
     """The page that all renderer tests share: opening a new one takes longer than a test."""
@@ -153,11 +201,6 @@ def blank(browser: Browser) -> Iterator[Page]:
 @pytest.fixture
 def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
     """Open a stage: `open_stage(full(scene), width=900, body="data-jp-theme-light='true'")`."""
-    module = STATIC / "stage.js"
-    if not module.is_file():
-        pytest.fail("The stage is not built. Build it: cd labextension && npm ci && node scripts/build.mjs")
-    css = "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
-    css += "* { animation-duration: 0s !important; }"  # or a card would be measured mid-animation
     stage = StagePage(blank)
 
     def failed(error: Any) -> None:
@@ -167,46 +210,8 @@ def open_stage(blank: Page) -> Iterator[Callable[..., StagePage]]:
         if message.type == "error":
             stage.errors.append(message.text)
 
-    def go(
-        *messages: dict[str, Any],
-        width: int = 900,
-        height: int = 900,
-        body: str = "data-jp-theme-light='true'",
-        setup: str = "",
-        measure: bool = False,
-        pane: bool = False,
-        system: Literal["light", "dark"] = "light",
-        calm: bool = False,
-    ) -> StagePage:
-        blank.goto("about:blank")
-        blank.set_viewport_size({"width": width + 40, "height": height})
-        blank.emulate_media(
-            color_scheme=system, reduced_motion="reduce" if calm else "no-preference", forced_colors="none"
-        )
-        blank.set_content(
-            f"<!doctype html><html><head><style>{css}</style></head>"
-            f"<body style='margin:20px' {body}><div id=host style='width:{width}px'></div></body></html>"
-        )
-        # Move the mouse only now: replacing the content under it would confuse the pointer events.
-        blank.mouse.move(1, 1)
-        blank.evaluate(MODEL)
-        if setup:
-            blank.evaluate(f"() => {{ {setup} }}")
-        blank.evaluate(
-            """async ([code, attributes]) => {
-                 const url = URL.createObjectURL(new Blob([code], { type: 'text/javascript' }));
-                 window.stageModule = (await import(url)).default;
-                 window.m = window.model(attributes);
-                 const el = document.getElementById('host');
-                 window.end = window.stageModule.render({ model: window.m, el });
-               }""",
-            [module.read_text(encoding="utf-8"), {"measure": measure, "pane": pane}],
-        )
-        stage.emit(*messages)
-        return stage
-
     blank.on("pageerror", failed)
     blank.on("console", logged)
-    yield go
+    yield partial(load_stage, stage)
     blank.remove_listener("pageerror", failed)
     blank.remove_listener("console", logged)

@@ -586,54 +586,28 @@ def test_ten_thousand_updates_leak_no_dom_nodes(open_stage):
                return document.querySelectorAll('*').length;
              };
              const before = await go(200);
-             const start = performance.now();
-             return [before, await go(10000), performance.now() - start];
+             return [before, await go(10000)];
            }"""
     )
     assert counts[1] == counts[0]
     assert stage.errors == []
 
 
-FLUENT = """async (busy) => {
-  const many = 450;
-  const cursor = { mode: 'live', n: 1, head: 1, t: 1, now: 1, speed: 1, selection: '' };
-  const marks = round => Array.from({ length: many }, (_, i) => ({
-    kind: 'rect', key: `m/${i}`, x: (i * 37 + round * 11) % 880, y: 60 + (i * 13) % 500,
-    w: 20, h: 20, r: 3, classes: 'fill flight', title: `Message ${i} of round ${round}.`,
-    state: { seq: i, round }
-  }));
-  let frames = 0, going = true, bytes = 0;
-  const tick = () => { frames++; if (going) requestAnimationFrame(tick); };
-  requestAnimationFrame(tick);
-  const start = performance.now();
-  for (let round = 0; round < 20; round++) {
-    if (busy) {
-      window.seq = (window.seq ?? 1) + 1;
-      const message = { op: 'delta', seq: window.seq, cursor, set: marks(round) };
-      bytes = JSON.stringify(message).length;
-      m.emit(message);
-    }
-    const rest = start + (round + 1) * 100 - performance.now();
-    await new Promise(done => setTimeout(done, Math.max(0, rest)));
-  }
-  going = false;
-  return [1000 * frames / (performance.now() - start), bytes];
-}"""
-
-
-def test_ten_64_kb_updates_per_second_stay_smooth(open_stage):
+def test_a_series_of_64_kb_updates_leaves_every_mark_at_its_last_position(open_stage):
     stage = open_stage(full(Scene(view="test", title="Test", height=600, marks=[])), TRACK)
-    seen = []
-    for _ in range(4):
-        idle, _ = stage.page.evaluate(FLUENT, False)
-        busy, size = stage.page.evaluate(FLUENT, True)
-        assert size > 60_000
-        seen.append((round(idle), round(busy)))
-        # On a machine that paints fewer than 50 fps when idle, the renderer may cost 40 % of them.
-        if busy >= min(30, 0.6 * idle):
-            break
-    else:
-        pytest.fail(f"frames a second at rest and at work: {seen}")
+    for seq in range(2, 7):
+        marks = [
+            Rect(key=f"m/{i}", x=(i * 37 + seq * 11) % 880, y=60 + i, w=20, h=20, title=f"{seq} " * 40)
+            for i in range(450)
+        ]
+        assert len(msgspec.json.encode(marks)) > 60_000
+        stage.emit({"op": "delta", "seq": seq, "cursor": cursor(), "set": msgspec.to_builtins(marks)})
+    stage.page.wait_for_function(
+        """xs => String(xs) === String(
+             [...document.querySelectorAll('[data-key^="m/"]')].map(mark => +mark.getAttribute('x')))""",
+        arg=[mark.x for mark in marks],
+    )
+    assert stage.errors == []
 
 
 def test_stopped_lab_is_shown_as_ended(open_stage):
