@@ -1,10 +1,10 @@
 """The commands of docs/installation.md work outside the checkout. Most of these tests download packages."""
 
-import json
 import os
 import re
 import shutil
 import signal
+import socket
 import subprocess
 import sys
 import tomllib
@@ -53,7 +53,7 @@ def repository(tmp_path_factory):
 @pytest.fixture(scope="module", params=["wheel", "git"])
 def source(request, repository):
     if request.param == "git":
-        return f"git+{repository.as_uri()}"
+        return f"git+file://localhost{repository}"  # the pip of Python 3.11 requires a host
     subprocess.run([sys.executable, "-m", "build"], cwd=repository, check=True)  # by way of the sdist
     return next(repository.glob("dist/*.whl")).as_uri()
 
@@ -84,18 +84,23 @@ def env(tmp_path, programs):
     shutil.rmtree(tmp_path)  # hundreds of megabytes
 
 
-def assert_opens_the_course(command, folder, env):
+def is_listening(port):
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+def assert_opens_the_course(command, folder, env, wait_for):
     with subprocess.Popen(
         command.split(), cwd=folder, env=env, stderr=subprocess.PIPE, text=True, start_new_session=True
     ) as process:
         try:
             for line in process.stderr:
                 print(line, end="")
-                if "token=" in line:
+                if url := re.search(r"http://127\.0\.0\.1:(\d+)\S+token=\w+", line):
                     break
-            (file,) = Path(env["JUPYTER_RUNTIME_DIR"]).glob("jpserver-*.json")
-            url = "http://127.0.0.1:{port}/lab?token={token}".format(**json.loads(file.read_bytes()))
-            with urllib.request.urlopen(url) as page:
+            assert url
+            wait_for(lambda: is_listening(int(url[1])))
+            with urllib.request.urlopen(url[0]) as page:
                 assert '"name": "natslab"' in page.read().decode(), "the extension is loaded"
             assert (folder / "natslab-lessons/course.natslab").is_file()
         finally:
@@ -106,13 +111,13 @@ def assert_opens_the_course(command, folder, env):
 @pytest.mark.live
 @pytest.mark.soak
 @pytest.mark.parametrize("name", RECIPES)
-def test_recipe_works(name, source, env, tmp_path):
+def test_recipe_works(name, source, env, tmp_path, wait_for):
     env["SOURCE"] = source
     script = RECIPES[name]
     if name.startswith("course"):
         install, _, start = script.strip().rpartition("\n")
         run(install, tmp_path, env)
-        assert_opens_the_course(start, tmp_path, env)
+        assert_opens_the_course(start, tmp_path, env, wait_for)
         script = f"{start.split()[0]} test 00-meet-the-lab.ipynb"
     elif name.startswith("fixture"):
         (tmp_path / "test_shop.py").write_text("def test_shop(nats_lab):\n    nats_lab.run('pub orders 1')\n")
@@ -123,11 +128,11 @@ def test_recipe_works(name, source, env, tmp_path):
 
 @pytest.mark.live
 @pytest.mark.soak
-def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_path):
+def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_path, wait_for):
     run(f"git clone -q --depth 1 {repository.as_uri()} clone", tmp_path, env)
     clone = tmp_path / "clone"
     env.pop("MAKEFLAGS", None)
-    assert_opens_the_course("make lab", clone, env)
+    assert_opens_the_course("make lab", clone, env, wait_for)
     run("echo 'console.log(\"just-pulled\");' >> labextension/src/index.ts", clone)
     run("make .venv/.installed-lab; grep -rq just-pulled .venv/share/jupyter/labextensions", clone, env)
     assert not (clone / "labextension/node_modules").exists()

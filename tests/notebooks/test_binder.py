@@ -11,6 +11,7 @@ import nbformat
 import pytest
 
 from tests.kit import workshop
+from tests.kit.checkout import copy_checkout
 
 pytestmark = [
     pytest.mark.soak,
@@ -46,10 +47,7 @@ class Image:
 def image(tmp_path_factory):
     root = tmp_path_factory.mktemp("binder")
     home, programs = root / "home", root / "bin"
-    listed = subprocess.check_output(["git", "ls-files", "-zco", "--exclude-standard"], cwd=ROOT, text=True)
-    for name in filter(lambda name: (ROOT / name).is_file(), listed.split("\0")):
-        (home / name).parent.mkdir(parents=True, exist_ok=True)
-        shutil.copy(ROOT / name, home / name)
+    copy_checkout(home)
     programs.mkdir()
     packages = (home / "binder/apt.txt").read_text().split()
     for name in (*BASE_PROGRAMS.split(), *(name for package in packages for name in APT_PROGRAMS[package])):
