@@ -14,6 +14,8 @@ from natslab.learning.tasks import SIGNS
 
 Kind = Literal["gap", "wrong solution", "solution"]
 
+RAISED = "Error in the wrong solution: "
+
 _EXERCISE = re.compile(r"\s*%%natslab (predict|answer|check)\b")
 
 
@@ -35,7 +37,7 @@ class Attempt:
         for i in [*needed_cells(self.notebook, gap), gap, *between, check]:
             cell, may_fail = copy.deepcopy(self.notebook.cells[i]), False
             if i == gap:
-                cell.source, may_fail = self.source, self.kind == "gap"  # a gap may leave a block empty
+                cell.source, may_fail = self.source, self.kind != "solution"
             elif i == check:
                 cell.source = marks.without_regions(cell.source)  # learners get no hidden tests
             elif i > gap:
@@ -50,7 +52,8 @@ class Attempt:
     def run(self, timeout: int = 60) -> str:
         """Run the cells, each for up to `timeout` seconds, and return the text of the check's verdict.
 
-        Raises CommandError if a cell fails.
+        If a wrong solution raises an exception, a last line names it. Raises CommandError if the solution
+        fails, or a cell that the task needs.
         """
         notebook = copy.copy(self.notebook)
         notebook.cells, notebook.metadata = self.cells(), copy.deepcopy(notebook.metadata)
@@ -60,7 +63,11 @@ class Attempt:
         )
         outputs.run_cells(f"Task {self.task}", notebook, timeout, hint)
         texts = [out.data.get("text/plain", "") for out in notebook.cells[-1].outputs if "data" in out]
-        return "".join(texts[-1:])
+        wrong = [
+            cell for cell in notebook.cells if cell.source == self.source and self.kind == "wrong solution"
+        ]
+        errors = [out.ename for cell in wrong[-1:] for out in cell.outputs if "ename" in out]
+        return "\n".join([*texts[-1:], *(f"{RAISED}{name}" for name in errors)])
 
     def describe_fault(self, verdict: str) -> str:
         """Return a message for the author if `verdict` is not the right one for this attempt, or ""."""

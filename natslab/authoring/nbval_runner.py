@@ -15,7 +15,7 @@ import click
 
 from natslab._util.files import rewriting, write_atomic
 from natslab.authoring import execute
-from natslab.authoring.attempts import Attempt, find_attempts
+from natslab.authoring.attempts import RAISED, Attempt, find_attempts
 from natslab.authoring.review_questions import check_variants, find_reviewed_bets
 from natslab.errors import CommandError, NatslabError
 from natslab.learning import marks
@@ -110,7 +110,9 @@ def _test_attempt(attempt: Attempt, timeout: int) -> tuple[str, str, str]:
         verdict = attempt.run(timeout)
     except CommandError as e:
         return name, "it cannot be run", f"{e.what} {e.hint}"
-    return name, verdict.partition("\n")[0], attempt.describe_fault(verdict)
+    first, *details = verdict.split("\n")
+    errors = "".join(f" ({line})" for line in details if line.startswith(RAISED))
+    return name, first + errors, attempt.describe_fault(verdict)
 
 
 def _test_review_question(notebook: Any, bet: str) -> tuple[str, str, str]:

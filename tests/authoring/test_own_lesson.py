@@ -70,7 +70,7 @@ def test_jetstream_task_is_tried_afresh_and_review_questions_run(typed: Typed) -
     cells = [
         code("%load_ext natslab\n%natslab up"),
         code(f"### BEGIN SOLUTION\n{add} --max-msgs 2\n### END SOLUTION"),
-        raw(add, metadata={"tags": ["wrong"]}),
+        raw(f"{add}\n1 / 0", metadata={"tags": ["wrong"]}),
         code(
             "%%natslab check cars\nname = 'CARS'\ninfo = %js stream info {=name}\n"
             "assert info.json()['config']['max_msgs'] == 2, 'no limit'"
@@ -85,7 +85,8 @@ def test_jetstream_task_is_tried_afresh_and_review_questions_run(typed: Typed) -
     output = typed("natslab test 70-cars.ipynb --junit out.xml", 1)
     failed = [case.get("name").split()[-1] for case in ElementTree.parse("out.xml").findall(".//failure/..")]
     assert failed == ["typo", "other", "unknown"], output
-    assert mentions(output, "no limit", "[x]", "NameError", "misspelt") and not Path("x").exists()
+    assert mentions(output, "no limit", "ZeroDivisionError", "[x]", "NameError", "misspelt")
+    assert not Path("x").exists()
 
 
 @pytest.mark.soak

@@ -3,7 +3,7 @@
 import nbformat
 import pytest
 
-from natslab.authoring.attempts import task_cells
+from natslab.authoring.attempts import RAISED, task_cells
 from natslab.learning.lessons import shipped
 from tests.kit.solutions import FOLDER, QUICK, solutions_of
 
@@ -22,6 +22,7 @@ def test_verdict_after_a_reset(solution):
     verdict = solution.run(timeout=120)
     assert verdict.startswith("[x]" if solution.kind == "solution" else "[/]"), verdict
     assert "Error:" not in verdict.partition("\n")[0], "the check itself failed"
+    assert RAISED not in verdict
 
 
 @pytest.mark.parametrize("lesson", LESSONS, ids=lambda path: path.stem)
