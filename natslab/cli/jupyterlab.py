@@ -59,9 +59,9 @@ def main() -> None:
             super().__init__(shell_command=wrap_shell(shell_command), **options)
 
     # Only a default, so that the user's configuration can still choose another class.
-    TerminalsExtensionApp.terminal_manager_class.default_value = CourseTerminals
+    TerminalsExtensionApp.terminal_manager_class.default_value = CourseTerminals  # type: ignore[attr-defined]
     _activate_environment()
-    LabApp.launch_instance()
+    LabApp.launch_instance()  # type: ignore[no-untyped-call]
 
 
 if __name__ == "__main__":
