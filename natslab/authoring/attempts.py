@@ -58,7 +58,7 @@ class Attempt:
         notebook = copy.copy(self.notebook)
         notebook.cells, notebook.metadata = self.cells(), copy.deepcopy(notebook.metadata)
         hint = (
-            'To see why, choose "Reset this task" in JupyterLab and run this attempt. A task must not depend '
+            'To see why, choose "Reset this task" in JupyterLab and run the solution. A task must not depend '
             "on a skippable section, or on cells that its heading's `needs` leaves out."
         )
         outputs.run_cells(f"Task {self.task}", notebook, timeout, hint)

@@ -15,7 +15,7 @@ import click
 
 from natslab._util.files import rewriting, write_atomic
 from natslab.authoring import execute
-from natslab.authoring.attempts import RAISED, Attempt, find_attempts
+from natslab.authoring.attempts import RAISED, find_attempts
 from natslab.authoring.review_questions import check_variants, find_reviewed_bets
 from natslab.errors import CommandError, NatslabError
 from natslab.learning import marks
@@ -95,24 +95,16 @@ def run_notebook_tests(
 
 
 def _test_tasks(notebook: Any, timeout: int) -> list[tuple[str, str, str]]:
-    """Run each attempt at a lesson's tasks, and return the results for `_report`."""
+    """Run the attempts at a lesson's tasks until one cannot be run, and return the results for `_report`."""
+    results = []
     try:
-        attempts = find_attempts(notebook) if any(map(marks.is_marked, notebook.cells)) else []
-    except CommandError as e:
-        return [("tasks", "they cannot be run", f"{e.what} {e.hint}")]
-    return [_test_attempt(attempt, timeout) for attempt in attempts]
-
-
-def _test_attempt(attempt: Attempt, timeout: int) -> tuple[str, str, str]:
-    """Run one attempt at a task, and return the result for `_report`."""
-    name = f"task {attempt.task}, {attempt.kind}"
-    try:
-        verdict = attempt.run(timeout)
-    except CommandError as e:
-        return name, "it cannot be run", f"{e.what} {e.hint}"
-    first, *details = verdict.split("\n")
-    errors = "".join(f" ({line})" for line in details if line.startswith(RAISED))
-    return name, first + errors, attempt.describe_fault(verdict)
+        for attempt in find_attempts(notebook) if any(map(marks.is_marked, notebook.cells)) else []:
+            verdict, *details = attempt.run(timeout).split("\n")
+            verdict += "".join(f" ({line})" for line in details if line.startswith(RAISED))
+            results.append((f"task {attempt.task}, {attempt.kind}", verdict, attempt.describe_fault(verdict)))
+    except CommandError as e:  # also after Ctrl-C, which nbclient turns into a dead kernel
+        results.append(("tasks", "they cannot be run", f"{e.what} {e.hint}"))
+    return results
 
 
 def _test_review_question(notebook: Any, bet: str) -> tuple[str, str, str]:
