@@ -132,3 +132,10 @@ def test_nsc_uris(tmp_path, monkeypatch):
     Path("nats/context/a.json").write_text(json.dumps({"nsc": "ACME/TEAM/joe"}))
     go("ctx add a --token t")
     assert "nsc" not in stored()
+
+
+@pytest.mark.parametrize("flags", ["", "--tls-first"])
+def test_an_empty_value_clears_its_field(flags):
+    go("ctx add a -s nats://host:1 --user app --password placeholder --js-domain hub")
+    go(f"ctx add a --password '' --js-domain '' {flags}")
+    assert stored() == {"url": "nats://host:1", "user": "app"} | ({"tls_first": True} if flags else {})

@@ -104,7 +104,7 @@ def _save_context(
             settings["url"] = without_credentials(settings.get("url") or "")
     for key, field in stored_context.FIELDS.items():
         if key in context.explicit or (key == "tlsfirst" and flags.get("tls_first")):
-            value = flags.get(key) or flags.get("tls_first")
+            value = flags.get(key) or (bool(flags.get("tls_first")) if key == "tlsfirst" else "")
             settings[field] = locations.stored_path(value) if isinstance(value, Path) else value
     if "user" in context.explicit and not settings.get("password"):
         # as in the CLI, a user without a password is a token
