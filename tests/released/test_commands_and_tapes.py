@@ -1,4 +1,4 @@
-"""The commands, flags, tapes and view states of commits 5f1054a and 40e101f keep working."""
+"""The commands, flags, tapes and view states of the releases since 5f1054a keep working."""
 
 import json
 
@@ -14,13 +14,14 @@ from tests.released.checks import (
     restricted_to,
 )
 
-COMMITS = ("5f1054a", "40e101f")
+COMMITS = ("5f1054a", "40e101f", "0a38ab6")
 #: For each tape, its number of events and whether each view's table has rows.
 TAPES = {
     **{f"5f1054a/{name}": facts for name, facts in read_json(RELEASED / "5f1054a/facts.json").items()},
     **{
-        f"40e101f/{name}": facts
-        for name, facts in read_json(RELEASED / "40e101f/facts.json")["tapes"].items()
+        f"{commit}/{name}": facts
+        for commit in COMMITS[1:]
+        for name, facts in read_json(RELEASED / commit / "facts.json")["tapes"].items()
     },
 }
 #: "TAPE VIEW" -> the fields of view.state.

@@ -1,4 +1,4 @@
-"""Every module of the second and third release can be imported, and is the one at its current path."""
+"""Every module of the releases since 5f1054a can be imported, and is the one at its current path."""
 
 import subprocess
 import sys
@@ -27,7 +27,7 @@ print(len(names))
 
 
 @pytest.mark.live
-@pytest.mark.parametrize("release", ["5f1054a", "40e101f"])
+@pytest.mark.parametrize("release", ["5f1054a", "40e101f", "0a38ab6"])
 def test_every_released_module_is_importable_and_loaded_once(release):
     names = (RELEASED / release / "modules.txt").read_text()
     result = subprocess.run([sys.executable, "-c", CHECK], input=names, text=True, capture_output=True)

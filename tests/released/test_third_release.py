@@ -98,14 +98,16 @@ def test_downloaded_work_is_restored_whole():
     assert "crashes" in terminal("progress", "work.zip")
 
 
-def test_names_in_progress_files_still_exist():
-    for lesson, names in FACTS["exercises"].items():
+@pytest.mark.parametrize("commit", ["40e101f", "0a38ab6"])
+def test_names_in_progress_files_still_exist(commit):
+    facts = read_json(RELEASED / commit / "facts.json")
+    for lesson, names in facts["exercises"].items():
         text = "\n".join(map(source_of, read_json(shipped() / lesson)["cells"]))
         assert set(names.split()) <= set(re.findall(r"(?m)^%%natslab (?:predict|check) +([\w-]+)", text)), (
             lesson
         )
     listed = {challenge["name"]: challenge for challenge in go("natslab challenge ls").json()}
-    for name, released in FACTS["challenges"].items():
+    for name, released in facts["challenges"].items():
         assert listed[name]["number"] == released["number"]
         assert all(set(released[key]) <= set(listed[name][key]) for key in ("stages", "starters")), name
 
