@@ -43,7 +43,7 @@ if TYPE_CHECKING:
     from natslab.tape import event as events
     from natslab.tape.subject import matches
 
-__version__ = "0.3.0"
+__version__ = "0.4.0"
 moved_modules.install()
 lazy_aiohttp.install()
 __all__ = [
