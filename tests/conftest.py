@@ -25,6 +25,7 @@ from tests.kit.waiting import TIMEOUT, wait_until
 lazy_imports.skip_iri_validation()  # before any test imports nbformat
 
 pytest_plugins = [
+    "tests.plugins.tiers",  # before missing_programs imports it
     "tests.plugins.coverage_contexts",
     "tests.plugins.failed_labs",
     "tests.plugins.leaks",
@@ -32,12 +33,14 @@ pytest_plugins = [
     "tests.plugins.picture_snapshots",
     "tests.plugins.quick_children",
     "tests.plugins.short_gc_pauses",
-    "tests.plugins.tiers",
 ]
 
 # By default Hypothesis fails a test when one example takes 200 ms, as any may on a busy machine.
-settings.register_profile("untimed", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("untimed")
+# It would also draw other examples in each run, except in CI.
+settings.register_profile(
+    "repeatable", deadline=None, derandomize=True, suppress_health_check=[HealthCheck.too_slow]
+)
+settings.load_profile("repeatable")
 
 
 @pytest.fixture(scope="session", autouse=True)

@@ -84,7 +84,7 @@ def test_chrome_css_defines_no_colours():
     )
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_typescript_has_no_type_errors():
     """An installation without node_modules does not check the types."""
     command = [require("typescript"), "node_modules/typescript/lib/tsc.js", "--noEmit", "--isolatedModules"]
@@ -123,7 +123,7 @@ def test_changed_source_is_rebuilt_without_node_modules_except_in_an_sdist(proje
     assert not downloads_node(project)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_node_that_cannot_require_es_modules_is_not_used(monkeypatch):
     monkeypatch.setenv("PATH", os.path.dirname(require("typescript")), prepend=os.pathsep)
     assert hatch_build._find_system_node()

@@ -89,8 +89,8 @@ def test_every_link_resolves(page: Path) -> None:
 
 @each_page
 def test_documented_make_targets_exist(page: Path) -> None:
-    targets = set(re.findall(r"^(\w+):", text_of(ROOT / "Makefile"), re.MULTILINE))
-    assert set(re.findall(r"(?:`|^)make (\w+)", text_of(page), re.MULTILINE)) <= targets
+    targets = set(re.findall(r"^([\w-]+):", text_of(ROOT / "Makefile"), re.MULTILINE))
+    assert set(re.findall(r"(?:`|^)make ([\w-]+)", text_of(page), re.MULTILINE)) <= targets
 
 
 def test_readme_lists_every_page() -> None:
@@ -179,7 +179,7 @@ def test_lessons_glossary_and_capabilities_are_up_to_date() -> None:
         assert text_of(page) == text, "run `make docs`"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(("number", "output"), [(0, "nobody\n"), (1, "b'hello'\n")], ids=["one lab", "two"])
 def test_python_examples_run(number: int, output: str, tmp_path: Path) -> None:
     script = tmp_path / "example.py"
@@ -193,7 +193,7 @@ def test_environment_variables_are_documented() -> None:
     assert [name for name in nats_command.ENVIRONMENT.values() if f"`{name}`" not in listed] == []
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_contributing_example_adds_a_command() -> None:
     (verb,) = blocks(ROOT / "CONTRIBUTING.md", "python")
     asked = "from natslab.commands import parse; print(parse('natslab hello --help').run())"
@@ -203,7 +203,7 @@ def test_contributing_example_adds_a_command() -> None:
     assert "%natslab hello n1" in done.stdout, done.stderr
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("page", ["README.md", "docs/notebook.md", "docs/security.md", "docs/metrics.md"])
 def test_documented_cells_run_in_order(page: str, tmp_path: Path) -> None:
     manual.run([text for text in blocks(ROOT / page) if "%" in text], tmp_path)
@@ -215,7 +215,7 @@ def test_every_view_has_a_documented_image() -> None:
     assert [path.name for path in drawn if not path.is_file()] == [], "`make pictures` draws them"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_documented_images_match_their_commands(tmp_path: Path) -> None:
     quick = [(path, cells) for path, cells in manual.pictures() if "sleep(14)" not in "".join(cells)]
     for path, svg in manual.stills(quick, tmp_path).items():

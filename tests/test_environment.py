@@ -39,7 +39,7 @@ def test_program_uses_another_python_only_if_the_user_activated_it(
     assert folder == (tmp_path if is_chosen else Path(sys.executable).parent)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "startup_file"),
     [

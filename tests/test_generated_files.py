@@ -94,7 +94,7 @@ def test_dump_replaces_only_an_earlier_dump(mine, tmp_path, nats_lab):
         nats_lab.run("sub a --dump out")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "edit", [{}, {"password": "own"}, {"url": "nats://shop:4222", "natslab_checksum": None}]
 )

@@ -60,14 +60,14 @@ print(cleaned.wait(2), signal.getsignal(signal.SIGINT) == before, run(still_ther
 """
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_interrupt_cancels_only_the_running_coroutine() -> None:
     # Use a subprocess, so that the signal does not interrupt the pytest worker.
     done = subprocess.run([sys.executable, "-c", INTERRUPTED], capture_output=True, text=True, timeout=30)
     assert done.stdout.split("\n")[:2] == ["cancelled", "True True still there"], done.stderr
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_interrupt_also_ends_a_blocked_progress_callback() -> None:
     waiting = "run(long(), waiting=lambda _: (signal.raise_signal(signal.SIGINT), threading.Event().wait()))"
     program = INTERRUPTED.replace(
@@ -106,7 +106,7 @@ def test_post_calls_on_the_loop() -> None:
     assert inside == [True]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_run_in_a_forked_child_is_refused() -> None:
     run(asyncio.sleep(0))
     heard, tell = os.pipe()

@@ -29,7 +29,7 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return next(out.glob("*.whl"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_wheel_is_complete(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
     lessons = {f"natslab/notebooks/{p.name}" for p in (ROOT / "notebooks").glob("*.ipynb")}
@@ -49,12 +49,12 @@ def test_the_wheel_is_complete(wheel: Path) -> None:
     assert not [n for n in names if "node_modules" in n or "/tests/" in n]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_wheel_is_small(wheel: Path) -> None:
     assert wheel.stat().st_size < 5_000_000
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_wheel_and_its_extension_have_the_version_of_the_package(wheel: Path) -> None:
     assert wheel.name.startswith(f"natslab-{__version__}-")
     with zipfile.ZipFile(wheel) as archive:

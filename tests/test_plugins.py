@@ -1,7 +1,7 @@
 """This test suite's own plugins detect what they should. Each case runs pytest on a small file."""
 
-import ast
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -10,6 +10,7 @@ from xml.etree import ElementTree
 import pytest
 
 from natslab import lab
+from tests.plugins import timers
 
 ROOT = Path(__file__).parents[1]
 IMPORTS = "import os, signal, subprocess, sys, threading, time, pytest, natslab\n"
@@ -35,7 +36,7 @@ def run_pytest(folder, files, plugins=("leaks", "missing_programs"), **environme
     return problems
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_leaks_fail_only_the_file_that_caused_them(tmp_path, alive):
     problems = run_pytest(
         tmp_path,
@@ -66,19 +67,62 @@ def test_leaks_fail_only_the_file_that_caused_them(tmp_path, alive):
 LAB_FIXTURE = "@pytest.fixture\ndef lab():\n    with natslab.Lab.start() as lab: yield lab\n"
 
 
-@pytest.mark.live
-def test_only_live_tests_may_start_a_process(tmp_path):
-    files = {
-        "a_fixture": f"{LAB_FIXTURE}def test(lab): pass",
-        "b_marked": "@pytest.mark.live\ndef test(): subprocess.run(['true'])",
-        "c_server": "def test(): natslab.Lab.start().down()",
-        "d_caught": "def test():\n    try: os.system('touch ran')\n    except Exception: pass",
-        "e_setup": "@pytest.fixture\ndef child(): subprocess.run(['true'])\ndef test(child): pass",
-        "f_plain": "def test(): pass",
+@pytest.mark.slow
+def test_a_test_that_exceeds_its_tier_fails(tmp_path):
+    shared = LAB_FIXTURE.replace("fixture", "fixture(scope='module')")
+    allowed = {
+        "plain": "def test(): dict(ack_wait=1)",
+        "shared": f"{shared}def test(lab): lab.run('pub a b --timeout 30s')",
+        "fresh": f"{LAB_FIXTURE}@pytest.mark.lab(fresh=True)\ndef test(lab): pass",
+        "marked": "@pytest.mark.slow\ndef test(): subprocess.run(['true']); time.sleep(0.01)",
+        "nightly": "@pytest.mark.nightly\ndef test(): subprocess.run(['true'])",
     }
-    problems = run_pytest(tmp_path, files, ["tiers"])
-    assert {name for name, problem in problems.items() if problem} == {"c_server", "d_caught", "e_setup"}
+    too_slow = {
+        "own_lab": f"{LAB_FIXTURE}def test(lab): pass",
+        "own_server": "def test(): natslab.Lab.start().down()",
+        "two_servers": f"{shared}{shared.replace('def lab', 'def other')}def test(lab, other): pass",
+        "caught": "def test():\n    try: os.system('touch ran')\n    except Exception: pass",
+        "setup": "@pytest.fixture(scope='module')\ndef child(): os.system('true')\ndef test(child): pass",
+        "live": "@pytest.mark.live\ndef test(): subprocess.run(['true'])",
+        "fault": f"{shared}def test(lab): lab.server('n1').freeze()",
+        "killed_client": f"{shared}def test(lab): lab.run('sub a --as app'); lab.kill_client('app')",
+        "program": "from tests.plugins.missing_programs import require\ndef test(): require('fish')",
+        "sleep": "def test(): time.sleep(0.01)",
+        "timer": f"{shared}def test(lab): lab.run('pub a b --timeout 1s')",
+    }
+    unmarked = f"{shared.replace('def lab', 'def other')}def test(other): pass"
+    not_live = {"a_before_the_supervisor": unmarked, "z_after_the_supervisor": unmarked}
+    problems = run_pytest(tmp_path, allowed | too_slow | not_live, ["tiers"])
+    advice = {
+        name: re.findall(r"Add @pytest.mark.(\w+)", text)[-1:] or text for name, text in problems.items()
+    }
+    assert advice == (
+        dict.fromkeys(allowed, "")
+        | {name: ["slow"] for name in too_slow}
+        | {name: ["live"] for name in not_live}
+    )
     assert not (tmp_path / "ran").exists()
+
+
+@pytest.mark.parametrize(
+    ("body", "is_found"),
+    [
+        ("go('sub a --wait 2s')", True),
+        ("go('sub a --wait 2500ms --count 1')", False),
+        ("go('sub a --wait=500ms')", True),
+        ("fetch(timeout=0.5)", True),
+        ("fetch(timeout=20, max_age=0, ttl=2 * 60)", False),
+        ("api({'ack_wait': 500_000_000})", True),
+        ("api({'ack_wait': 30_000_000_000})", False),
+        ("pause()", True),
+        ("while waiting(): time.sleep(0.1)", False),
+        ("time.sleep(0)", False),
+    ],
+)
+def test_sleeps_and_short_timers_are_found_in_the_source(body, is_found, tmp_path):
+    path = tmp_path / "test_sample.py"
+    path.write_text(f"def pause(): time.sleep(5)\nclass TestAll:\n  def test(self):\n    {body}\n")
+    assert bool(timers.find_sleep(path, "test") or timers.find_short_timer(path, "test")) == is_found
 
 
 FAILING_WITHOUT_A_LAB = """
@@ -93,7 +137,7 @@ def test(): run(fail())
 """
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_failed_test_keeps_the_tape_and_logs_of_its_servers(tmp_path):
     files = {
         "fixture": f"{LAB_FIXTURE}def test_bad(lab): lab.run('pub clue x'); 1 / 0\ndef test_good(lab): pass",
@@ -108,7 +152,7 @@ def test_failed_test_keeps_the_tape_and_logs_of_its_servers(tmp_path):
         assert (folder / "server-n1.log").read_text() and "clue" in (folder / "lab.tape").read_text()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("ci", ["", "true"])
 def test_missing_program_skips_locally_and_fails_in_ci(ci, tmp_path):
     files = {
@@ -122,7 +166,7 @@ def test_missing_program_skips_locally_and_fails_in_ci(ci, tmp_path):
         assert fact in problems[name] if ci else problems[name] == "skipped"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_missing_programs_are_listed_with_their_installation(tmp_path):
     (tmp_path / "zsh").touch(0o755)
     environment = {**os.environ, "PATH": str(tmp_path), "NATSLAB_CHROMIUM": ""}
@@ -134,21 +178,9 @@ def test_missing_programs_are_listed_with_their_installation(tmp_path):
     assert "zsh" not in listed
 
 
-def test_at_most_ten_tests_are_retried_and_each_has_a_reason():
-    sources = (path.read_bytes() for path in (ROOT / "tests").rglob("*.py"))
-    trees = (ast.parse(source) for source in sources if b"flaky" in source)
-    nodes = [node for tree in trees for node in ast.walk(tree)]
-    marks = {node for node in nodes if isinstance(node, ast.Attribute) and node.attr == "flaky"}
-    # On a class or in `pytestmark`, one mark would retry many tests.
-    explained = {
-        decorator.func
-        for node in nodes
-        if isinstance(node, ast.FunctionDef)
-        for decorator in node.decorator_list
-        if isinstance(decorator, ast.Call) and any(keyword.arg == "reason" for keyword in decorator.keywords)
-    }
-    assert len(marks) <= 10
-    assert marks <= explained
+def test_no_test_is_retried():
+    paths = [ROOT / "Makefile", ROOT / "pyproject.toml", *(ROOT / "tests").rglob("*.py")]
+    assert [path for path in paths if re.search(rb"mark\.flaky|--re[r]uns", path.read_bytes())] == []
 
 
 def test_pytest_does_not_rewrite_natslabs_modules():

@@ -45,6 +45,7 @@ def environment(shared, tmp_path_factory):
     return {**os.environ, **server, "PATH": path, "HOME": home, "TERM": "dumb"}
 
 
+@pytest.mark.slow
 def test_tab_inserts_the_name_as_one_word(shell, environment, tmp_path):
     expected = {
         "consumer info \t\t": [NAME, "c$x"],  # the other two streams are not offered
@@ -70,6 +71,7 @@ def test_tab_inserts_the_name_as_one_word(shell, environment, tmp_path):
     assert not (tmp_path / "made").exists()
 
 
+@pytest.mark.slow
 def test_old_bash_script_gets_no_names_that_need_quoting(environment):
     request = {
         "_NATSLAB_COMPLETE": "bash_complete",
@@ -79,7 +81,7 @@ def test_old_bash_script_gets_no_names_that_need_quoting(environment):
     assert subprocess.check_output(["natslab"], env={**environment, **request}).strip() == b""
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_quoted_word_means_the_same_in_every_shell(shell, tmp_path):
     chance = random.Random(7)
     words = ["=ls", "%self", "a\\'$(id)'", "\\", ""]

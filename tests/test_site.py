@@ -61,7 +61,7 @@ def root(built: Path, tmp_path: Path) -> Path:
     return shutil.copytree(built, tmp_path / "repository")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path) -> None:
     article = read_page(built, "notebooks/80-news.html").article
     script = (built / "build/site/notebooks" / article.script["src"]).read_text()
@@ -75,7 +75,7 @@ def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path)
     assert "sub news" in article.text
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path) -> None:
     hrefs = {link["href"] for link in read_page(built, "docs/guide.html").select("article p a")}
     assert hrefs == {"../notebooks/80-news.html#your-turn-only-sport", "../index.html"}
@@ -89,7 +89,7 @@ def test_links_lead_to_pages_and_the_reference_has_the_public_names(built: Path)
     assert 'id="natslab.Lab.catch_up"' not in reference
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_reference_shows_no_internal_module_or_attribute(built: Path) -> None:
     def signature(page: str, name: str) -> str:
         return read_page(built, f"api/{page}.html").find(id=name).text
@@ -101,7 +101,7 @@ def test_reference_shows_no_internal_module_or_attribute(built: Path) -> None:
     assert "stopped_labs" not in read_page(built, "api/lab.html").article.text
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_sidebar_groups_pages_as_the_readme_does(built: Path) -> None:
     link = read_page(built, "index.html").select_one(".sidebar-tree a[href='docs/guide.html']")
     assert link.find_previous(class_="caption").text == "Page"
@@ -116,7 +116,7 @@ def search_in_node(folder: Path, index_script: str, questions: list[str]) -> lis
     return json.loads(subprocess.check_output([require("typescript"), folder / "search.cjs"]))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_search_links_to_a_section_and_sphinx_does_not_index_solutions(built: Path, tmp_path: Path) -> None:
     script = (built / "build/site" / search.INDEX_FILE).read_text(encoding="utf-8")
     ((hit,),) = search_in_node(tmp_path, script, ["only sport"])
@@ -125,7 +125,7 @@ def test_search_links_to_a_section_and_sphinx_does_not_index_solutions(built: Pa
     assert '"sport"' not in (built / "build/site/searchindex.js").read_text(encoding="utf-8")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_site_ranks_as_python_does(tmp_path: Path) -> None:
     index = Index({name: read_lesson(name, notebook_file.read(path)) for name, path in catalogue().items()})
     questions = [*QUESTIONS, *ODD_QUESTIONS, "It doesn't reconnect, and throttling workers can't help"]
@@ -138,7 +138,7 @@ def test_site_ranks_as_python_does(tmp_path: Path) -> None:
         assert [(h["file"], h["section"], h["pieces"], h["score"]) for h in hits] == expected, question[:80]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "link",
     [
@@ -175,14 +175,14 @@ def test_link_check(tmp_path: Path, markup: str, problems: int) -> None:
     assert len(list(links.find_problems(tmp_path))) == problems + 1
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_page_missing_from_the_readme_is_refused(root: Path, tmp_path: Path) -> None:
     (root / "docs/unlisted.md").write_text("# Unlisted\n")
     with pytest.raises(CommandError, match=r"docs/unlisted\.md"):
         sources.write_project(root, tmp_path / "project", recordings.RecordingCache(tmp_path))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder, lesson = root / "build/site-cache", root / "notebooks/80-news.ipynb"
     strict, reusing = recordings.RecordingCache(folder), recordings.RecordingCache(folder, reuse=True)

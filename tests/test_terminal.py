@@ -19,7 +19,7 @@ import pytest
 from natslab.commands import parse
 from natslab.lab import Lab, current
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 Nats = Callable[..., "subprocess.CompletedProcess[bytes]"]
 Live = Callable[..., "subprocess.Popen[bytes]"]

@@ -13,7 +13,7 @@ from tests.plugins.missing_programs import require
 HOME = Path(__file__).parents[1] / "labextension"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_typescript_unit_tests_pass() -> None:
     node = require("typescript")
     done = subprocess.run([node, "scripts/test.mjs"], cwd=HOME, capture_output=True, text=True, timeout=100)

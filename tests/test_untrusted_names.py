@@ -167,6 +167,7 @@ def test_watchers_escape_names(foreign, line):
     assert_is_text(printed + repr(watcher), line)
 
 
+@pytest.mark.slow
 def test_an_attached_system_escapes_names(foreign, capfdbinary):
     with foreign.attach("app", "admin"):
         outputs = [go("natslab doctor --wait 1s").terminal(), repr(go("natslab doctor"))]

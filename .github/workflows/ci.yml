@@ -5,6 +5,7 @@ on:
     branches: [main]
   pull_request:
   schedule:
+    - cron: "43 1 * * *" # make test-all
     - cron: "17 3 * * 0" # make soak
 
 permissions:
@@ -17,7 +18,7 @@ concurrency:
 jobs:
   test:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
+    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 45 }}
     # .ci/run installs Debian's packages, as root.
     container:
       image: python:3.11-bookworm
@@ -37,4 +38,4 @@ jobs:
           init-shell: none
       # Tests list the repository's files, and the checkout belongs to another user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ github.event_name == 'schedule' && 'soak' || 'test' }}
+      - run: .ci/run ${{ github.event.schedule == '17 3 * * 0' && 'soak' || github.event.schedule && 'test-all' || 'gate' }}

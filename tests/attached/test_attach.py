@@ -16,7 +16,7 @@ from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_attach_uses_only_the_expected_subjects(tmp_path):

@@ -15,7 +15,7 @@ from tests.kit.ports import closed_port
 from tests.kit.refusals import all_refused, refused
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

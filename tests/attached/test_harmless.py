@@ -21,7 +21,7 @@ from natslab.views._contract import list_views as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import refused
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 SMALL_PAYLOAD = "max_payload: 64KB\n"
 

@@ -17,7 +17,7 @@ from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def rows(there, name, *of):

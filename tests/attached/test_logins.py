@@ -25,7 +25,7 @@ from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

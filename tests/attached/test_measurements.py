@@ -6,7 +6,7 @@ from natslab.views import latency, servers
 from tests.kit.foreign import go
 from tests.views.pictures import check
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_benchmark_appears_in_the_latency_and_servers_views(shop):

@@ -29,6 +29,7 @@ def rules_and_levels(there):
     return [(one.rule, one.level) for one in there.look().findings]
 
 
+@pytest.mark.slow
 def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
     def publishing(there):
         for _ in range(3):
@@ -47,6 +48,7 @@ def test_reconnected_publisher_is_not_reported_as_unanswered(shop):
     assert publishing(shop.attach()) == [("never answered", "note")]  # it missed the reconnect
 
 
+@pytest.mark.slow
 def test_sample_confirms_unanswered_requests(shop):
     run(troubles.never_answered(shop))
     there = shop.attach("app")
@@ -55,6 +57,7 @@ def test_sample_confirms_unanswered_requests(shop):
     until(lambda: rules_and_levels(there) == [("never answered", "trouble")])
 
 
+@pytest.mark.slow
 def test_delayed_retries_are_not_reported(shop):
     run(troubles._stream(shop, "MAIL", 3))
     there = shop.attach()
@@ -64,6 +67,7 @@ def test_delayed_retries_are_not_reported(shop):
         assert rules_and_levels(there) == []
 
 
+@pytest.mark.slow
 def test_past_problems_are_at_most_a_note(shop):
     run(troubles.service_errors(shop))
     run(troubles._stream(shop, "PDF", 10))
@@ -76,6 +80,7 @@ def test_past_problems_are_at_most_a_note(shop):
     assert rules_and_levels(shop.attach()) == [("service errors", "note")]
 
 
+@pytest.mark.slow
 def test_single_batch_and_leftover_consumer_are_not_reported(shop):
     js = run(troubles._stream(shop, "IMPORTS", max_msgs=100, discard="new"))
     run(js.add_consumer("IMPORTS", deliver_subject="_INBOX.gone", ack_policy="none", inactive_threshold=300))
@@ -85,6 +90,7 @@ def test_single_batch_and_leftover_consumer_are_not_reported(shop):
     assert rules_and_levels(there) == []
 
 
+@pytest.mark.slow
 def test_lame_duck_is_a_note_during_its_grace_period(tmp_path, monkeypatch):
     monkeypatch.setattr(servers, "RESTART_GRACE", 0.0)
     with Foreign(tmp_path, 2, jetstream=False) as shop:

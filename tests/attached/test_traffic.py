@@ -19,7 +19,7 @@ from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 VIEWS = ("topology", "events", "routing", "queue", "requests", "journey", "slow", "services")
 SAMPLED = {"traceparent": f"00-{'a' * 32}-{'b' * 16}-01", "Authorization": "Bearer hush"}

@@ -19,7 +19,7 @@ from tests.kit.foreign import Foreign, go, until
 from tests.kit.wording import mentions
 from tests.views import pictures
 
-pytestmark = [pytest.mark.live, pytest.mark.live_pictures]
+pytestmark = [pytest.mark.slow, pytest.mark.live_pictures]
 LOGINS = pytest.mark.parametrize("system", ["watcher", None], ids=["two logins", "account only"])
 
 

@@ -15,7 +15,7 @@ from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_doctor_works_on_2_10_but_trace_is_rejected(tmp_path):
     with Foreign(tmp_path, program=releases.program("2.10.26")) as shop:
         run(troubles.full(shop))

@@ -39,6 +39,7 @@ def test_external_views_have_the_badge_and_read_only_actions():
         assert all(a.reads for a in controls) == all(a.reads for a in menus) == tape.foreign
 
 
+@pytest.mark.slow
 def test_sample_action_is_in_a_menu_not_a_button(shop):
     run(troubles.never_answered(shop))
     viewer = shop.attach()
@@ -49,6 +50,7 @@ def test_sample_action_is_in_a_menu_not_a_button(shop):
     assert chip.actions[0].line == "natslab sample" and "button" not in chip.classes
 
 
+@pytest.mark.slow
 def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     async def many():
         js = (await shop.connect("maker")).jetstream()
@@ -74,6 +76,7 @@ def test_panel_is_bounded_problems_first_and_sends_no_requests(shop, hub):
     assert there.survey.cost.requests == asked and PASSWORD not in str(panel.sent)
 
 
+@pytest.mark.slow
 def test_clicks_and_docked_views_stay_with_their_target(shop, hub, snapshot):
     def docked(attached):
         comm = Comm()
@@ -100,6 +103,7 @@ def test_clicks_and_docked_views_stay_with_their_target(shop, hub, snapshot):
         until(lambda: [len(comm.of("fresh")) for comm in beside] == [1, 2])
 
 
+@pytest.mark.slow
 def test_contexts_are_completed(shop, monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     go(f"context add shop --server {shop.url()}")

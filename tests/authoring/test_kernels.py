@@ -10,7 +10,7 @@ import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def run_with_transport_check(command, folder, temporary, transport):

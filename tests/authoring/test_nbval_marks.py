@@ -10,7 +10,7 @@ from nbformat.v4 import new_code_cell, new_notebook
 
 from tests.authoring.conftest import Typed
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_store_and_test_obey_the_same_markers(typed: Typed) -> None:

@@ -14,7 +14,7 @@ from tests.authoring.conftest import Typed
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks, run
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 PAGE = ROOT / "docs" / "your-own-lesson.md"
 

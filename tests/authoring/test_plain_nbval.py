@@ -12,7 +12,7 @@ from nbformat.v4 import new_code_cell, new_notebook
 from natslab.authoring import outputs
 from natslab.learning.lessons import shipped
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 TRANSPORT = "__import__('ipykernel').get_connection_info(unpack=True)['transport']"
 PASSING = [

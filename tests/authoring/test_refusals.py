@@ -52,7 +52,7 @@ def test_lessons_do_not_overwrite_the_authors_editions(typed, tmp_path, monkeypa
     assert list(shipped.iterdir()) == [edition] and edition.read_bytes() == before
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_notebook_edited_during_its_run_is_not_overwritten(typed, tmp_path):
     path = tmp_path / "my.ipynb"
     write(path, f"open({str(path)!r}, 'a').write(' ')")
@@ -78,7 +78,7 @@ def test_damaged_copy_is_named_in_the_progress_report(typed, damage):
     assert mentions(typed("natslab progress ann", 1), path.name)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_parallel_run_fails_if_one_notebook_fails(typed):
     write("good.ipynb", "pass")
     write("bad.ipynb", "1 / 0")

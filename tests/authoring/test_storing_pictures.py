@@ -8,7 +8,7 @@ from nbformat.v4 import new_code_cell, new_notebook
 
 from tests.browser import pictures
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 CELLS = [
     "%load_ext natslab\n%natslab up -q\n%nats sub news -q",

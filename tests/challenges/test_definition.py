@@ -145,7 +145,7 @@ def test_deleted_working_directory_is_explained(tmp_path, monkeypatch, command):
         parse(f"natslab {command}").run()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_predictions_and_tasks_do_not_import_the_explorer():
     code = "import sys, natslab.commands.learning.lessons; sys.exit('natslab.faults.explorer' in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -42,6 +42,7 @@ def recorded(folder):
     return [(record.lesson, record.id, record.right) for record in progress.read_records(folder)]
 
 
+@pytest.mark.slow
 def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tmp_path, monkeypatch):
     (tmp_path / "mine").mkdir()
     monkeypatch.chdir(tmp_path / "mine")  # the folder of lessons is found from below
@@ -67,6 +68,7 @@ def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tm
     assert "+ x" in format_report(roster.read_roster([tmp_path]))
 
 
+@pytest.mark.slow
 def test_correct_program_passes_every_stage_with_a_new_seed(doubler, tmp_path):
     edit("worker.py", ".encode())", '.encode(), headers={"Nats-Msg-Id": msg.data.decode()})')
     edit("worker.py", 'b"hello"', 'b"hello " + msg.data')
@@ -77,6 +79,7 @@ def test_correct_program_passes_every_stage_with_a_new_seed(doubler, tmp_path):
     assert len({grade.seed, *seeds}) > 1
 
 
+@pytest.mark.slow
 def test_failure_that_needs_a_skipped_ack_wait_costs_no_grade(doubler):
     # It is only wrong if a message is redelivered before its ack wait has passed.
     edit(
@@ -92,6 +95,7 @@ def test_failure_that_needs_a_skipped_ack_wait_costs_no_grade(doubler):
     check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 1").check()
 
 
+@pytest.mark.slow
 def test_judge_fails_with_a_diagram_in_a_lab_of_its_own(doubler):
     with natslab.Lab.up() as lab:
         children = len(psutil.Process().children(recursive=True))
@@ -105,6 +109,7 @@ def test_judge_fails_with_a_diagram_in_a_lab_of_its_own(doubler):
         grades[0].check()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("stage", ["doubles", "greets"])
 def test_program_that_crashes_at_once_fails_with_its_error(doubler, stage):
     Path("worker.py").write_text("raise KeyError('oops')")
@@ -112,6 +117,7 @@ def test_program_that_crashes_at_once_fails_with_its_error(doubler, stage):
     assert result.status == "failed" and "oops" in result.reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("file", "old", "stage"), [("scenario.py", "(number,)", "doubles"), ("judge.py", "name", "greets")]
 )
@@ -122,16 +128,19 @@ def test_error_in_the_challenge_is_undecided(doubler, tmp_path, file, old, stage
     assert recorded(tmp_path) == [("70", stage, False)]
 
 
+@pytest.mark.slow
 def test_fault_that_never_strikes_is_not_a_pass(doubler):
     assert check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 9").status == "undecided"
 
 
+@pytest.mark.slow
 def test_failing_stage_earns_no_points_in_nbgrader(doubler, monkeypatch):
     monkeypatch.setenv("NBGRADER_EXECUTION", "autograde")
     with pytest.raises(CommandError, match="Greeting:"):
         parse(f"natslab challenge check doubler --stage greets -- {WORKER}").run()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "named"),
     [
@@ -153,6 +162,7 @@ def test_bad_arguments_are_refused_and_not_recorded(doubler, tmp_path, arguments
     assert recorded(tmp_path) == []
 
 
+@pytest.mark.slow
 def test_modules_on_the_users_path_do_not_break_the_proxy(doubler, tmp_path, monkeypatch):
     (tmp_path / "mine").mkdir()
     (tmp_path / "mine" / "selectors.py").write_text("BUTTON = '#submit'")
@@ -196,6 +206,7 @@ FALLING_CURSORS = [
 ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "stage", "edits", "guarantee"),
     [
@@ -221,17 +232,20 @@ def test_capstone_enforces_its_contract(tmp_path, name, stage, edits, guarantee)
     assert result.status == "failed" and result.reason.startswith(f"{guarantee}:"), result.reason
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("view", "is_drawn"), [("stream", True), ("kv", False)])
 def test_judge_shows_its_view_unless_that_is_empty(doubler, view, is_drawn):
     edit(doubler / "challenge.toml", 'judge = "', f'view = "{view}"\njudge = "')
     assert bool(check_challenge("doubler", WORKER, stage="greets").finding.diagram()) == is_drawn
 
 
+@pytest.mark.slow
 def test_failed_stage_quotes_the_programs_output(doubler):
     edit("worker.py", "asyncio.run(", 'print("last", 6 * 7)\nasyncio.run(')
     assert "last 42" in check_challenge("doubler", WORKER, stage="crashes", only="kill before ack 1").report()
 
 
+@pytest.mark.slow
 def test_passing_replay_is_not_recorded_and_says_so(doubler, tmp_path):
     grade = parse(f"natslab challenge check doubler --stage doubles --seed 1 -- {WORKER}").run()
     assert grade and "--seed" in grade.notes[-1] and not recorded(tmp_path)

@@ -64,7 +64,7 @@ def test_judges_have_a_longer_default_than_runs(doubler):
     assert timeouts == [RUN_TIMEOUT, RUN_TIMEOUT, definition.JUDGE_TIMEOUT]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "lines",
     [
@@ -85,7 +85,7 @@ def test_hanging_judge_is_stopped_with_its_processes(write_judge, lines):
     assert not survivors() and signal.getsignal(signal.SIGURG) == handler
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_judge_is_stopped_on_another_thread(write_judge):
     write_judge("while True: time.sleep(0.01)", timeout=3)
     with ThreadPoolExecutor() as pool:
@@ -93,7 +93,7 @@ def test_judge_is_stopped_on_another_thread(write_judge):
     assert not survivors()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_ctrl_c_interrupts_a_judge_before_its_limit(write_judge):
     write_judge("os.kill(os.getpid(), signal.SIGINT)\ntime.sleep(3600)", timeout=3600)
     with pytest.raises(KeyboardInterrupt):

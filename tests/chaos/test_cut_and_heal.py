@@ -106,7 +106,7 @@ def test_repeated_cut_and_heal_leaks_nothing(lab: Lab, wait_for: WaitFor, rounds
     agrees(lab, go.stream, "c")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_stopped_cluster_leaves_no_tasks_or_open_files() -> None:
     """Everything that a three-server lab opened is closed when it stops."""
 

@@ -29,7 +29,7 @@ from tests.kit.foreign import Foreign, go, quiet, until
 from tests.kit.wording import mentions, stable
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, monkeypatch, vote):
     network = forward(teacher.ticket.port)
     first, second = join("<b>A"), join("<b>A", network.port)
@@ -62,7 +62,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
         join("late")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     curious, other = join("curious"), join("other")
     overheard, at_hub = [], []
@@ -96,7 +96,7 @@ def test_class_code_only_permits_reporting_and_listening(teacher, join, vote):
     assert teacher.path.stat().st_mode & 0o077 == 0
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
     join("A")
     with Foreign(tmp_path, jetstream=False) as shop:
@@ -111,7 +111,7 @@ def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
             assert lab.servers["n1"].state == "down"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     card = ClassCard(join("A"))
     scene = Scene(view="v", title="<img>", height=130, marks=[label('"><img>', 0, 0, "<img>")])
@@ -146,7 +146,7 @@ def test_votes_are_tallied_for_each_kind_of_bet(options, votes, counts):
     assert roster.tally(bets.parse_bet("x", f"What?\n{options}")).counts == counts
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("line", "fact"),
     [
@@ -177,7 +177,7 @@ def test_expired_class_is_not_resumed():
     assert attendance.current_member() is None and not ticket.ticket_path().exists()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_hub_refuses_forbidden_leafnode_messages(teacher, join):
     """A real leafnode server does not forward such a message, so the tests above do not reach this guard."""
     learner = join("A")

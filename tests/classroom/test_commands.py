@@ -25,7 +25,7 @@ def test_overlong_name_is_refused():
     assert mentions(error, MAX_NAME_LENGTH)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):
     port, code = teacher.ticket.port, teacher.ticket.code
     for command in (f"open --port {port + 1}", f"join 127.0.0.1:{port} {code} A", "leave"):
@@ -35,7 +35,7 @@ def test_teacher_cannot_join_leave_or_open_a_second_class(teacher, snapshot):
         assert attendance.current_member() is teacher and not teacher.over
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_saved_votes_replace_a_file_only_with_force(teacher, join, vote, tmp_path):
     vote(join("Zoë"), "5")
     until(lambda: any(person.votes for person in teacher.roster.people().values()))
@@ -48,6 +48,7 @@ def test_saved_votes_replace_a_file_only_with_force(teacher, join, vote, tmp_pat
     }
 
 
+@pytest.mark.slow
 def test_learners_see_the_teachers_view_until_it_is_turned_off(teacher, join, lab):
     learner = join("A")
     go("natslab class show topology")

@@ -77,6 +77,7 @@ def counts(teacher):
     return teacher.roster.tally(bets.parse_bet("copies", BET)).counts
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scheme", ["wss", "tls"])
 def test_learner_joins_with_the_command_on_the_teachers_card(configure, scheme, tmp_path, monkeypatch, lab):
     servers = configure(scheme)
@@ -100,6 +101,7 @@ def test_learner_joins_with_the_command_on_the_teachers_card(configure, scheme, 
     assert not list(learner.path.parent.iterdir())
 
 
+@pytest.mark.slow
 def test_learner_can_neither_read_nor_change_votes_nor_push_faults(configure, enrol, vote):
     teacher = open_class(configure()).member
     curious, other = enrol(teacher, "curious"), enrol(teacher, "other")
@@ -124,6 +126,7 @@ def test_learner_can_neither_read_nor_change_votes_nor_push_faults(configure, en
     assert received == [] and other._outcome is None and other.check_ticket()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("failure", [signal.SIGKILL, signal.SIGSTOP])
 def test_no_vote_is_lost_when_the_teachers_server_fails(configure, enrol, vote, failure, monkeypatch):
     monkeypatch.setitem(remote._PINGS, "ping_interval", 0.3)
@@ -139,6 +142,7 @@ def test_no_vote_is_lost_when_the_teachers_server_fails(configure, enrol, vote, 
     assert failed not in {servers.name_of(member.client) for member in (teacher, *learners)}
 
 
+@pytest.mark.slow
 def test_reconnecting_prefers_another_server(configure):
     servers = configure("tls", 2)
     remote_servers, names = remote.RemoteServers(open_class(servers).member.ticket), []
@@ -149,6 +153,7 @@ def test_reconnecting_prefers_another_server(configure):
     assert names in (["n1", "n2"] * 5, ["n2", "n1"] * 5)
 
 
+@pytest.mark.slow
 def test_votes_can_be_saved_after_the_server_is_gone(configure, enrol, vote, tmp_path, monkeypatch):
     servers = configure("tls")
     teacher = open_class(servers).member
@@ -162,6 +167,7 @@ def test_votes_can_be_saved_after_the_server_is_gone(configure, enrol, vote, tmp
     assert json.loads((tmp_path / "votes.json").read_bytes())["votes"]["A"][0]["said"] == ["5"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("operation", ["publish", "subscribe"])
 def test_open_refuses_a_server_that_gives_learners_more_rights(configure, operation):
     servers = configure()
@@ -174,6 +180,7 @@ def test_open_refuses_a_server_that_gives_learners_more_rights(configure, operat
     assert attendance.current_member() is None
 
 
+@pytest.mark.slow
 def test_another_ca_for_an_open_class_is_refused(configure):
     servers, other = configure(), configure()
     open_class(servers)
@@ -181,6 +188,7 @@ def test_another_ca_for_an_open_class_is_refused(configure):
     assert mentions(refusal(f"natslab class open -s {servers.urls} --tlsca {other.ca}"), "--tlsca")
 
 
+@pytest.mark.slow
 def test_lines_in_the_account_file_keep_anonymous_clients(configure):
     servers = configure("tls")
     assert mentions(servers.result.notes[0], "no_auth_user")
@@ -191,6 +199,7 @@ def test_lines_in_the_account_file_keep_anonymous_clients(configure):
     assert go(f"rtt -s {servers.urls} --tlsca {servers.ca}").exit_status == 0
 
 
+@pytest.mark.slow
 def test_open_and_join_name_what_is_missing(configure, monkeypatch):
     servers, other = configure(), configure()
     unreachable = refusal(servers.open_command)
@@ -210,6 +219,7 @@ def test_open_and_join_name_what_is_missing(configure, monkeypatch):
     assert attendance.current_member() is None
 
 
+@pytest.mark.slow
 def test_public_certificate_needs_no_file_on_the_learners_side(configure, enrol, tmp_path, monkeypatch):
     authority, now = Authority("public"), datetime.now(UTC)
     pem, key, _ = authority.sign("site", ["127.0.0.1"], now - timedelta(days=1), now + timedelta(days=1))
@@ -223,6 +233,7 @@ def test_public_certificate_needs_no_file_on_the_learners_side(configure, enrol,
         assert enrol(card.member, f"seat {number}", url).connected
 
 
+@pytest.mark.slow
 def test_configuration_for_real_hosts_has_no_credentials(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     assert mentions(refusal("natslab class open --server wss://127.0.0.1"), "--nkey", "class config")

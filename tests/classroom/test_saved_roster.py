@@ -56,7 +56,7 @@ def test_file_of_another_class_is_neither_loaded_nor_deleted(tmp_path):
     assert votes(earlier) == {"A": ["1"]}
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_card_warns_while_the_votes_cannot_be_stored(teacher, join):
     path = ticket.roster_path(teacher.path)
     path.mkdir()

@@ -41,6 +41,7 @@ def doctor(lab):
     return {found.rule for found in findings if found.level == "trouble" or found.rule == "reconnects"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seed",
     [*SEEDS.values(), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(21, 101))],
@@ -96,6 +97,7 @@ def test_new_disease_leaves_the_patients_of_lesson_41_unchanged(monkeypatch):
     assert admitted == ["missing_ack", "wrong_filter", "subscription_leak", "full_stream", "inbox_denied"]
 
 
+@pytest.mark.slow
 def test_hiding_the_symptom_is_not_a_cure():
     stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
     go(f"stream edit {stream} --max-msgs 1000 -f")
@@ -107,6 +109,7 @@ def test_hiding_the_symptom_is_not_a_cure():
     until(lambda: "too broad" in symptoms())
 
 
+@pytest.mark.slow
 def test_every_stream_limit_must_last_an_hour():
     stream = Patient(SEEDS["full_stream"]).case.cure[0].split()[3]
     generous = "--max-msgs=-1 --max-msgs-per-subject=-1 --max-bytes 10MB --max-age 2h"
@@ -120,6 +123,7 @@ def test_every_stream_limit_must_last_an_hour():
     assert "lost messages" in symptoms()
 
 
+@pytest.mark.slow
 def test_deploy_sets_and_resets_the_inbox_prefix():
     patient = Patient(SEEDS["inbox_denied"])
     name = patient.case.cure[1].split()[3]
@@ -139,6 +143,7 @@ def test_deploy_sets_and_resets_the_inbox_prefix():
     assert "are failing" in symptoms()
 
 
+@pytest.mark.slow
 def test_invalid_commands_change_nothing():
     with Lab.up() as own:
         with pytest.raises(NatslabError, match="another lab"):

@@ -62,7 +62,7 @@ def test_bad_input_is_refused(lab, tmp_path, monkeypatch, snapshot):
     assert refused("account tls", ClientError, "TLS") == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_account_tls_shows_chain_and_warns_of_expiry(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     authority = trustme.CA(organization_name="Test", organization_unit_name="CA")

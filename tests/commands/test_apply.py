@@ -228,6 +228,7 @@ def test_stream_commands_note_that_a_copy_empties_a_work_queue(go: Bench, comman
     assert not go("stream edit {S}X --description changed").notes
 
 
+@pytest.mark.slow
 def test_origin_in_another_domain_is_checked_for_losses(tmp_path: Path) -> None:
     def copy_from(domain):
         source = {"name": "JOBS", "externalApiPrefix": f"$JS.{domain}.API"}
@@ -263,6 +264,7 @@ def test_interest_retention_only_warns_of_messages_that_no_filter_matches(go: Be
     assert mentions(go("stream edit {S} --retention interest").notes[0], "interest")
 
 
+@pytest.mark.slow
 def test_edit_needs_no_permission_to_predict_losses(go: Bench, tmp_path: Path) -> None:
     conf = 'authorization {users: [{user: a, password: b, permissions: {publish: {deny: "*.*.*.LIST.>"}}}]}'
     with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}"}}\n{conf}') as server:
@@ -298,6 +300,7 @@ def test_a_bucket_republishes_the_whole_subject_by_default(go: Bench) -> None:
     assert go.api("STREAM.INFO.KV_{S}")["config"]["republish"]["src"] == ">"
 
 
+@pytest.mark.slow
 def test_placement_and_replicas_cannot_change_together() -> None:
     with Lab.start(2) as lab:
         lab.run("js apply", resources(stream("A")))
@@ -329,6 +332,7 @@ def test_an_update_keeps_what_the_resources_do_not_manage(go: Bench) -> None:
     refused("js apply --dry-run", CommandError, "deny_delete", body=go.fill(resources(stream())))
 
 
+@pytest.mark.slow
 def test_dry_run_checks_the_limits_of_an_account_and_selects_a_domain() -> None:
     with Lab.start() as lab:
         lab.configure("jetstream { domain: hub }")
@@ -343,6 +347,7 @@ def test_dry_run_checks_the_limits_of_an_account_and_selects_a_domain() -> None:
             lab.run("js apply --dry-run --user ann", body.replace("jsDomain", "description"))
 
 
+@pytest.mark.slow
 def test_dry_run_checks_the_accounts_limit_on_pending_acks(tmp_path):
     account = "A {users: [{user: a, password: b}], jetstream {max_ack_pending: 70}}"
     with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}"}}\naccounts {{{account}}}') as server:
@@ -420,6 +425,7 @@ def test_resources_of_two_accounts_are_not_merged(go: Bench) -> None:
     assert not go("js apply --account shop", body).notes
 
 
+@pytest.mark.slow
 def test_terminal_reads_a_pipe(go: Bench) -> None:
     command = [sys.executable, "-m", "natslab", "nats", "apply", "/dev/stdin", "--json", "-s", go.lab.url]
     done = subprocess.run(
@@ -428,6 +434,7 @@ def test_terminal_reads_a_pipe(go: Bench) -> None:
     assert actions(yaml.safe_load(done.stdout)) == ["created"]
 
 
+@pytest.mark.slow
 def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
     body = resources(stream("AUDIT"))
     with Foreign(tmp_path) as shop, shop.attach("app"):
@@ -442,6 +449,7 @@ def test_attached_system_is_changed_only_with_force(tmp_path: Path) -> None:
         assert actions(run("js apply --dry-run", resources(stream("KEPT")))) == ["unchanged"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("limit", "fits", "exceeds", "fact"),
     [

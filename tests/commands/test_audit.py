@@ -186,7 +186,7 @@ def test_invalid_archives_are_refused(tmp_path, monkeypatch, snapshot):
     assert all_refused(NatslabError, table) == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("flag", ["", "--no-server-endpoints"])
 def test_gather_keeps_streams_of_two_domains_apart(tmp_path: Path, flag: str) -> None:
     address = f"127.0.0.1:{free_port()}"

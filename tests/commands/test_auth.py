@@ -81,7 +81,7 @@ def test_server_enforces_role_permissions(server: str) -> None:
     assert "sensor" in repr(go("auth user info s1 TEAM"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_expired_and_revoked_users_are_rejected(server: str, wait_for: Callable[..., float]) -> None:
     go("auth user add old TEAM --credential old.creds")
     go(f"rtt {server} --creds old.creds")
@@ -235,7 +235,7 @@ def test_invalid_auth_commands_are_refused(snapshot) -> None:
     assert {command: text.splitlines()[0] for command, text in texts.items()} == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_push_without_operator_mode_suggests_auth_jwt(home: Path) -> None:
     parse("natslab up").run()
     try:

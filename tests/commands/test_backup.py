@@ -145,6 +145,7 @@ def test_restore_with_replicas_and_config_overrides(go: Bench, tmp_path: Path, s
     assert (back.config.description, back.state.messages) == ("restored", 997)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("orders")
 def test_backup_from_a_frozen_server_leaves_no_files(go: Bench, lab: Lab, tmp_path: Path) -> None:
     lab.server("n1").freeze()

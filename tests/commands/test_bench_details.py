@@ -25,6 +25,7 @@ def fill(go, count):
     go.fill_with(count)
 
 
+@pytest.mark.slow
 def test_unsuitable_streams_are_refused(go, snapshot):
     go.make()
     texts = [refused(go.fill("bench js get sync --stream {S}"), ClientError, "--allow-direct")]
@@ -44,6 +45,7 @@ def test_unsuitable_streams_are_refused(go, snapshot):
     assert go("bench js get batch --stream {S} --msgs 2 --filter {s}.a").count == 2
 
 
+@pytest.mark.slow
 def test_a_batch_read_ends_with_the_last_matching_message(go):
     fill(go, 2)
     go.fill_with(3, "b")
@@ -51,6 +53,7 @@ def test_a_batch_read_ends_with_the_last_matching_message(go):
     assert go("bench js fetch --stream {S} --msgs 3 --filter {s}.b --acks none").count == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("description", "kept"), [(consuming._DESCRIPTION, []), ("mine", ["nats-bench"])])
 def test_only_a_consumer_left_by_an_earlier_run_is_replaced(go, description, kept):
     fill(go, 3)
@@ -70,6 +73,7 @@ def test_a_refused_benchmark_purges_nothing(go):
     assert go("kv get {S} tea").entry.value == b"5"
 
 
+@pytest.mark.slow
 def test_messages_without_an_ack_are_reported(go):
     fill(go, 5)
     go("consumer add {S} W --pull --defaults")
@@ -78,6 +82,7 @@ def test_messages_without_an_ack_are_reported(go):
     assert go.info("W")["num_ack_pending"] == 2 and mentions(result.did, 3, 2)
 
 
+@pytest.mark.slow
 def test_messages_that_another_reader_took_are_reported(go, snapshot):
     go.make()
     go("consumer add {S} W --pull --ack none --defaults")
@@ -90,6 +95,7 @@ def test_messages_that_another_reader_took_are_reported(go, snapshot):
     assert stable(reading.result().did) == snapshot
 
 
+@pytest.mark.slow
 def test_deleting_the_consumer_fails_the_run(go):
     fill(go, 1)
     go("consumer add {S} W --pull --defaults")
@@ -100,6 +106,7 @@ def test_deleting_the_consumer_fails_the_run(go):
         reading.result()
 
 
+@pytest.mark.slow
 def test_a_purge_keeps_the_buckets_other_settings(go):
     go("bench kv put --bucket {S} --purge --msgs 5")
     go("kv edit {S} --ttl 1h")
@@ -112,6 +119,7 @@ def test_a_purge_keeps_the_buckets_other_settings(go):
     assert (config["storage"], config["max_age"]) == ("memory", 3600e9)
 
 
+@pytest.mark.slow
 def test_service_sleeps_and_serves_info_and_stats(go):
     serving = go("bench service serve {s} --sleep 50ms")
     result = go("bench service request {s} --msgs 3")
@@ -124,6 +132,7 @@ def test_service_sleeps_and_serves_info_and_stats(go):
     assert stats["endpoints"][0]["num_requests"] == 3
 
 
+@pytest.mark.slow
 def test_multisubjectrandomize_shuffles_subjects(go):
     flags = "--multisubject --multisubjectmax 3 --multisubjectrandomize"
     go(f"bench js pub async {{s}} --stream {{S}} --create --msgs 60 {flags}")
@@ -132,6 +141,7 @@ def test_multisubjectrandomize_shuffles_subjects(go):
     assert subjects != subjects[:3] * 20
 
 
+@pytest.mark.slow
 def test_results_are_in_csv_json_and_on_the_tape(lab, go, tmp_path):
     head = lab.tape.head
     result = go(f"bench js pub sync {{s}} --stream {{S}} --create --msgs 20 --dedup --csv {tmp_path}/a.csv")
@@ -145,6 +155,7 @@ def test_results_are_in_csv_json_and_on_the_tape(lab, go, tmp_path):
     assert mentions(run, "--dedup", f"--stream {go.stream}") and sum(n for _, n in run["histogram"]) == 20
 
 
+@pytest.mark.slow
 def test_each_publish_mode_describes_its_ack_window(go, snapshot):
     kinds = ("sync", "async --batch 4", "atomic --batch 4", "fast --batch 4 --max-outstanding-acks 3")
     loops = [go(f"bench js pub {kind} {{s}} --stream {{S}} --create --msgs 8").loop for kind in kinds]
@@ -160,6 +171,7 @@ def progress(monkeypatch):
     return texts
 
 
+@pytest.mark.slow
 def test_progress_is_shown_unless_it_is_turned_off(go, progress):
     go("bench pub {s} --msgs 3 --no-progress")
     assert not progress
@@ -167,6 +179,7 @@ def test_progress_is_shown_unless_it_is_turned_off(go, progress):
     assert mentions(progress[0], "100%", 3)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["pub sync", "pub async", "pub atomic", "pub fast", "fetch", "get batch"])
 def test_every_kind_of_run_reports_progress(go, progress, kind):
     fill(go, 3)
@@ -176,6 +189,7 @@ def test_every_kind_of_run_reports_progress(go, progress, kind):
     assert any(mentions(text, "3 messages") for text in progress)
 
 
+@pytest.mark.slow
 def test_chart_of_fixed_measurements(go, snapshot):
     result = go("bench js pub sync {s} --stream {S} --create --msgs 1")
 
@@ -233,7 +247,7 @@ def test_a_client_without_messages_does_not_move_the_start_of_a_run():
     assert total.rate == 5
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_raw_client_handles_ping_timeout_and_close(tmp_path):
     with Standalone(tmp_path, 'trace: true\nping_interval: "100ms"\nping_max: 100') as server:
         client = RawClient("127.0.0.1", server.port, {}, 20)
@@ -250,6 +264,7 @@ def test_raw_client_handles_ping_timeout_and_close(tmp_path):
                 client.read()
 
 
+@pytest.mark.slow
 def test_replies_that_do_not_fit_their_requests_end_the_run(go, snapshot):
     go.make(no_ack=True, allow_atomic=True, allow_batched=True)
     ack = """'{"stream":"S","seq":1}'"""
@@ -262,6 +277,7 @@ def test_replies_that_do_not_fit_their_requests_end_the_run(go, snapshot):
     assert [*texts.values(), *twice.values()] == snapshot
 
 
+@pytest.mark.slow
 def test_messages_larger_than_one_read(go):
     receiving = go("bench sub {s} --msgs 4")
     go("bench pub {s} --msgs 4 --size 700KB")
@@ -269,6 +285,7 @@ def test_messages_larger_than_one_read(go):
     assert (receiving.json()["messages"], receiving.json()["bytes"]) == (4, 4 * 700 * 1024)
 
 
+@pytest.mark.slow
 def test_service_request_with_nats_py_comparison(go):
     go("reply {s} ok")
     assert go("bench service request {s} --msgs 5 --nats-py").beside["nats-py"] > 0
@@ -282,6 +299,7 @@ def test_a_client_without_replies_has_zeros_in_the_csv_file(tmp_path):
     assert [row["MaxLatencyMicroSecs"] for row in rows] == ["1.0", "0.0"]
 
 
+@pytest.mark.slow
 def test_a_reader_gives_up_when_nothing_arrives_for_its_timeout(go):
     fill(go, 1)
     reading = go.later("bench js consume --stream {S} --msgs 5 --timeout 500ms")

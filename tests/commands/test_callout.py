@@ -15,7 +15,7 @@ from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

@@ -16,7 +16,7 @@ def visible(markup: str) -> str:
     return " ".join(re.sub(r"(?s)<style.*?</style>|<[^>]+>", " ", markup).split())
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_card_updates_after_its_button_starts_a_lab(monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     monkeypatch.setattr(current_session(), "namespace", lambda: {"look": natslab.current})
     card = parse("natslab check x", "assert look()").run()

@@ -47,6 +47,7 @@ def test_dumps_and_parse_round_trip(value):
     assert syntax.parse(syntax.dumps({"a": value})) == {"a": value}
 
 
+@pytest.mark.slow
 def test_values_are_parsed_as_the_server_parses_them(n1, monkeypatch, tmp_path):
     text = """
         BIG = 2Mi; max_pending $BIG  // a variable
@@ -68,6 +69,7 @@ def test_values_are_parsed_as_the_server_parses_them(n1, monkeypatch, tmp_path):
     assert n1.report("varz")["max_payload"] == 2048
 
 
+@pytest.mark.slow
 def test_settings_accumulate_survive_restart_and_reset(n1, snapshot):
     result = conf("max_payload: 2KB")
     assert result.json()["reloaded"] == ["n1"] and repr(result) == snapshot
@@ -82,6 +84,7 @@ def test_settings_accumulate_survive_restart_and_reset(n1, snapshot):
     assert n1.report("varz")["max_payload"] == 1048576
 
 
+@pytest.mark.slow
 def test_production_config_stays_on_loopback(n1, tmp_path):
     said = conf(f"""
         listen: 0.0.0.0:4222, server_name: prod-1, HTTP_PORT: -1, logfile: "{tmp_path}/log"
@@ -98,6 +101,7 @@ def test_production_config_stays_on_loopback(n1, tmp_path):
     assert "at-rest" not in n1.conf()
 
 
+@pytest.mark.slow
 def test_a_refusal_is_explained_and_changes_nothing(n1, snapshot):
     before, texts = n1.conf(), {}
     for body, facts in {
@@ -130,6 +134,7 @@ def test_a_refusal_is_explained_and_changes_nothing(n1, snapshot):
     assert texts == snapshot
 
 
+@pytest.mark.slow
 def test_restart_needs_force_with_memory_streams(n1):
     parse("js stream add FAST --subjects a --storage memory --defaults").run()
     refused("natslab conf", LabError, "FAST", "memory", body="max_pending: 2MB")
@@ -137,6 +142,7 @@ def test_restart_needs_force_with_memory_streams(n1):
     assert conf("max_pending: 2MB", "-f").json()["restarted"] == ["n1"]
 
 
+@pytest.mark.slow
 def test_config_applies_to_all_servers_or_none():
     with Lab.up(3) as lab:
         conf("max_payload: 2KB")
@@ -146,6 +152,7 @@ def test_config_applies_to_all_servers_or_none():
         assert [lab.server(one).report("varz")["max_payload"] for one in ("n1", "n2")] == [2048, 1024]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("body", "fact"),
     [
@@ -170,6 +177,7 @@ def test_ignored_or_adjusted_setting_is_reported(n1, body, fact, snapshot):
     parse("js stream add ORDERS --subjects orders --defaults").run()
 
 
+@pytest.mark.slow
 def test_settings_take_effect_in_any_spelling(n1):
     conf("max_connections: 100, jetstream: enabled, system_account: SYS")
     result = conf("Max_Conn: 500, max_subs: $Max_Conn, proxies { trusted: [] }")
@@ -183,6 +191,7 @@ def test_settings_take_effect_in_any_spelling(n1):
     until(lambda: listener.count == 1)
 
 
+@pytest.mark.slow
 def test_quotas_that_would_switch_jetstream_off_are_refused(n1):
     with pytest.raises(LabError, match="insufficient memory"):
         conf("accounts { B { jetstream { max_mem: 10GB } } }")
@@ -201,6 +210,7 @@ def account_of(server, user, password):
     return run(ask())
 
 
+@pytest.mark.slow
 def test_users_may_reuse_the_labs_user_names():
     parse("natslab up --servers 2").run()
     with current_lab() as lab:
@@ -227,6 +237,7 @@ def test_users_may_reuse_the_labs_user_names():
         assert lab.server("n1").conf() == before
 
 
+@pytest.mark.slow
 def test_cluster_name_and_authorization_are_kept():
     with Lab.up(3) as lab:
         done = lab.configure("cluster { name: shop, authorization {user: r, pass: p}, compression: s2_fast }")
@@ -236,6 +247,7 @@ def test_cluster_name_and_authorization_are_kept():
         assert [route["compression"] for route in routes] == ["s2_fast"] * 2
 
 
+@pytest.mark.slow
 def test_the_link_of_a_leafnode_can_be_configured_at_both_ends(snapshot):
     with Lab.leafnodes(watch=False) as lab:
         hub, edge = lab.server("hub"), lab.server("edge1")
@@ -259,6 +271,7 @@ def test_the_link_of_a_leafnode_can_be_configured_at_both_ends(snapshot):
         assert not edge.report("varz")["leaf"].get("remotes")
 
 
+@pytest.mark.slow
 def test_service_import_of_a_new_account_works_without_a_restart(n1):
     lab = current_lab()
     result = lab.configure("""accounts {

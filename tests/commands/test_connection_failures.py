@@ -36,6 +36,7 @@ def connect_externally(lab, **options):
 
 
 class TestFrozenServer:
+    @pytest.mark.slow
     @pytest.mark.parametrize("config", [{}, {"max_batch": 1}], ids=["one request", "two requests"])
     def test_pull_keeps_the_messages_that_arrived(self, go, lab, config):
         go.make()
@@ -52,6 +53,7 @@ class TestFrozenServer:
         ending = lab.do(Pull(2, 0.5, config).run(api, go.stream, "c", freeze_after))
         assert (received, ending.status) == ([1], 0)
 
+    @pytest.mark.slow
     def test_direct_read_times_out(self, go, lab, snapshot):
         go.make(allow_direct=True)
         reader = StreamReader(
@@ -61,6 +63,7 @@ class TestFrozenServer:
         with raises(Timeout, snapshot, go.stream):
             lab.do(reader.list_messages(">"))
 
+    @pytest.mark.slow
     def test_connecting_can_be_cancelled(self, lab):
         async def cancel_connect():
             addresses = parse_addresses(lab.login["servers"][0])
@@ -132,6 +135,7 @@ def test_stopped_watch_stops_polling(lab):
     assert stopped.count == count
 
 
+@pytest.mark.slow
 def test_failure_of_another_server_is_not_blamed_on_the_lab(go, lab):
     lab.server("n1").kill()
     with closed_port() as port, pytest.raises(ClientError) as caught:
@@ -167,6 +171,7 @@ def test_nkey_login_without_nkey_users_is_refused(lab, snapshot):
         lab.do(lab.connect("a", nkeys_seed_str=seed))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("line", ["kv get B k", "object ls B"])
 def test_account_without_jetstream_is_not_taken_for_a_missing_bucket(go, tmp_path, line):
     config = (
@@ -177,6 +182,7 @@ def test_account_without_jetstream_is_not_taken_for_a_missing_bucket(go, tmp_pat
     assert caught.value.code == 10039 and mentions(caught.value, 10039)
 
 
+@pytest.mark.slow
 def test_put_in_a_domain_uses_its_prefix(go, tmp_path):
     with Standalone(tmp_path, f'jetstream {{store_dir: "{tmp_path}", domain: hub}}') as server:
         flags = f"-s {server.address} --js-domain hub"
@@ -184,6 +190,7 @@ def test_put_in_a_domain_uses_its_prefix(go, tmp_path):
         assert ">>> $JS.hub.API.$KV.B.k" in go(f"kv put B k v --trace {flags}").wire
 
 
+@pytest.mark.slow
 def test_commands_fail_when_the_attached_system_is_gone(go, tmp_path, wait_for, snapshot):
     with Foreign(tmp_path) as system:
         attached = system.attach()
@@ -197,7 +204,7 @@ def test_commands_fail_when_the_attached_system_is_gone(go, tmp_path, wait_for, 
         go("stream ls")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_closing_a_connection_that_was_reset_raises_nothing(tmp_path):
     async def close_after_reset(server):
         client = await external.connect(

@@ -42,6 +42,7 @@ class TestAdd:
         assert made.notes == []
         assert made.num_pending == 0
 
+    @pytest.mark.slow
     def test_all_flags_reach_the_server(self, go: Bench) -> None:
         go(
             "con add {S} c --ack all --deliver 3 --description 'a b' --headers-only --max-pending 7 --memory "
@@ -81,6 +82,7 @@ class TestAdd:
     def test_deliver_flag_sets_the_deliver_policy(self, go: Bench, said: str, want: str) -> None:
         assert go(f"con add {{S}} c --deliver {said}").config.deliver_policy == want
 
+    @pytest.mark.slow
     def test_yaml_body_and_flags_combine_unless_in_conflict(self, go: Bench, snapshot) -> None:
         body = "ack_wait: 2s\nfilter_subjects: ['{s}.a', '{s}.b']\nmax_ack_pending: 3\n"
         with raises(CommandError, snapshot, "max_ack_pending", 3, 4):
@@ -101,6 +103,7 @@ class TestAdd:
         assert_message(repr(go("con add {S} c --validate")), snapshot)
         assert go("con ls {S}").names == []
 
+    @pytest.mark.slow
     def test_linear_backoff_replaces_ack_wait(self, go: Bench, snapshot) -> None:
         made = go(
             "con add {S} c --wait 30s --backoff linear --backoff-steps 3 --backoff-min 1s --backoff-max 4s "
@@ -160,6 +163,7 @@ class TestAdd:
         assert "\n" not in caught.value.what
         assert go("con ls {S}").names == []
 
+    @pytest.mark.slow
     @cases(
         "body, facts",
         [
@@ -281,6 +285,7 @@ class TestEdit:
         with raises(CommandError, snapshot):
             go("con cp {S} c d")
 
+    @pytest.mark.slow
     def test_copy_converts_between_push_and_pull(self, go: Bench) -> None:
         flags = "--deliver-group g --heartbeat 1s --flow-control --bps 9 --metadata a:1"
         go(f"con add {{S}} out --target out {flags}")
@@ -414,6 +419,7 @@ class TestInspect:
 
 
 class TestPauseResetUnpin:
+    @pytest.mark.slow
     def test_pause_and_resume(self, go: Bench, snapshot) -> None:
         go.fill_with(1)
         go("con add {S} c")
@@ -449,6 +455,7 @@ class TestPauseResetUnpin:
         far = go("con reset {S} c --sequence 100 -f")
         assert_message(far.notes, snapshot, 100)
 
+    @pytest.mark.slow
     def test_unpin_lets_another_client_fetch(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --pinned-groups jobs --pinned-ttl 1m")

@@ -63,6 +63,7 @@ class TestFetch:
         assert go("con next {S} c").seqs == [3]
         assert go.info("c")["num_ack_pending"] == 1
 
+    @pytest.mark.slow
     def test_short_batch_reports_its_status(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c")
@@ -87,6 +88,7 @@ class TestFetch:
         go.fill_with(2, "b")
         assert later.result().seqs == [1, 2, 3]
 
+    @pytest.mark.slow
     def test_filter_that_matches_nothing_is_explained(self, go: Bench, snapshot) -> None:
         go.fill_with(2)
         go("con add {S} c --filter {s}.none")
@@ -101,6 +103,7 @@ class TestFetch:
         assert one.seqs + two.seqs + three.seqs == [1, 2, 3, 4, 5, 6]
         assert go.info("c")["ack_floor"]["stream_seq"] == 6
 
+    @pytest.mark.slow
     def test_max_ack_pending_limits_the_fetch(self, go: Bench, snapshot) -> None:
         go.fill_with(6)
         go("con add {S} c --max-pending 3")
@@ -118,6 +121,7 @@ class TestFetch:
         assert go(f"con next {{S}} c --count 7 {flags}").seqs == [1, 2, 3, 4, 5, 6, 7]
         assert (go.info("c")["num_ack_pending"], go.info("c")["num_pending"]) == (0, 1)
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("count", [10_000, pytest.param(100_000, marks=pytest.mark.soak)])
     def test_large_fetch_outlasts_max_pull_expire(self, go: Bench, count: int, wait_for) -> None:
         go(f"pub {{s}}.a x --count {count}")
@@ -125,6 +129,7 @@ class TestFetch:
         go("con add {S} c --ack none --max-pull-expire 10ms")
         assert len(go(f"con next {{S}} c --count {count}")) == count
 
+    @pytest.mark.slow
     def test_empty_short_request_does_not_end_a_fetch_with_messages_left(self, go, monkeypatch, wait_for):
         monkeypatch.setattr(pull, "SHORT_EXPIRY", 60)
         go.fill_with(2)
@@ -148,6 +153,7 @@ class TestFetch:
         assert [go("con next {S} c --nak")[0].attempt for _ in range(2)] == [1, 2]
         assert go("con next {S} c --count 3").seqs == [2]
 
+    @pytest.mark.slow
     def test_redelivered_after_the_ack_wait(self, go: Bench) -> None:
         go.fill_with(1)
         go("con add {S} c --wait 100ms")
@@ -173,6 +179,7 @@ class TestFetch:
         assert "\x1b" not in repr(go("con next {S} c"))
         assert go("con next {S} h")[0].headers["Nats-Msg-Size"] == "9"
 
+    @pytest.mark.slow
     def test_trace_shows_the_pull_request_and_status(self, go: Bench) -> None:
         go.fill_with(1)
         go("con add {S} c")
@@ -195,6 +202,7 @@ class TestFetch:
 
 
 class TestPriorityGroups:
+    @pytest.mark.slow
     def test_overflow_group_respects_min_pending(self, go: Bench, snapshot) -> None:
         go.fill_with(3)
         go("con add {S} c --overflow-groups g")
@@ -252,6 +260,7 @@ class TestFailures:
         assert (got.seqs, got.status) == ([1], 409)
         assert_message(got.why, snapshot, 409)
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("how", ["", "--hold"], ids=["ack", "hold"])
     def test_server_failure_reports_messages_received(
         self, go: Bench, wait_for: Callable[..., float], how: str, snapshot
@@ -271,6 +280,7 @@ class TestFailures:
             go.lab.held.clear()
         assert_message(caught.value, snapshot, "n1", 2)
 
+    @pytest.mark.slow
     def test_no_wait_pull_if_wait_is_unset_or_paused(self, go: Bench, snapshot) -> None:
         go("con add {S} c")
         asked = go("con next {S} c --trace")
@@ -292,6 +302,7 @@ class TestFailures:
         with raises(NatslabError, snapshot):
             waiting.result()
 
+    @pytest.mark.slow
     def test_fetch_and_ack_across_kill_restart_and_freeze(
         self, go: Bench, wait_for: Callable[..., float], snapshot
     ) -> None:

@@ -119,11 +119,13 @@ def test_pause_in_the_past_exits_1(go):
 
 
 class TestFetch:
+    @pytest.mark.slow
     def test_batch_is_split_at_the_limit_of_the_consumer(self, go):
         go.fill_with(5)
         go("con add {S} c --max-pull-batch 2 --max-pull-expire 100ms")
         assert go("con next {S} c --count 5 --wait 5s").seqs == [1, 2, 3, 4, 5]
 
+    @pytest.mark.slow
     def test_too_many_waiting_requests_are_refused(self, go, wait_for, snapshot):
         go("con add {S} c --max-waiting 1")
         waiting = go.later("con next {S} c --wait 30s --as first")
@@ -146,12 +148,14 @@ class TestFetch:
         assert [message.answer for message in fetched] == ["term"] * 3
         assert go.info("c")["num_ack_pending"] == 0
 
+    @pytest.mark.slow
     def test_wrong_pin_is_explained(self, go, snapshot):
         go.fill_with(2)
         go("con add {S} c --pinned-groups jobs")
         go("con next {S} c --group jobs")
         assert_message(go("con next {S} c --group jobs --id other --wait 1s").why, snapshot, "jobs", 423)
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("flags", ["--ack none", "--max-pending 1"], ids=["no acks", "acked"])
     def test_server_failure_reports_what_was_fetched(self, go, lab, wait_for, flags, snapshot):
         go("stream add DISK --subjects disk")

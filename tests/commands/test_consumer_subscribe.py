@@ -103,6 +103,7 @@ class TestOrdered:
         handle.wait(count=7)
         assert seqs(handle) == [1, 2, 3, 4, 5, 6, 7]
 
+    @pytest.mark.slow
     def test_resumes_after_a_server_restart(self, go: Bench) -> None:
         handle = go("sub --stream {S} --all")
         handle.wait(count=6)
@@ -146,6 +147,7 @@ class TestOrdered:
         assert_message(caught.value, snapshot, *facts)
         assert go.lab.jobs == {}
 
+    @pytest.mark.slow
     def test_unknown_stream_no_direct_and_timeout_raise(self, go: Bench, snapshot) -> None:
         with raises(JetStreamError, snapshot):
             go(f"sub --stream {go.stream}X --all")
@@ -196,17 +198,20 @@ class TestConsumerSub:
         assert repr(rest) == "m3\nm1\nm2\nm3"
         assert go.info("c")["num_ack_pending"] == 4
 
+    @pytest.mark.slow
     def test_ends_when_the_wait_expires(self, go: Bench) -> None:
         go("con add {S} c --filter {s}.a")
         handle = go("con sub {S} c --wait 1200ms")
         assert (seqs(handle), handle.ended) == ([1, 2, 3], True)
 
+    @pytest.mark.slow
     def test_push_consumer_is_read_and_acked(self, go: Bench, wait_for) -> None:
         go("con add {S} p --target out.{s} --ack explicit --heartbeat 100ms --flow-control")
         handle = go("con sub {S} p --count 6 --wait 5s")
         assert seqs(handle) == [1, 2, 3, 4, 5, 6]
         wait_for(lambda: go.info("p")["num_ack_pending"] == 0)
 
+    @pytest.mark.slow
     def test_stalled_push_consumer_resumes(self, go: Bench, wait_for: Callable[..., float]) -> None:
         go("con add {S} p --target out.{s} --ack none --filter {s}.big --heartbeat 100ms --flow-control")
         go(f"pub {{s}}.big {'x' * 100_000} --count 60 -q")

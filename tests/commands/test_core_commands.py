@@ -96,6 +96,7 @@ class TestMiscCommands:
         text = repr(result)
         assert "Account: A" in text and "password" not in text.lower()
 
+    @pytest.mark.slow
     def test_server_list_ping_and_info(self, go: Bench, snapshot) -> None:
         assert repr(go("server ls")).splitlines()[1].split()[:3] == ["n1", "yes", "up"]
         facts = go("server list 1").json()
@@ -150,6 +151,7 @@ class TestConnectionFlags:
             go(f"pub a b -s {lab.url.replace(password, 'wrongpass')}")
         assert "wrongpass" not in str(caught.value)
 
+    @pytest.mark.slow
     @cases(
         "flags, facts",
         [
@@ -189,6 +191,7 @@ class TestConnectionFlags:
         with raises(ClientError, snapshot, "shop.invalid"):
             go("pub a b -s nats://shop.invalid:4222 --timeout 3s")
 
+    @pytest.mark.slow
     def test_non_nats_server_is_reported(self, go: Bench) -> None:
         with socket.create_server(("127.0.0.1", 0)) as server:
             port = server.getsockname()[1]
@@ -213,6 +216,7 @@ class TestConnectionFlags:
 
 
 class TestFaults:
+    @pytest.mark.slow
     def test_commands_report_a_killed_server(self, go: Bench, lab: Lab, snapshot) -> None:
         mute = go("sub mute")
         request = go.later("req mute x --timeout 10m")
@@ -227,6 +231,7 @@ class TestFaults:
         go("natslab restart")
         go("rtt")
 
+    @pytest.mark.slow
     def test_commands_report_a_frozen_server(self, go: Bench, snapshot) -> None:
         go("natslab freeze n1")
         try:

@@ -35,6 +35,7 @@ def new_events(lab, since, kind):
     return [event for event in lab.tape.between(since, lab.tape.head) if isinstance(event, kind)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line", ["req q x --wait-for-empty --timeout 1s", "req q x --replies 2", "con next {S} c", "trace a"]
 )
@@ -63,6 +64,7 @@ def test_request_for_several_replies_records_its_outcome(go, lab):
 
 
 class TestPublish:
+    @pytest.mark.slow
     def test_stored_messages_are_paced(self, go):
         go.make()
         began = time.monotonic()
@@ -127,12 +129,14 @@ class TestPublish:
 
 
 class TestRequestFromOutside:
+    @pytest.mark.slow
     def test_replies_are_collected(self, go, external):
         for name in "abc":
             go(f"reply q {name} --queue {name}")
         assert len(go(f"req q x --replies 2 --reply-timeout 30s {external}")) == 2
         assert len(go(f"req q x --replies 0 --timeout 2s {external}")) == 3
 
+    @pytest.mark.slow
     def test_gap_between_replies_ends_the_wait(self, go, external):
         go("reply q a")
         waiting = go.later(f"req q x --replies 2 --reply-timeout 10ms --timeout 60s {external}")
@@ -142,6 +146,7 @@ class TestRequestFromOutside:
         with pytest.raises(NoResponders):
             go(f"req nobody x --replies 2 {external}")
 
+    @pytest.mark.slow
     def test_silent_subscriber_is_a_timeout(self, go, external):
         go("sub silent")
         with pytest.raises(Timeout):
@@ -153,6 +158,7 @@ class TestReply:
         assert_message(go("reply a {id:1}").notes, snapshot, "JSON")
         assert_message(go("reply b {{Nope}}").notes, snapshot, "{{Nope}}")
 
+    @pytest.mark.slow
     def test_sleep_delays_the_answer(self, go, monkeypatch):
         monkeypatch.setattr(job.random, "random", lambda: 1.0)
         go("reply slow x --sleep 200ms")
@@ -169,6 +175,7 @@ class TestReply:
         reply = go("req long x")
         assert (len(repr(reply)), len(reply.data)) == (10_001, 20_000)
 
+    @pytest.mark.slow
     def test_slow_program_is_killed(self, lab, tmp_path, alive, snapshot):
         pid_file = tmp_path / "pid"
         program = external_program.Program(shlex.join(["sh", "-c", f"echo $$ > {pid_file}; exec sleep 60"]))
@@ -218,6 +225,7 @@ class TestSubscribe:
         go("pub a x --reply answers.here")
         assert mentions(handle.wait(count=1), "answers.here")
 
+    @pytest.mark.slow
     def test_failing_translation_keeps_the_payload(self, go):
         handle = go("sub a --translate no-such-program-here")
         go("pub a x")
@@ -247,6 +255,7 @@ class TestTerminal:
             printed += lines
         assert printed == [b"m1", b"m2", b"m3"]
 
+    @pytest.mark.slow
     def test_timeout_is_raised_after_the_last_line(self, go, lab, terminal):
         handle = go("sub a --count 1 --wait 10ms")
         with pytest.raises(Timeout):
@@ -273,6 +282,7 @@ class TestTerminal:
         go("""pub e '{"type": "io.nats.a.b.v1.c"}'""")
         assert json.loads(lab.do(handle.lines())[0])["source"] == "urn:nats:a"
 
+    @pytest.mark.slow
     def test_external_subscription_reports_a_lost_connection(
         self, go, lab, terminal, external, wait_for, snapshot
     ):

@@ -183,7 +183,7 @@ def test_a_user_replaces_the_one_in_the_url_of_the_lab(lab):
     assert user_seen(f"-s {lab.url} --user sys --password {login['password']}") == "sys"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_variables_apply_only_to_their_server_and_user(tmp_path, monkeypatch):
     with Standalone(tmp_path, 'trace: true\nauthorization {token: "t"}') as other:
         write_context("open", url=other.address)
@@ -201,7 +201,7 @@ def test_variables_apply_only_to_their_server_and_user(tmp_path, monkeypatch):
         assert '"pass"' in other.log
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_attach_and_bench_read_the_same_credentials(server, refusing_address, monkeypatch):
     write_context(url=f"{refusing_address},{server.address}", user="ann")
     monkeypatch.setenv("NATS_PASSWORD", PASSWORD)
@@ -212,7 +212,7 @@ def test_attach_and_bench_read_the_same_credentials(server, refusing_address, mo
         assert attached.survey.observers[0].client.identity == {"user": "ann"}
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_token_in_a_url(tmp_path):
     with Standalone(tmp_path, 'authorization {token: "a/b"}') as server:
         go(f"pub a b -s a%2Fb@{server.address}")
@@ -309,7 +309,7 @@ def test_damaged_context_does_not_affect_others(server):
     assert not Path("nats/context/deep.json").exists()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
     port = free_port()
     go(f"auth operator add ACME --service nats://127.0.0.1:{port}")
@@ -333,7 +333,7 @@ def test_jwt_forms_and_nsc_contexts(tmp_path, monkeypatch):
         assert user_seen(f"-s {server.address} --creds nsc://ACME/TEAM/joe") == joe
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["pub a b -s", "bench pub a --msgs 5 -s", "natslab attach"])
 def test_requested_tls_never_falls_back_to_plain_text(tmp_path, tls, refusing_address, command):
     with Standalone(tmp_path, "trace: true") as plain:
@@ -347,7 +347,7 @@ def test_requested_tls_never_falls_back_to_plain_text(tmp_path, tls, refusing_ad
         assert "CONNECT" not in plain.log
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_reconnect_does_not_drop_tls(tmp_path, tls, monkeypatch):
     monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.pem"))
     with Standalone(tmp_path, tls) as secure:
@@ -362,7 +362,7 @@ def test_a_reconnect_does_not_drop_tls(tmp_path, tls, monkeypatch):
         assert "CONNECT" not in plain.log
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_reconnect_goes_through_the_proxy(tmp_path, proxy):  # noqa: F811
     socks, port = proxy
     with Standalone(tmp_path) as first:
@@ -385,7 +385,7 @@ def test_an_encrypted_key_is_named(server, tls):
     assert "encrypted" in refusal(f"rtt -s {server.address} --tlscert server.pem --tlskey key.pem").what
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("limited", ["server", "server with TLS", "account"])
 def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
     config = {
@@ -411,7 +411,7 @@ def test_a_connection_limit_is_not_blamed_on_the_login(tmp_path, tls, limited):
             assert ("account" in error.what) == (limited == "account")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_refusal_is_read_even_if_a_write_fails_first(tmp_path):
     async def attempt(address):
         client = BaseClient()

@@ -19,6 +19,7 @@ from tests.kit.wording import stable
 DEEP = "[" * 100_000
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "line",
     [

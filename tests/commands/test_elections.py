@@ -37,6 +37,7 @@ def step_down(lab):
     return run
 
 
+@pytest.mark.slow
 def test_step_down_without_a_leader_times_out(step_down, snapshot):
     with raises(Timeout, snapshot, "stream S"):
         step_down(scripted_leaders(""), timeout=0.01)

@@ -11,7 +11,7 @@ from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

@@ -67,6 +67,7 @@ def test_terminal_does_not_warn_of_the_environment_when_it_only_validates(monkey
     assert not capsys.readouterr().err
 
 
+@pytest.mark.slow
 def test_a_grade_shows_the_warning(go):
     grade = go("natslab challenge check work-queue --stage 2 --only 'kill before ack 1' --jobs 3 -- true")
     assert "--jobs" in grade.text()

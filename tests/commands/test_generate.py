@@ -16,7 +16,7 @@ from natslab.servers.process import binary
 from natslab.tape.permissions import Permissions, Rules
 from tests.kit.foreign import until
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

@@ -30,7 +30,7 @@ from tests.kit.refusals import refused
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 CHART, CRDS = os.environ.get("NATSLAB_NATS_CHART"), os.environ.get("NATSLAB_NACK_CRDS")
 INTERNALS = (

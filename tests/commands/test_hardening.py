@@ -16,7 +16,7 @@ from tests.kit.foreign import until
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 HARD = """
 tls {cert_file: c, key_file: k}

@@ -67,6 +67,7 @@ def test_second_ack_reports_the_first(go: Bench) -> None:
     assert mentions(error.value.what, "terminated")
 
 
+@pytest.mark.slow
 def test_delayed_nak_postpones_redelivery(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c")
@@ -79,6 +80,7 @@ def test_delayed_nak_postpones_redelivery(go: Bench, snapshot) -> None:
     assert_message(nothing.why, snapshot, 408)
 
 
+@pytest.mark.slow
 def test_delayed_nak_redelivers_after_the_delay(go: Bench) -> None:
     go.fill_with(1)
     go("con add {S} c")
@@ -132,6 +134,7 @@ def test_acking_a_message_that_is_not_held_is_refused(go: Bench, snapshot) -> No
             go(line)
 
 
+@pytest.mark.slow
 def test_ack_after_another_client_acked_is_reported(go: Bench, snapshot) -> None:
     go.fill_with(2)
     go("con add {S} c --wait 50ms")
@@ -146,6 +149,7 @@ def test_ack_after_another_client_acked_is_reported(go: Bench, snapshot) -> None
     assert go.lab.held == {}
 
 
+@pytest.mark.slow
 def test_ack_after_max_deliver_is_reported(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms --max-deliver 1")
@@ -176,6 +180,7 @@ def test_completing_a_held_sequence(go: Bench) -> None:
     assert [word for word, _ in complete("natslab", f"ack {go.stream} ")[0]] == ["c"]
 
 
+@pytest.mark.slow
 def test_late_ack_is_accepted_with_a_note(go: Bench, wait_for: Callable[..., float], snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
@@ -210,6 +215,7 @@ def test_ack_after_consumer_reset_raises(go: Bench, snapshot) -> None:
     assert go.lab.held == {}
 
 
+@pytest.mark.slow
 def test_ack_after_the_holder_was_killed_raises(go: Bench, snapshot) -> None:
     go.fill_with(1)
     go("con add {S} c --wait 50ms")
@@ -231,6 +237,7 @@ def test_another_client_may_hold(go: Bench) -> None:
     assert pending(go) == 0
 
 
+@pytest.mark.slow
 def test_term_with_a_server_name_stops_the_server(go: Bench, snapshot) -> None:
     assert_message(repr(go("natslab term n1")), snapshot, "n1")
     go("natslab restart n1")

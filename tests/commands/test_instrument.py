@@ -22,6 +22,7 @@ def instrumented(lab):
     assert nats.connect is PLAIN_CONNECT
 
 
+@pytest.mark.slow
 def test_messages_and_timeouts_are_drawn_under_the_connection_name(lab):
     async def main():
         async with await nats.connect(lab.url, name="shop") as shop, await nats.connect(**lab.login) as other:
@@ -58,6 +59,7 @@ def test_options_errors_and_log_are_those_of_nats_py(lab, caplog):
     assert asyncio.run(behaviour(nats.connect)) == asyncio.run(behaviour(PLAIN_CONNECT))
 
 
+@pytest.mark.slow
 def test_other_servers_are_left_alone(lab):
     async def kind(connect, servers):
         async with await connect(servers, dont_randomize=True) as client:
@@ -71,6 +73,7 @@ def test_other_servers_are_left_alone(lab):
     assert asyncio.run(kind(connect, lab.url)) is nats.NATS
 
 
+@pytest.mark.slow
 def test_client_can_be_tapped_and_killed(lab):
     async def main():
         closed = asyncio.Event()
@@ -87,6 +90,7 @@ def test_client_can_be_tapped_and_killed(lab):
     asyncio.run(main())
 
 
+@pytest.mark.slow
 def test_killed_client_reports_no_error_even_if_it_reads_first(lab):
     async def main():
         errors, closed = [], asyncio.Event()

@@ -184,6 +184,7 @@ class TestKeys:
             assert go(f"kv create CFG {key} again").revision > 4
         assert go("kv ls CFG").keys == ["deleted", "never", "purged"]
 
+    @pytest.mark.slow
     def test_key_expires_before_the_marker_ttl_without_history(self, go, wait_for, snapshot):
         go("kv add CFG --marker-ttl 1h")
         assert go("kv create CFG lock x --ttl 1s").notes == []
@@ -360,6 +361,7 @@ class TestKeys:
         assert [e.operation for e in go("kv history CFG a")] == ["DEL"]
         assert go("kv get CFG b").value == b"1"
 
+    @pytest.mark.slow
     @cases(
         "line, body, facts",
         [

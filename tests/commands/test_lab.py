@@ -23,7 +23,7 @@ from tests.kit.wording import mentions
 pytestmark = pytest.mark.lab(fresh=True)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_up_and_down(snapshot) -> None:
     try:
         texts = [repr(go("natslab up"))]
@@ -38,7 +38,7 @@ def test_up_and_down(snapshot) -> None:
     assert [*texts, stopped, repr(go("natslab down"))] == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_up_applies_name_store_and_max_payload(tmp_path: Path) -> None:
     try:
         result = go(f"natslab up demo --store {tmp_path / 'store'} --max-payload 64k --no-watch --js")
@@ -227,7 +227,7 @@ def test_commands_are_recorded_on_the_tape(lab: Lab) -> None:
     assert not any("s3cret" in text for _, text, _ in marks)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_doctor_essential_checks_pass(snapshot) -> None:
     checks = [check for check in go("natslab doctor").json() if check["essential"]]
     assert all(check["ok"] for check in checks)
@@ -277,7 +277,7 @@ def test_sample_finds_subjects_without_subscribers(lab: Lab) -> None:
     assert sampling.result().facts == [{"subject": "orders.nwe", "messages": 2, "heard": False}]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("flags", ["--auth jwt", "--auth callout", "--tls --servers 2"])
 def test_up_prints_notes_for_special_modes(flags: str, snapshot) -> None:
     try:
@@ -286,7 +286,7 @@ def test_up_prints_notes_for_special_modes(flags: str, snapshot) -> None:
         go("natslab down")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_doctor_without_a_lab_shows_only_the_machine() -> None:
     result = go("natslab doctor")
     assert result.overview is None and result.terminal() == repr(result)
@@ -301,7 +301,7 @@ def test_the_doctor_takes_a_sample_in_the_lab(lab: Lab, monkeypatch: pytest.Monk
     assert [finding.name for finding in doctor.result(30).findings] == ["orders.nwe"]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_browser_gets_a_login_only_for_a_server_of_the_lab() -> None:
     with Lab.up(websocket=True, watch=False) as lab:
         chat = go("natslab browser")

@@ -14,7 +14,7 @@ from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.tenants import share, tenants
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 BOTH = pytest.mark.parametrize("up", ["up", "up --auth jwt"])
 

@@ -22,6 +22,7 @@ def test_object_chunks_fit_max_payload(go: Bench, tmp_path: Path) -> None:
     assert (tmp_path / "b").read_bytes() == data
 
 
+@pytest.mark.slow
 def test_fetch_respects_the_consumers_pull_limits(go: Bench) -> None:
     go.make()
     go.fill_with(30)

@@ -44,7 +44,7 @@ REST = ["out.{{wildcard(1)}}.>", "out.q.$1.>"]
 WORDS = ["a", "ab", "abc", "abcd", "abcde", "ab-cd-ef", "x-", "-y", "zurich", "7", "customer-17"]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_agrees_with_the_server_on_300_subjects() -> None:
     chance = random.Random(7)
     sources = {f"m{i}.*.*": dest for i, dest in enumerate(TWO)}
@@ -79,7 +79,7 @@ def test_agrees_with_the_server_on_300_subjects() -> None:
     assert ours == server
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("source", "dest"),
     [

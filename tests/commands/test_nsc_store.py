@@ -130,7 +130,7 @@ def test_null_claims_can_be_edited():
     assert all(map(holder("TEAM").nats.get, ("exports", "mappings", "signing_keys", "revocations", "tags")))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_tiered_limits_are_edited_and_enforced():
     resign("TEAM", limits={**holder("TEAM").nats["limits"], "tiered_limits": TIERS})
     assert "77 MiB" in repr(go("auth account info TEAM"))
@@ -163,7 +163,7 @@ def test_an_expiry_of_zero_removes_the_expiry():
     assert "exp" not in go("auth account edit TEAM --expiry 0").facts
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_bearer_user_that_servers_refuse_is_reported():
     assert "--bearer" in repr(go("auth user edit joe TEAM --bearer --credential joe.creds"))
     with trusting_server() as server:
@@ -178,7 +178,7 @@ def test_only_a_jetstream_flag_without_effect_is_reported():
     assert "--js-disk" not in repr(go("auth account edit TEAM --js-disk 0 --js-memory 0"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_default_permissions_apply_only_to_users_without_any():
     resign("TEAM", default_permissions={"pub": {"allow": ["orders.new"]}})
     go("auth user credential joe.creds joe TEAM")
@@ -189,7 +189,7 @@ def test_default_permissions_apply_only_to_users_without_any():
         refused(f"pub other x -s {server.address} --creds joe.creds", ClientError, "publish", "other")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("strict", [False, True])
 def test_signing_works_with_offline_identity_keys(strict):
     operator = holder("ACME")
@@ -303,7 +303,7 @@ def random_account(rng, base):
     return account
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_validation_agrees_with_the_server():
     rng, team = random.Random(7), holder("TEAM")
     accounts = [random_account(rng, team.claims) for _ in range(600)]

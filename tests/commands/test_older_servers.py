@@ -7,7 +7,7 @@ from natslab.errors import ClientError
 from tests.kit.nack import resource, resources
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 COUNTER = resources(resource("Stream", name="APPLIED", allowMsgCounter=True))
 

@@ -17,7 +17,7 @@ from natslab.tape.event import Raft
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

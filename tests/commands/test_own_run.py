@@ -27,7 +27,7 @@ time.sleep(60)
 """
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["the kernel is killed", "nobody wants it"])
 def test_run_leaves_no_process_or_folder(
     how: str, tmp_path: Path, wait_for: Callable[..., float], alive: Callable[[int], bool]
@@ -48,7 +48,7 @@ def test_run_leaves_no_process_or_folder(
         owner.wait()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_cell_that_fails_gives_no_answer() -> None:
     with pytest.raises(OSError, match="seen"):
         own_run.start_run("1 / 0").result(30)

@@ -81,6 +81,7 @@ class TestPublish:
         assert subscriber.messages[-1].subject == "bulk.d.2500"
         assert subscriber.subjects["bulk.b"] == 3000
 
+    @pytest.mark.slow
     def test_sleep_pauses_between_messages(self, go: Bench) -> None:
         begun = time.monotonic()
         go("pub s x --count 3 --sleep 50ms")

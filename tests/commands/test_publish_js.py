@@ -211,6 +211,7 @@ class TestAtomic:
         assert {dict(e.headers)["Nats-Batch-Id"] for e in told} == {result.batch}
         assert_message(repr(go("pub all.x only --atomic")), snapshot, 4)
 
+    @pytest.mark.slow
     def test_rejected_batch_stores_nothing(
         self, go: Bench, lab: Lab, stream: Callable[..., str], snapshot
     ) -> None:
@@ -235,6 +236,7 @@ class TestAtomic:
 
 
 class TestSchedule:
+    @pytest.mark.slow
     def test_scheduled_message_is_published_later(
         self, go: Bench, stream: Callable[..., str], wait_for: Callable[..., float], snapshot
     ) -> None:
@@ -251,6 +253,7 @@ class TestSchedule:
         assert (message["seq"], base64.b64decode(message["data"])) == (2, b"tick")
         assert b"Nats-Scheduler: plan.job" in base64.b64decode(message["hdrs"])
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         ("flags", "header"),
         [
@@ -272,6 +275,7 @@ class TestSchedule:
             "Nats-Schedule-Source": "rule.in",
         }
 
+    @pytest.mark.slow
     @cases(
         "flags, facts",
         [
@@ -297,6 +301,7 @@ class TestSchedule:
             go(f"pub no.a x {flags}")
         assert caught.value.hint
 
+    @pytest.mark.slow
     @pytest.mark.parametrize(
         ("config", "flags", "code"),
         [
@@ -320,6 +325,7 @@ class TestSchedule:
         assert json.dumps(caught.value.what) and "Traceback" not in str(caught.value)
 
 
+@pytest.mark.slow
 def test_timeout_on_a_full_disk_blames_the_disk(go: Bench, monkeypatch: pytest.MonkeyPatch, snapshot) -> None:
     """A server that cannot store a message sends no reply, which looks like a silent subscriber."""
     go("sub {s}.full")

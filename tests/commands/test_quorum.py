@@ -8,7 +8,7 @@ from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_removed_peer_is_not_reported_as_missing():
     with Lab.up(3) as lab:
         leader, (removed, left) = lab.leader(), lab.followers()

@@ -29,7 +29,7 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_recall_varies_the_question_and_records_progress(folder: Path, snapshot) -> None:
     card = parse("natslab recall").run()
     assert isinstance(card, RecallCard)

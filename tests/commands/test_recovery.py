@@ -13,7 +13,7 @@ from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

@@ -17,7 +17,7 @@ from tests.kit.streams import go, refusal
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

@@ -36,6 +36,7 @@ class TestRequest:
             with raises(NoResponders, snapshot, "no.such.service"):
                 go.later(f"request no.such.service test --timeout 60s {flags}").result()
 
+    @pytest.mark.slow
     def test_silent_subscriber_times_out(self, go: Bench, snapshot) -> None:
         go("sub silent")
         begun = time.monotonic()
@@ -45,6 +46,7 @@ class TestRequest:
         with raises(Timeout, snapshot, "0.3"):
             go("req silent x --timeout 300ms --replies 0")
 
+    @pytest.mark.slow
     def test_replies_flag_collects_several_replies(self, go: Bench, snapshot) -> None:
         for name in "abc":
             go(f"reply quote 'from {name}' --queue {name}")
@@ -66,6 +68,7 @@ class TestRequest:
         assert repr(go("req n 'q{{Count}}' --count 3")) == "0:q1\n1:q2\n2:q3"
         assert repr(go("%%nats req n --send-on newline", "a\nb")) == "3:a\n4:b"
 
+    @pytest.mark.slow
     def test_wait_for_empty(self, go: Bench, snapshot) -> None:
         requests = go("sub parts")
         waiting = go.later("req parts x --wait-for-empty --timeout 10m")
@@ -81,6 +84,7 @@ class TestRequest:
         go("reply js '{\"a\": [1, 2]}'")
         assert go("req js x").value == {"a": [1, 2]}
 
+    @pytest.mark.slow
     def test_translate(self, go: Bench) -> None:
         go("reply tr2 hello")
         assert repr(go(f"req tr2 x --translate {UPPER}")).strip() == "HELLO"
@@ -117,6 +121,7 @@ class TestReply:
         with pytest.raises(NoResponders):
             go("req once x")
 
+    @pytest.mark.slow
     def test_command_gets_the_request_without_a_shell(self, go: Bench) -> None:
         go("reply 'weather.>' --command 'echo {{1}} {{Request}} $HOME'")
         assert go("req weather.london 'now; ls'").text().strip() == "london now; ls $HOME"
@@ -124,6 +129,7 @@ class TestReply:
         go(f"reply env --command {shlex.quote(shlex.join([sys.executable, '-c', script]))}")
         assert go("req env body").text().strip() == "env body"
 
+    @pytest.mark.slow
     def test_the_documented_shell_line(self, go: Bench) -> None:
         line = (
             'reply calc.add --command "sh -c \\"echo \\$NATS_REQUEST_BODY | awk \'{print \\$1 + \\$2}\'\\""'
@@ -131,6 +137,7 @@ class TestReply:
         go(line)
         assert go('request calc.add "5 3"').text().strip() == "8"
 
+    @pytest.mark.slow
     def test_a_message_cannot_choose_the_program_or_its_options(self, go: Bench, snapshot) -> None:
         with raises(CommandError, snapshot):
             go("reply x.> --command '{{1}} hello'")
@@ -140,6 +147,7 @@ class TestReply:
         handle.wait(count=1)
         assert len(handle.errors) == 1
 
+    @pytest.mark.slow
     @cases("command, facts", [("false", "false", 1), ("no-such-program-here x", "no-such-program-here")])
     def test_failing_command_sends_a_service_error(self, go: Bench, command: str, facts, snapshot) -> None:
         handle = go(f"reply bad --command '{command}'")
@@ -148,6 +156,7 @@ class TestReply:
         handle.wait(count=1)
         assert_message(handle.errors[0], snapshot, *facts)
 
+    @pytest.mark.slow
     def test_python_handler_results_and_errors(self, go: Bench, snapshot) -> None:
         body = (
             "import json\n"

@@ -17,6 +17,7 @@ pytestmark = [
 ]
 
 
+@pytest.mark.slow
 def test_account_info_matches_accountz(lab: Lab) -> None:
     go("pub a b --as ann")
     go("pub a b --as bob")
@@ -37,6 +38,7 @@ def test_account_info_matches_accountz(lab: Lab) -> None:
     assert go("server account info A --host n1").facts["servers"][0]["server"]["name"] == "n1"
 
 
+@pytest.mark.slow
 def test_unknown_account_host_or_archive_is_refused(lab: Lab) -> None:
     for verb in ("info", "purge"):
         refused(f"server account {verb} NOPE", CommandError, "NOPE", "$G", "A", "LAB", "SYS")
@@ -44,6 +46,7 @@ def test_unknown_account_host_or_archive_is_refused(lab: Lab) -> None:
     refused("server account info A --archive x.zip", NatslabError, "x.zip")
 
 
+@pytest.mark.slow
 def test_purge_needs_force_and_removes_all_streams(lab: Lab, snapshot) -> None:
     nothing = go("server account purge A -f")
     assert nothing.facts == {"account": "A", "streams": []}
@@ -64,6 +67,7 @@ def test_purge_needs_force_and_removes_all_streams(lab: Lab, snapshot) -> None:
     assert [repr(nothing), text, repr(made), repr(go("server account purge A -f"))] == snapshot
 
 
+@pytest.mark.slow
 def test_purge_without_a_quorum_times_out(lab: Lab) -> None:
     """Runs after the other tests. The purge may still happen later, and the error reports that."""
     if len(lab.servers) == 1:

@@ -209,6 +209,7 @@ class TestCredential:
         assert check(f"credential --credential {tmp_path}/nowhere").exit_status == 2
 
 
+@pytest.mark.slow
 def test_dead_server_is_critical_and_does_not_raise(lab: Lab) -> None:
     lab.server("n1").kill()
     try:

@@ -62,12 +62,14 @@ def led(request: pytest.FixtureRequest, wait_for: WaitFor) -> None:
     wait_for(leaders)
 
 
+@pytest.mark.slow
 def test_repeated_up_keeps_the_running_lab(lab: Lab, snapshot) -> None:
     assert output_of("natslab up --servers 3") == snapshot
     assert refusal("natslab up --servers 5") == refusal("natslab super EAST=1 WEST=1") == snapshot
     assert natslab.current() is lab
 
 
+@pytest.mark.slow
 def test_leader_follower_and_meta_selectors(lab: Lab) -> None:
     leader = lab.leader("ORDERS")
     assert lab.followers("ORDERS") == [name for name in lab.servers if name != leader]
@@ -79,6 +81,7 @@ def test_leader_follower_and_meta_selectors(lab: Lab) -> None:
     go("nats pub orders.new x --on leader(ORDERS)")
 
 
+@pytest.mark.slow
 def test_invalid_fault_commands_are_refused(lab: Lab, snapshot) -> None:
     table = {
         "kill n9": "n9 n1 n2 n3",
@@ -118,11 +121,13 @@ def test_invalid_fault_commands_are_refused(lab: Lab, snapshot) -> None:
     assert [link.state for link in lab.fleet.links.values()] == ["open"] * 3
 
 
+@pytest.mark.slow
 def test_removing_the_only_host_of_a_stream_is_refused(lab: Lab, snapshot) -> None:
     holder = lab.leader("ALONE")
     assert by_role(refusal(f"natslab remove {holder}", holder, "ALONE")) == snapshot
 
 
+@pytest.mark.slow
 def test_cut_hold_delay_and_heal_links(lab: Lab, wait_for: WaitFor, snapshot) -> None:
     head = lab.tape.head
     texts = [output_of("natslab cut n2 n1"), refusal("natslab cut n1 n2", "n1", "n2", "cut")]
@@ -157,6 +162,7 @@ def test_cut_hold_delay_and_heal_links(lab: Lab, wait_for: WaitFor, snapshot) ->
     assert "natslab cut n2 n1" in " ".join(faults)
 
 
+@pytest.mark.slow
 def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
     heard = go("nats sub vain --on n3")
     try:
@@ -173,6 +179,7 @@ def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
     assert go("natslab heal").json()["wires"] == []  # as when a click in the view has done it first
 
 
+@pytest.mark.slow
 def test_isolate_and_heal_a_server(lab: Lab, snapshot) -> None:
     old = lab.leader("ORDERS")
     with open_masks() as masks, pytest.MonkeyPatch.context() as patch:
@@ -193,6 +200,7 @@ def test_isolate_and_heal_a_server(lab: Lab, snapshot) -> None:
     go("natslab heal n1")
 
 
+@pytest.mark.slow
 def test_fault_output_states_the_consequences(lab: Lab, snapshot) -> None:
     followers = lab.followers("ORDERS")
     texts = [
@@ -212,6 +220,7 @@ def test_fault_output_states_the_consequences(lab: Lab, snapshot) -> None:
     assert texts + [by_role(text, first=one, second=second, last=last) for text in later] == snapshot
 
 
+@pytest.mark.slow
 def test_fault_commands_complete_servers_and_selectors(lab: Lab) -> None:
     def words(text: str) -> list[str]:
         return [word for word, _ in complete("natslab", text)[0]]
@@ -225,6 +234,7 @@ def test_fault_commands_complete_servers_and_selectors(lab: Lab) -> None:
     assert words("add --cluster ") == ["C1"]
 
 
+@pytest.mark.slow
 def test_add_and_remove_a_server(lab: Lab, snapshot) -> None:
     head = lab.tape.head
     texts = [output_of("natslab add")]
@@ -242,7 +252,7 @@ def test_add_and_remove_a_server(lab: Lab, snapshot) -> None:
     assert {(one.a, one.b) for one in gone} == {("n1", "n4"), ("n2", "n4"), ("n3", "n4")}
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_other_topologies_start(snapshot) -> None:
     """Runs after the tests that use the module's lab, because only one lab is up at a time."""
     if current_session().lab is not None:
@@ -287,7 +297,7 @@ def test_invalid_topologies_are_refused(snapshot) -> None:
     assert current_session().lab is None
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_slow_start_reports_what_it_waits_for(monkeypatch: pytest.MonkeyPatch) -> None:
     """The report comes on the caller's thread and is cleared afterwards."""
     if current_session().lab is not None:

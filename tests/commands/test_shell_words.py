@@ -62,7 +62,7 @@ def test_split(line: str, want: list[str]) -> None:
     assert shell_words.split(line) == want
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_documented_lines_split_as_the_shell_does() -> None:
     quiet = [
         text
@@ -82,7 +82,7 @@ def test_escaped_dollar_in_double_quotes() -> None:
     assert shell_words.split(line)[3] == "sh -c \"echo $NATS_REQUEST_BODY | awk '{print $1 + $2}'\""
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @settings(max_examples=150, deadline=None)
 @given(_PLAIN)
 def test_random_lines_split_as_the_shell_does(line: str) -> None:

@@ -188,6 +188,7 @@ class TestAdd:
         assert changed.config.subjects == ["c.x"]
         assert go("js stream state COPY").messages == 2
 
+    @pytest.mark.slow
     @cases(
         "line, body, facts",
         [
@@ -261,6 +262,7 @@ class TestEdit:
         assert go("%%js stream edit ORDERS", "max_bytes: 1MB").diff == {"max_bytes": (-1, 1 << 20)}
         assert go("js stream info ORDERS").config.max_age == 3600 * 10**9
 
+    @pytest.mark.slow
     @cases(
         "flags, facts",
         [

@@ -148,6 +148,7 @@ class TestFull:
 
 
 class TestServerFailures:
+    @pytest.mark.slow
     def test_frozen_and_killed_servers_are_reported(self, go: Bench, lab: Lab, snapshot) -> None:
         go("js stream add S --subjects s")
         server = lab.server("n1")
@@ -165,6 +166,7 @@ class TestServerFailures:
         server.restart()
         assert go("js stream ls").names == ["S"]
 
+    @pytest.mark.slow
     def test_server_killed_during_a_request_is_reported(self, go: Bench, lab: Lab, tmp_path: Path) -> None:
         go("js stream add S --subjects s")
         server = lab.server("n1")
@@ -182,6 +184,7 @@ class TestServerFailures:
         assert go("js stream info S").config.max_msgs == -1
 
 
+@pytest.mark.slow
 def test_stream_commands_work_in_a_terminal(go: Bench, lab: Lab, snapshot) -> None:
     def natslab(*words: str) -> subprocess.CompletedProcess[str]:
         command = [sys.executable, "-m", "natslab", "nats", "--server", lab.url, *words]

@@ -138,6 +138,7 @@ def test_get_of_a_removed_message_points_to_gaps(go, orders, snapshot):
         go("stream get ORDERS 2")
 
 
+@pytest.mark.slow
 def test_view_and_get_translate_payloads(go, orders):
     assert go(f"stream get ORDERS 1 --translate {UPPER}").data.strip() == b"M1"
     raw = go("stream view ORDERS --raw")

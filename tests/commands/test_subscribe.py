@@ -48,6 +48,7 @@ class TestSubscribe:
         long.wait(TIMEOUT, count=47)
         assert short.count + long.count == 50
 
+    @pytest.mark.slow
     def test_wait_blocks_until_count_or_timeout(self, go: Bench, lab: Lab, wait_for, snapshot) -> None:
         jobs = set(lab.jobs)
         with raises(Timeout, snapshot, 0, 1, "0.2"):
@@ -121,6 +122,7 @@ class TestSubscribe:
         assert subjects.table()[1] == [["r.a", "3", "6"], ["r.b", "1", "1"]]
         assert patterns.table()[1] == [["r.*", "4", "7"]]
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("translate", [False, True])  # then the reply arrives while the program runs
     def test_match_replies(self, go: Bench, wait_for, translate) -> None:
         subscriber = go("sub match.> --match-replies" + (" --translate cat" if translate else ""))
@@ -149,6 +151,7 @@ class TestSubscribe:
         assert facts["Subject"] == "d" and facts["Header"] == {"K": ["v"]}
         assert base64.b64decode(facts["Data"]) == b"a\nb"
 
+    @pytest.mark.slow
     def test_translate(self, go: Bench) -> None:
         subscriber = go(f"sub tr --translate {UPPER}")
         go("pub tr hello")
@@ -189,6 +192,7 @@ class TestSubscribe:
         assert "\x1b" not in bundle["text/plain"] and "\x00" not in bundle["text/plain"]
         assert "&lt;script&gt;" in bundle["text/html"]
 
+    @pytest.mark.slow
     def test_subscription_survives_a_server_restart(self, go: Bench, lab: Lab, snapshot) -> None:
         subscriber = go("sub back --as survivor")
         go("natslab kill n1")

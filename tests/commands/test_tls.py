@@ -20,7 +20,7 @@ from tests.kit.refusals import all_refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

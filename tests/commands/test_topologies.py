@@ -16,7 +16,7 @@ from tests.kit.refusals import refused
 from tests.kit.streams import go
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("shape", ["super EAST=1 WEST=1", "leaf hub edge1"])
 def test_options_reach_the_servers_and_streams_are_kept(shape: str, tmp_path: Path) -> None:
     port = free_port()

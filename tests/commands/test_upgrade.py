@@ -24,7 +24,7 @@ from tests.kit.foreign import go, until
 from tests.kit.refusals import refused
 from tests.kit.wording import stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_downgrade_reports_lost_and_unsupported_streams(snapshot):

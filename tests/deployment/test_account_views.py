@@ -6,7 +6,7 @@ from natslab import Lab
 from natslab.errors import CommandError
 from natslab.tape.event import Ack, Drop, Store
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def events(lab, kind):

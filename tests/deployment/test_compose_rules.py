@@ -108,6 +108,7 @@ def random_service(rng, name):
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "seeds",
     [pytest.param(range(8), id="quick"), pytest.param(range(8, 400), id="long", marks=pytest.mark.soak)],
@@ -143,6 +144,7 @@ def test_containers_get_what_the_real_compose_gives_them(write, monkeypatch, see
             assert container.command == wanted.get("command"), (seed, service.name)
 
 
+@pytest.mark.slow
 def test_env_file_problems_are_reported_by_line_without_their_text(write, read):
     write(".env", "GOOD=tea$$time\nCUT=tea$hunter2\n\nhunter2 !\nOPEN='hunter2\nLAST=${GOOD:-${UNSET}}")
     topology = read(write("c.yaml", "services: {a: {image: nats, command: '--user $CUT --pass $LAST'}}"))
@@ -151,6 +153,7 @@ def test_env_file_problems_are_reported_by_line_without_their_text(write, read):
     assert mentions(unset, "2", ".env") and mentions(invalid, "4", "5") and "hunter2" not in unset + invalid
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "named"),
     [
@@ -177,6 +180,7 @@ def test_url_that_compose_cuts_inside_its_password_is_not_quoted(write, read, lo
     assert "&" in str(error.value) and "4711" not in str(error.value)
 
 
+@pytest.mark.slow
 def test_parts_that_are_not_merged_are_reported(write, read):
     write("compose.override.yml", "services: {}")
     text = "services: {a: {image: nats}, edge: {extends: {file: b.yaml, service: b}}}\n---\nservices: {}"
@@ -184,6 +188,7 @@ def test_parts_that_are_not_merged_are_reported(write, read):
     assert "compose.override.yml" in override and "edge" in extends and "YAML" in document
 
 
+@pytest.mark.slow
 def test_environment_selects_the_env_files(write, read, monkeypatch):
     write(".env", "WHO=beside")
     file = write("c.yaml", "services: {a: {image: nats, command: '-n ${WHO:-nobody}'}}")
@@ -193,6 +198,7 @@ def test_environment_selects_the_env_files(write, read, monkeypatch):
     assert read(file).names == ("other",)
 
 
+@pytest.mark.slow
 def test_containers_are_reached_by_their_generated_names_and_links_on_a_shared_network(write, read):
     text = """
         name: shop
@@ -207,6 +213,7 @@ def test_containers_are_reached_by_their_generated_names_and_links_on_a_shared_n
     assert list(topology.clusters.values()) == [tuple("abcd")] and mentions(warning, "d", "a:1")
 
 
+@pytest.mark.slow
 def test_raw_env_file_with_an_invalid_name_is_reported(write, read):
     write("raw.env", "A=1\nexport B=2")
     text = "services: {a: {image: nats, env_file: [{path: raw.env, format: raw}]}}"
@@ -214,6 +221,7 @@ def test_raw_env_file_with_an_invalid_name_is_reported(write, read):
     assert mentions(warning, "2", "raw.env")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("encoding", "newline", "warnings"),
     [("utf-8-sig", "\r\n", 0), ("utf-16", "\r\n", 1), ("utf-8", "\r", 1)],
@@ -225,6 +233,7 @@ def test_env_file_is_read_as_editors_save_it(write, read, encoding, newline, war
     assert len(topology.warnings) == warnings
 
 
+@pytest.mark.slow
 def test_env_file_in_an_unknown_encoding_is_reported(write, read):
     file = write("c.yaml", "services: {a: {image: nats, command: [--auth, $WORD]}}")
     Path(".env").write_text("# café\nWORD=thé\n", "cp1252")

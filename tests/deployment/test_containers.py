@@ -15,7 +15,7 @@ from tests.deployment.test_files import compose
 ETC, ROOT = "/etc/nats/nats-server.conf", "/nats-server.conf"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("image", "target", "options", "is_read"),
     [
@@ -38,7 +38,7 @@ def test_mounted_file_applies_only_if_the_image_reads_it(write, read, image, tar
     assert [target in warning for warning in topology.warnings] == ([] if is_read else [True])
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "named"),
     [
@@ -65,14 +65,14 @@ def test_error_after_an_unset_variable_explains_how_to_set_it(write, read):
     assert ".env" in error.value.hint
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_default_configuration_requires_its_route_login(write, read):
     joining = {"image": "nats", "command": "--cluster nats://:6222 --routes nats://seed:6222"}
     topology = read(compose(write, seed={"image": "nats"}, b=joining))
     assert topology.clusters == {"my_cluster": ("seed", "b")} and "seed:6222" in topology.warnings[0]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_container_has_its_own_hostname(write, read, monkeypatch):
     monkeypatch.setenv("HOSTNAME", "laptop")
     write("a.conf", "server_name: $HOSTNAME")
@@ -111,7 +111,7 @@ def test_script_that_would_have_to_run_is_not_guessed(script):
         ShellWords(script, {}, Budget(), is_script=True)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_words_are_those_of_the_real_shell():
     rng = random.Random(5)
     variables = {"A": "nats-eu-1", "B": ' it\'s  "$A" ', "E": ""}

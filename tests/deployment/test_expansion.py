@@ -54,7 +54,7 @@ def test_reader_refuses_expansion_beyond_the_limit(write, read, reader, limit):
         read("f.yaml")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_files_of_different_formats_share_the_total(write, read):
     write(".env", lines(DOUBLING + EXCESSES[MAX_TOTAL_SIZE][:29]))
     config = write("b.conf", f"TEXT: {'x' * 100_000}\n" + "log_file: $TEXT\n" * 10)

@@ -26,6 +26,7 @@ def settings_of(topology):
     return {name: server.settings for name, server in topology.definitions.items()}
 
 
+@pytest.mark.slow
 def test_compose_commands_in_every_spelling_give_one_cluster(write, read):
     routes = "nats://a:6222,nats://second:6222,nats://10.5.0.7:6222"
     file = compose(
@@ -54,6 +55,7 @@ def test_compose_commands_in_every_spelling_give_one_cluster(write, read):
     assert topology.meta_members == ("a", "two")
 
 
+@pytest.mark.slow
 def test_compose_mounts_variables_and_flags_combine(write, read, monkeypatch):
     write(
         "etc/main.conf",
@@ -95,6 +97,7 @@ def test_container_does_not_see_this_process_or_machine(write, read, monkeypatch
             read(write("compose.yaml", yaml.safe_dump(document)))
 
 
+@pytest.mark.slow
 def test_service_without_command_reads_the_mounted_default_file(write, read):
     write("nats.conf", "max_connections: 77")
     file = compose(
@@ -103,6 +106,7 @@ def test_service_without_command_reads_the_mounted_default_file(write, read):
     assert settings_of(read(file)) == {"nats": {"max_connections": 77}}
 
 
+@pytest.mark.slow
 def test_built_service_is_read_from_its_dockerfile(write, read, tmp_path):
     write("nats/main.conf", "server_name: $WHO\nmax_payload: $PAYLOAD\ninclude limits.conf")
     write("nats/limits.conf", "max_connections: 50")
@@ -186,6 +190,7 @@ def manifests(release, replicas, config):
     )
 
 
+@pytest.mark.slow
 def test_kubernetes_pods_find_their_files_secrets_and_services(write, read, monkeypatch):
     routes = '["nats://hub-0.hub-headless:6222", "nats://hub-1.hub-headless.prod.svc:6222"]'
     hub = write(
@@ -216,6 +221,7 @@ def test_kubernetes_pods_find_their_files_secrets_and_services(write, read, monk
     assert not [change for change in topology.changes if "hub.prod" in change.effect], "no guess was needed"
 
 
+@pytest.mark.slow
 def test_addresses_that_no_file_claims_are_matched_only_if_they_fit(write, read):
     def member(name, *hosts):
         routes = ", ".join(f'"nats://10.0.0.{host}:6222"' for host in hosts)
@@ -228,6 +234,7 @@ def test_addresses_that_no_file_claims_are_matched_only_if_they_fit(write, read)
     assert read(files[0], ignore_external=True).clusters == {}
 
 
+@pytest.mark.slow
 def test_ignore_external_drops_links_instead_of_guessing_another_server(write, read):
     member = 'cluster { name: c, port: 6222, routes: ["nats://a:6222", "nats://b:6222"] }'
     files = [write("a.conf", "port: 1"), write("b.conf", member), write("c.conf", member)]
@@ -242,6 +249,7 @@ def test_ignore_external_drops_links_instead_of_guessing_another_server(write, r
     assert dropped == {"a:6222": ("b", "c"), "a:7422": ("leaf",), "cloud.example:7422": ("leaf",)}
 
 
+@pytest.mark.slow
 def test_ignore_external_drops_a_mistyped_url_that_nats_server_accepts(write, read):
     urls = f'["nats://u@{SECRET}:hub:7422", "nats://hub:7422"]'
     files = (
@@ -256,6 +264,7 @@ def test_ignore_external_drops_a_mistyped_url_that_nats_server_accepts(write, re
     assert topology.hubs
 
 
+@pytest.mark.slow
 def test_changes_name_each_link_setting_once(write, read):
     seed = write("a.conf", "cluster { port: 6222 }\nleafnodes { port: 7422 }")
     other = write("b.conf", 'cluster { port: 6222, routes: ["nats://a"] }')
@@ -267,6 +276,7 @@ def test_changes_name_each_link_setting_once(write, read):
     assert not topology.mqtt
 
 
+@pytest.mark.slow
 def test_service_that_only_names_the_host_nats_server_is_not_a_server(write, read):
     services = {
         "nats-server": {"image": "mine", "command": "/usr/bin/nats-server -js"},
@@ -276,6 +286,7 @@ def test_service_that_only_names_the_host_nats_server_is_not_a_server(write, rea
     assert read(compose(write, **services)).names == ("nats-server",)
 
 
+@pytest.mark.slow
 def test_environment_replaces_a_missing_env_file(write, read, monkeypatch):
     write("a.conf", "server_name: $WHO")
     monkeypatch.setenv("WHO", "edge")
@@ -286,6 +297,7 @@ def test_environment_replaces_a_missing_env_file(write, read, monkeypatch):
         read(compose(write, nats=mounted | {"env_file": [{"path": "absent.env", "required": False}]}))
 
 
+@pytest.mark.slow
 def test_seed_server_on_localhost_is_found_by_its_port(write, read):
     seed = write("seed.conf", "cluster { listen: 127.0.0.1:4248 }")
     other = write("other.conf", 'cluster { listen: 127.0.0.1:5248, routes: ["nats://localhost:4248"] }')
@@ -293,6 +305,7 @@ def test_seed_server_on_localhost_is_found_by_its_port(write, read):
     assert list(read(seed, other, alone).clusters.values()) == [("seed", "other")]
 
 
+@pytest.mark.slow
 def test_problems_that_the_lab_would_hide_are_reported(write, read):
     login = f"authorization {{ user: route, password: {SECRET} }}"
     seed = write("a.conf", f"server_name: a\njetstream {{}}\ncluster {{ name: c, port: 6222, {login} }}")
@@ -421,6 +434,7 @@ REFUSED = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("files", "named"), REFUSED.values(), ids=REFUSED)
 def test_refusal_names_the_cause_and_no_secret(write, read, files, named):
     with pytest.raises(LabError) as error:
@@ -441,6 +455,7 @@ def test_missing_file_folder_and_conflicting_option_are_refused(write):
             Lab.start(**options).down()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
 def test_files_saved_on_windows_are_read(write, read, tmp_path, encoding):
     text = service("--name ${WHO}").replace("\n", "\r\n")
@@ -449,6 +464,7 @@ def test_files_saved_on_windows_are_read(write, read, tmp_path, encoding):
     assert read("compose.yaml").names == ("edge",)
 
 
+@pytest.mark.slow
 def test_every_flag_in_the_servers_usage_is_known():
     usage = subprocess.run([binary.find(), "--help"], capture_output=True, text=True).stdout
     rows = [row.split("  ")[0] for row in map(str.strip, usage.splitlines()) if row.startswith("-")]
@@ -469,6 +485,7 @@ def test_every_flag_in_the_servers_usage_is_known():
     assert all(parse_flags([f"{flag}=1"]) for flag in flags)
 
 
+@pytest.mark.slow
 def test_damaged_documents_never_cause_another_exception(write, read):
     rng = random.Random(31)
     healthy = (
@@ -518,6 +535,7 @@ def test_overlong_configuration_path_is_refused(tmp_path):
         Lab.start(files=[compose])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "text",
     [

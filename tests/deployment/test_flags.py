@@ -50,7 +50,7 @@ def observe(folder, config, arguments=()):
             server.kill()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("config", "command"),
     [
@@ -92,7 +92,7 @@ def test_tls_flags_replace_the_tls_block():
     assert settings == {"tls": {"cert_file": "c", "key_file": "k", "timeout": 5}}
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_routes_without_a_port_are_reported(write, read):
     (warning,) = read(write("a.conf", 'cluster { routes: ["nats://b:6222"] }')).warnings
     assert "routes" in warning

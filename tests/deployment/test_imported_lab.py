@@ -17,7 +17,7 @@ from natslab.tape.event import Raft, Snap
 from tests.kit.nack import resource, resources
 from tests.kit.waiting import wait_until
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 SECRET = "hunter2"
 ACCOUNTS = f"""

@@ -7,7 +7,7 @@ import pytest
 from natslab.auth import claims, keys
 from natslab.errors import LabError, NatslabError
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 SEEDS = {name: keys.generate_seed("account") for name in ("OPS", "SHOP", "BANK")}
 KEYS = {name: keys.public_key(seed) for name, seed in SEEDS.items()}

@@ -5,7 +5,7 @@ import yaml
 
 from natslab.errors import LabError
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def resource(kind, namespace, name="nats", **body):

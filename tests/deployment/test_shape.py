@@ -4,7 +4,7 @@ import pytest
 
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def member(write, name, *routes, cluster="C", conf="jetstream {}"):

@@ -31,32 +31,38 @@ def test_includes_count_towards_the_size_limit(write, read):
         read(write("a.conf", "include large.conf\n" * 5))
 
 
+@pytest.mark.slow
 def test_cluster_with_two_domains_is_refused(write, read, snapshot):
     files = [member(write, name, peer, f"jetstream {{domain: d{name}}}") for name, peer in ("ab", "ba")]
     with raises(LabError, snapshot, "da", "db"):
         read(*files)
 
 
+@pytest.mark.slow
 def test_unconnected_clusters_with_one_name_are_refused(write, read, snapshot):
     with raises(LabError, snapshot, "a", "c", "C"):
         read(*(member(write, name, peer) for name, peer in ("ab", "ba", "cd", "dc")))
 
 
+@pytest.mark.slow
 def test_unused_listeners_are_dropped(write, read):
     topology = read(write("a.conf", "gateway {name: G, port: 7222}\nwebsocket {no_tls: true}"))
     assert not topology.clusters and "websocket" not in topology.plans["a"].settings
 
 
+@pytest.mark.slow
 def test_default_domain_moves_with_the_global_account(write, read):
     topology = read(write("a.conf", 'default_js_domain {"$G": hub}'))
     assert topology.plans["a"].settings["default_js_domain"] == {topology.default_account: "hub"}
 
 
+@pytest.mark.slow
 def test_handshake_first_is_kept_if_every_server_has_it(write, start):
     lab = start(write("a.conf", "tls {cert_file: a.crt, key_file: a.key, handshake_first: true}"))
     assert lab.fleet.server("a").settings["tls"]["handshake_first"] and lab.login["tls_handshake_first"]
 
 
+@pytest.mark.slow
 def test_added_server_is_a_leafnode_like_the_rest_of_its_cluster(write, read):
     remote = 'leafnodes {remotes: [{url: "nats://hub:7422"}]}'
     leafs = (member(write, name, peer, remote) for name, peer in ("ab", "ba"))
@@ -72,6 +78,7 @@ def test_tls_flags_keep_the_mapping_of_certificates_to_users():
     assert settings["tls"]["verify_and_map"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("service", "fact"),
     [
@@ -92,6 +99,7 @@ def test_unclosed_quotation_mark_in_a_command_is_refused(write, read):
         read(compose(write, a={"image": "nats", "command": "--user 'ann --pass b"}))
 
 
+@pytest.mark.slow
 def test_compose_secret_is_read_from_its_file(write, read):
     service = {"image": "nats", "command": "-c /run/secrets/main", "secrets": ["main"]}
     document = {
@@ -101,6 +109,7 @@ def test_compose_secret_is_read_from_its_file(write, read):
     assert settings_of(read(write("compose.yaml", yaml.safe_dump(document)))) == {"a": {"max_payload": 2048}}
 
 
+@pytest.mark.slow
 def test_folders_copied_to_one_place_are_merged(write, read):
     write("base/main.conf", "include limits.conf")
     write("more/limits.conf", "max_payload: 2048")

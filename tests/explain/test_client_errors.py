@@ -161,6 +161,7 @@ def test_limits_of_an_account(server):
             assert recognise(read_second("-ERR")) == ["max-account-connections"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "config", "text"),
     [
@@ -177,6 +178,7 @@ def test_connection_that_the_server_ends(tmp_path, name, config, text):
         wait_for_entry(server, name)
 
 
+@pytest.mark.slow
 def test_connection_limit_of_a_server(tmp_path):
     with Standalone(tmp_path, "max_connections: 1") as server, raw_client(server.port, "PING\r\n") as read:
         read("PONG")
@@ -184,6 +186,7 @@ def test_connection_limit_of_a_server(tmp_path):
             assert recognise(read_second("-ERR")) == ["max-connections"]
 
 
+@pytest.mark.slow
 def test_client_on_the_leafnode_port(tmp_path):
     port = free_port()
     with (
@@ -193,6 +196,7 @@ def test_client_on_the_leafnode_port(tmp_path):
         assert recognise(read("-ERR")) == ["wrong-port"]
 
 
+@pytest.mark.slow
 def test_subscriber_that_does_not_read(tmp_path):
     async def flood(nc, js):
         while "Slow Consumer" not in server.log:
@@ -208,6 +212,7 @@ def test_subscriber_that_does_not_read(tmp_path):
         wait_for_entry(server, "slow-consumer")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "second"), [("cluster-name-conflict", ("b", "WEST")), ("duplicate-server-name", ("a", "EAST"))]
 )
@@ -319,12 +324,14 @@ def test_account_without_jetstream(server):
     assert recognise(last_line(caught.value)) == ["10039"]
 
 
+@pytest.mark.slow
 def test_server_without_jetstream(tmp_path):
     with Standalone(tmp_path) as server, pytest.raises(nats.errors.Error) as caught:
         call(server, lambda nc, js: js.add_stream(name="S"))
     assert recognise(last_line(caught.value)) == ["10076"]
 
 
+@pytest.mark.slow
 def test_errors_that_nats_py_passes_to_its_callback(tmp_path):
     async def main(server, stack):
         errors = asyncio.Queue()
@@ -346,6 +353,7 @@ def test_errors_that_nats_py_passes_to_its_callback(tmp_path):
         assert asyncio.run(main(server, stack)) == [["client-slow-consumer"], ["connection-refused"]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "changes"),
     [
@@ -381,6 +389,7 @@ def test_tls_error_on_both_sides(tmp_path, name, changes):
         wait_for_entry(server, name if case["verify"] == "true" else "tls-certificate-rejected")
 
 
+@pytest.mark.slow
 def test_probe_of_a_tls_port_is_no_problem_but_a_plain_client_is(tmp_path):
     now = datetime.now(UTC)
     certificate, key, _ = Authority("ca").sign("n1", ["localhost"], now, now + timedelta(1))
@@ -465,11 +474,13 @@ def run_client(peer, server, *argv):
     return recognise(output)
 
 
+@pytest.mark.slow
 def test_nats_js_errors(server):
     found = run_client("nats.js", server, require("node"), "-e", NATS_JS)
     assert found == ["connection-refused", *COMMON_ERRORS, "connection-closed"]
 
 
+@pytest.mark.slow
 def test_nats_go_errors(server, tmp_path):
     (source := tmp_path / "main.go").write_text(NATS_GO)
     found = run_client("nats.go", server, require("go"), "run", source)

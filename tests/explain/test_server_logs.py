@@ -23,7 +23,7 @@ from natslab.servers.process.ports import free_port
 from tests.kit.ports import closed_port
 from tests.kit.waiting import TIMEOUT, wait_until
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 LISTEN = 'listen: "127.0.0.1:-1"\n'
 JETSTREAM = "jetstream {store_dir: store}\n"

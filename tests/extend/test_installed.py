@@ -11,7 +11,7 @@ from natslab import Lab
 from tests.extend.examples import COMMAND, PYPROJECT, RULE, SETUP, VIEW
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 NOISY_RULE = "@extend.rule('noisy')\ndef noisy(reports):\n    print('noise')\n    return []\n"
 #: The module of each broken distribution, and a word of its error.

@@ -7,7 +7,7 @@ import pytest
 from tests import manual
 from tests.extend.examples import CELLS, COMMAND, RULE, VIEW
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 LATER = {
     "open": "import natslab\nview = natslab.current().view('subjects')\nprint(view.state.counts)",

@@ -55,7 +55,7 @@ def test_every_public_name_is_documented():
         assert all(inspect.getdoc(value) for value in (public, *members))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_import_loads_no_client_commands_or_plugins():
     code = "import sys, natslab.extend; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout

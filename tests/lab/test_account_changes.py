@@ -7,7 +7,7 @@ from tests.kit.foreign import until
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def imported_subjects(lab, account):

@@ -289,6 +289,7 @@ def play(machine: type[Consumers], examples: int, *, seeded: bool = False, **of:
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("storage", ["file", "memory"])
 def test_acks_view_matches_the_server_on_seeded_steps(lab: Lab, storage: str) -> None:
     play(Consumers, 10, seeded=True, lab=lab, storage=storage)
@@ -306,6 +307,7 @@ def ignored_answers(lab, stream):
     return [(e.verb, e.seq) for e in events if isinstance(e, Ack) and e.stream == stream and e.ignored]
 
 
+@pytest.mark.slow
 def test_ack_all_discards_older_deliveries_after_a_crash(lab):
     """Terminating the redelivery of 1 lifts the floor's consumer sequence above the delivery of 2."""
     model = type("Scripted", (Consumers,), {"lab": lab})()

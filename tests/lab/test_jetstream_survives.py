@@ -14,6 +14,7 @@ from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rounds", [3, pytest.param(20, marks=pytest.mark.soak)])
 def test_acknowledged_messages_survive_sigkill(lab: Lab, wait_for: Callable[..., float], rounds: int) -> None:
     run(call(lab, "STREAM.CREATE.ORDERS", {"name": "ORDERS", "subjects": ["orders.>"], "storage": "file"}))

@@ -3,11 +3,14 @@
 import threading
 import time
 
+import pytest
+
 from natslab.loop import loop
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
 
 
+@pytest.mark.slow
 def test_subscriber_receives_what_was_published_before_it_is_killed(lab):
     """A notebook that publishes and then kills a subscriber must have the same result in every run."""
     subscriber = go("sub mail --as reader")

@@ -203,7 +203,7 @@ def test_view_stays_readable_after_down(lab: Lab) -> None:
         natslab.current()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_unwatched_lab_adds_no_headers_or_events() -> None:
     with natslab.Lab.up(servers=1, watch=False) as lab:
 

@@ -7,7 +7,7 @@ import natslab
 from natslab import Lab, LabError
 from tests.kit.streams import go
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_a_server_names_its_store_log_settings_and_streams(tmp_path):

@@ -51,7 +51,7 @@ def unpacked(data):
     return data.decode("latin-1") + "".join(unpacked(base64.urlsafe_b64decode(one + b"==")) for one in inner)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "mode",
     ["--websocket --mqtt", "--auth users --tls", "--auth nkeys --mutual", "--auth jwt", "--auth callout"],

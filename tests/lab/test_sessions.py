@@ -31,6 +31,7 @@ def published_subjects(lab):
     return {event.subject for event in events if isinstance(event, natslab.events.Pub)}
 
 
+@pytest.mark.slow
 def test_two_labs_run_commands_at_the_same_time(labs):
     def exchange(lab):
         job = lab.run("sub 'orders.>'")
@@ -49,6 +50,7 @@ def test_two_labs_run_commands_at_the_same_time(labs):
         assert lab.view("routing").state.last.subject == own
 
 
+@pytest.mark.slow
 def test_a_waiting_command_does_not_hold_up_another_lab(labs, wait_for):
     east, west = labs
     with ThreadPoolExecutor() as pool:
@@ -60,6 +62,7 @@ def test_a_waiting_command_does_not_hold_up_another_lab(labs, wait_for):
         assert [message.data for message in waiting.result(30).messages] == [b"east"]
 
 
+@pytest.mark.slow
 def test_stopping_one_lab_leaves_the_other_intact(labs, alive, wait_for):
     east, west = labs
     jobs = [lab.run("reply ping pong") for lab in labs]
@@ -73,6 +76,7 @@ def test_stopping_one_lab_leaves_the_other_intact(labs, alive, wait_for):
         east.run("rtt")
 
 
+@pytest.mark.slow
 def test_independent_lab_is_separate_from_the_kernels_lab():
     with Lab.start() as independent:
         with pytest.raises(LabError):
@@ -87,6 +91,7 @@ def test_independent_lab_is_separate_from_the_kernels_lab():
         assert independent.running
 
 
+@pytest.mark.slow
 def test_background_jobs_stay_with_their_lab(labs, wait_for):
     east, _ = labs
     east.run("stream add ORDERS --subjects orders --defaults")
@@ -97,6 +102,7 @@ def test_background_jobs_stay_with_their_lab(labs, wait_for):
         east.run("sub quiet").wait(0.01, count=1)
 
 
+@pytest.mark.slow
 def test_buttons_act_on_the_lab_of_their_view(labs):
     east, west = labs
     with ThreadPoolExecutor() as pool:  # as a click arrives: in a thread that has no session
@@ -104,6 +110,7 @@ def test_buttons_act_on_the_lab_of_their_view(labs):
     assert [lab.server("n1").state for lab in (east, west)] == ["frozen", "up"]
 
 
+@pytest.mark.slow
 def test_run_goes_to_its_lab_while_another_nats_is_selected():
     with Lab.start() as external, Lab.up() as lab:
         external.run("reply who external")
@@ -113,6 +120,7 @@ def test_run_goes_to_its_lab_while_another_nats_is_selected():
             assert go("request who '' -f").data == b"external"
 
 
+@pytest.mark.slow
 def test_run_takes_a_body_and_evaluates_no_python(labs):
     east, _ = labs
     job = east.run("sub news")
@@ -123,6 +131,7 @@ def test_run_takes_a_body_and_evaluates_no_python(labs):
         east.run("pbu news")
 
 
+@pytest.mark.slow
 def test_stopping_an_independent_lab_detaches_what_it_attached(labs):
     east, west = labs
     east.run(f"natslab attach {west.url}")
@@ -132,6 +141,7 @@ def test_stopping_an_independent_lab_detaches_what_it_attached(labs):
     assert attached.tape.over
 
 
+@pytest.mark.slow
 def test_bets_belong_to_their_session(labs):
     east, west = labs
     east.run("natslab predict copies", "How many?\n- 1\n- 5")
@@ -140,6 +150,7 @@ def test_bets_belong_to_their_session(labs):
     assert east.run("natslab answer copies 5")
 
 
+@pytest.mark.slow
 def test_activated_session_owns_a_lab_of_any_topology():
     with Session().activate() as session:
         lab = Lab.leafnodes("hub", ["edge"])
@@ -148,6 +159,7 @@ def test_activated_session_owns_a_lab_of_any_topology():
         assert [server["name"] for server in lab.run("natslab status").json()["servers"]] == ["hub", "edge"]
 
 
+@pytest.mark.slow
 def test_an_inner_with_block_leaves_the_outer_lab_running():
     with Lab.up() as outer:
         with Lab.up() as inner:
@@ -158,6 +170,7 @@ def test_an_inner_with_block_leaves_the_outer_lab_running():
     assert not outer.running
 
 
+@pytest.mark.slow
 def test_with_block_does_not_stop_an_existing_lab():
     lab = Lab.up(max_payload=1024)
     try:
@@ -172,12 +185,14 @@ def test_with_block_does_not_stop_an_existing_lab():
         lab.down()
 
 
+@pytest.mark.slow
 def test_an_exit_stack_stops_a_lab_that_was_pushed():
     with contextlib.ExitStack() as stack:
         lab = stack.push(Lab.start())
     assert not lab.running
 
 
+@pytest.mark.slow
 def test_start_passes_every_option_on(tmp_path):
     options = list(inspect.signature(Lab.start).parameters)
     assert options == list(inspect.signature(Lab.up).parameters)[:-1]
@@ -209,6 +224,7 @@ def test_an_unknown_option_starts_nothing():
     assert DEFAULT_SESSION.lab is None
 
 
+@pytest.mark.slow
 def test_clear_names_agree_with_the_released_ones(labs):
     east, west = labs
     assert (east.do, east.look) == (east.run_coroutine, east.refresh)
@@ -220,6 +236,7 @@ def test_clear_names_agree_with_the_released_ones(labs):
         assert attached.look == attached.refresh and overview.problems == overview.troubles
 
 
+@pytest.mark.slow
 def test_a_with_block_stops_an_independent_lab_whatever_ran_on_it():
     lab = Lab.start()
     lab.run("natslab up")
@@ -230,12 +247,14 @@ def test_a_with_block_stops_an_independent_lab_whatever_ran_on_it():
     assert not lab.running
 
 
+@pytest.mark.slow
 def test_a_reply_handler_runs_in_the_session_of_its_lab(labs):
     for lab in labs:
         lab.run("reply who", "import natslab\ndef handle(msg): return natslab.current().name")
     assert [lab.run("request who ''").data for lab in labs] == [b"east", b"west"]
 
 
+@pytest.mark.slow
 def test_a_stopped_lab_starts_no_server():
     with Lab.start(clustered=True) as lab:
         server = lab.server("n1")
@@ -251,17 +270,20 @@ def test_a_stopped_lab_starts_no_server():
     assert [server.state for server in lab.servers.values()] == ["down"]
 
 
+@pytest.mark.slow
 def test_a_shop_replaces_only_the_shop_of_its_session():
     with contextlib.closing(Shop()) as first, Session().activate(), contextlib.closing(Shop()):
         assert go(f"account info --server {first.url('app')}")
 
 
+@pytest.mark.slow
 def test_up_selects_the_running_lab_again():
     with Lab.start() as external, Lab.up() as lab, natslab.attach(external.url) as attached:
         assert lab.session.target() is attached
         assert Lab.up() is lab.session.target() is lab
 
 
+@pytest.mark.slow
 def test_a_task_that_a_command_spawns_keeps_its_session(labs):
     east, _ = labs
     with east.session.activate():

@@ -10,7 +10,7 @@ import natslab
 from natslab.loop import loop
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_down_does_not_hang_right_after_a_view_closes() -> None:
     def often() -> None:
         for _ in range(5):

@@ -39,6 +39,7 @@ def names(tree: str, text: str) -> list[str]:
     return [word for word, _ in complete(tree, text)[0]]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("text", "want"),
     [

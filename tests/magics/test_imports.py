@@ -7,7 +7,7 @@ import sys
 
 import pytest
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 AT_ONCE = """
 import sys, threading, time

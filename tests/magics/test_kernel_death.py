@@ -13,7 +13,7 @@ from typing import Any
 import pytest
 from jupyter_client.manager import KernelManager, start_new_kernel
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 CODE = """
 %load_ext natslab

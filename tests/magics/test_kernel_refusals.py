@@ -10,7 +10,7 @@ from jupyter_client.manager import start_new_kernel
 
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 Cell = Callable[[str], tuple[str, list[str]]]
 START = """

@@ -21,7 +21,7 @@ from nbclient.exceptions import CellExecutionError
 from natslab.errors import Cancelled
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 ROOT = Path(__file__).parents[2]
 

@@ -43,7 +43,7 @@ def hub() -> Iterator[PanelSession]:
     run(asyncio.sleep(0))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_state_follows_lab_start_and_stop(hub: PanelSession) -> None:
     panel = opened(hub)
     assert panel.wait("state")["lab"] is None
@@ -221,7 +221,7 @@ def test_lost_quorum_is_an_alarm_until_restored(hub: PanelSession, lab: Lab) -> 
     panel.wait("state", lambda m: not m["alarms"])
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_freeze_or_cut_updates_reachable_replicas_at_once(hub: PanelSession) -> None:
     def frozen(name: str) -> Callable[[dict[str, Any]], object]:
         return lambda m: {"kind": "frozen", "of": name} in m["alarms"]
@@ -293,7 +293,7 @@ def test_client_row_marks_only_programs(hub: PanelSession, lab: Lab) -> None:
     assert is_program(state)["billing"] and not is_program(state)["audit"]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_leafnode_connections_are_not_listed_as_clients(hub: PanelSession) -> None:
     with natslab.Lab.leafnodes("hub", ("edge1",)) as lab:
         panel = opened(hub)
@@ -368,7 +368,7 @@ def test_dock_request_goes_to_the_requesting_tab(hub: PanelSession, lab: Lab) ->
     assert other.of("dock") == []
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_view_action_is_reported_to_every_panel(hub: PanelSession) -> None:
     here, other = opened(hub, "a", "tab-1"), opened(hub, "b", "tab-2", watch=False)
     here.wait("state")
@@ -420,7 +420,7 @@ def dock_view(hub: PanelSession, view: str, *of: str) -> Comm:
     return comm
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_docked_view_switches_to_the_next_lab(hub: PanelSession) -> None:
     place = dock_view(hub, "routing")
     assert mentions(place.wait("sorry")["hint"], "%natslab up")
@@ -538,7 +538,7 @@ def test_dock_flag_falls_back_to_an_inline_view(
     assert capsys.readouterr().out == ""
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_stopped_lab_is_garbage_collected(hub: PanelSession) -> None:
     panel = opened(hub)
     with natslab.Lab.up() as lab:
@@ -555,6 +555,7 @@ def test_stopped_lab_is_garbage_collected(hub: PanelSession) -> None:
     panel.leave()
 
 
+@pytest.mark.slow
 def test_update_task_stops_when_no_panel_watches(hub: PanelSession) -> None:
     panel = opened(hub)
     panel.wait("state")
@@ -571,7 +572,7 @@ def test_update_task_stops_when_no_panel_watches(hub: PanelSession) -> None:
     panel.wait("state", lambda m: len(panel.of("state")) > count)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_concurrent_up_from_cell_and_button_starts_one_lab(hub: PanelSession) -> None:
     panel = opened(hub)
     panel.say(op="run", id=1, line="natslab up")
@@ -598,7 +599,7 @@ def test_slow_consumer_raises_an_alarm(hub: PanelSession, lab: Lab) -> None:
     assert state["alarms"] == [{"kind": "slow", "of": "n1"}]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_pane_switches_views_and_replays_after_its_lab_has_stopped(hub):
     pane = Comm()
     hub.open_view(pane, {"content": {"data": {"view": "topology", "pane": True, "client": "page"}}})

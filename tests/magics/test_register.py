@@ -245,6 +245,7 @@ def test_load_twice_and_unload() -> None:
             loaded.connect()
 
 
+@pytest.mark.slow
 def test_loading_imports_neither_client_nor_commands() -> None:
     code = textwrap.dedent(
         """

@@ -8,7 +8,7 @@ from natslab.errors import LabError
 from natslab.session import current_session
 from tests.kit.shell import ipython
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 SETUP = """%natslab up
 import natslab

@@ -14,7 +14,7 @@ from tests.kit.streams import go
 from tests.kit.wording import mentions
 from tests.metrics.prometheus import get
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture

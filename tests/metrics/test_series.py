@@ -25,7 +25,7 @@ def series_of(server):
     return dict(line.rsplit(" ", 1) for line in lines if line[0] != "#"), lines
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_sources_of_one_origin_have_a_series_each(tmp_path):
     async def create(server):
         js = (await server.connect("setup")).jetstream()
@@ -48,7 +48,7 @@ def test_a_repeated_series_is_exported_once():
     assert format_exposition(scrape).splitlines()[1:] == ['m{a="1"} 0', 'm{a="2"} 2']
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_accounts_beyond_the_first_page_are_exported(tmp_path):
     server = Foreign(tmp_path)
     edit_config(
@@ -59,7 +59,7 @@ def test_accounts_beyond_the_first_page_are_exported(tmp_path):
     assert len([name for name in series if name.startswith("jetstream_account_memory_used{")]) == 1031
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_large_leafnode_report_is_truncated_and_flagged(tmp_path):
     async def create(server):
         js, chance = (await server.connect("setup")).jetstream(), random.Random(1)

@@ -62,6 +62,7 @@ def test_only_private_files_have_the_token(go, tmp_path):
         get(url, token)
 
 
+@pytest.mark.slow
 def test_read_only_system_user_is_enough_for_metrics(tmp_path):
     with foreign.Foreign(tmp_path) as shop:
         with shop.attach(system=None), pytest.raises(ClientError, match="system account"):
@@ -73,6 +74,7 @@ def test_read_only_system_user_is_enough_for_metrics(tmp_path):
         assert "stopped" in repr(there.served) and "Violation" not in shop.log()
 
 
+@pytest.mark.slow
 def test_a_terminal_serves_until_interrupted(tmp_path):
     with foreign.Foreign(tmp_path) as shop:
         line = [sys.executable, "-m", "natslab", "metrics", shop.url("admin"), "--dir", tmp_path]

@@ -10,12 +10,14 @@ import nbformat
 
 from natslab.learning.lessons import shipped
 from tests.kit.streams import Bench
+import pytest
 
 HANDLER = """async def handle(job):
     await asyncio.sleep(0.05)
     print((await client.request("price", timeout=2)).data.decode())"""
 
 
+@pytest.mark.slow
 def test_handlers_still_get_replies_after_sigterm(go: Bench, wait_for: Callable[..., float]) -> None:
     cells = nbformat.read(shipped() / "08-resilient-clients.ipynb", as_version=4).cells
     text = next(cell.source for cell in cells if "add_signal_handler" in cell.source)

@@ -47,6 +47,7 @@ def shop() -> Iterator[Lab]:
         yield lab
 
 
+@pytest.mark.slow
 def test_poison_message_does_not_lose_other_messages(shop: Lab) -> None:
     made = []
 
@@ -67,6 +68,7 @@ def test_poison_message_does_not_lose_other_messages(shop: Lab) -> None:
     assert sorted(made) == [1, 2, 3, 4]
 
 
+@pytest.mark.slow
 def test_message_that_is_too_large_to_move_stays_in_its_stream(shop: Lab) -> None:
     async def run() -> None:
         async with asyncio.timeout(60), await nats.connect(shop.server("n1").url) as client:
@@ -126,6 +128,7 @@ def test_dead_letters_are_redriven_once_despite_failures(shop: Lab) -> None:
     assert sorted(int(m.text) for m in parse("js stream view ORDERS 1000").run()) == list(range(count))
 
 
+@pytest.mark.slow
 def test_crashing_relays_publish_each_row_once_in_order(shop: Lab) -> None:
     code, dice = load_lesson_code("25"), random.Random(1)
 

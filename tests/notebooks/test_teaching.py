@@ -11,7 +11,7 @@ import pytest
 
 from natslab.learning import editions
 from natslab.learning.lessons import shipped
-from tests.kit.solutions import QUICK, attempts_of
+from tests.kit.solutions import attempts_of
 
 LESSONS = [
     path
@@ -27,11 +27,10 @@ def cases():
     for path in LESSONS:
         for attempt in attempts_of(path):
             if attempt.kind != "solution":
-                is_soak = attempt.kind == "gap" and (path.stem, attempt.task) not in QUICK
-                name = f"{path.stem}-{attempt.task}-{attempt.kind}"
-                yield pytest.param(attempt, id=name, marks=[pytest.mark.soak] * is_soak)
+                yield pytest.param(attempt, id=f"{path.stem}-{attempt.task}-{attempt.kind}")
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("attempt", list(cases()))
 def test_checks_distinguish_empty_and_wrong_attempts(attempt) -> None:
     verdict = attempt.run(timeout=120)

@@ -41,7 +41,7 @@ def test_copy_of_the_worker_is_current(path):
     assert not worker_file.copy_into(read.__wrapped__(path)), "run `make docs`"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_worker_is_clean_code_without_natslab():
     worker = worker_file.build_worker()
     argv = [sys.executable, "-m", "ruff", "check", "--isolated", "--select=E,F,B", "--line-length=110", "-"]

@@ -62,7 +62,7 @@ def test_page_timeline_shows_leaders(sheet: html_page.PageData, monkeypatch: pyt
     assert sheet.build()[f"{place['tape']}-{place['to']}"]["bands"]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_live_view_ends_before_its_lab_goes_down(sheet: html_page.PageData) -> None:
     with natslab.Lab.up() as lab:
         view = lab.view("topology")
@@ -77,7 +77,7 @@ def ipython(folder: Path, *lines: str) -> str:
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, check=True).stdout
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_demo_opens_with_the_views_that_were_shown(tmp_path: Path) -> None:
     demo = ["%natslab up", "%natslab picture queue jobs", "%natslab picture topology"]
     ipython(tmp_path, "%load_ext natslab", *demo, documented("%natslab save"))

@@ -110,6 +110,7 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
     clock.tape.close()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("later", [0.0, 0.02, 0.05, 0.09, 0.11, 0.3])
 def test_end_of_tape_is_always_sent(
     wire: FrameRecorder, wait_for: Callable[..., float], later: float
@@ -253,6 +254,7 @@ def test_change_among_unrelated_events_is_drawn_at_once(clock: Clock) -> None:
     assert clock.intervals(1) == pytest.approx([PERIOD + 2 * CHECK_PERIOD])
 
 
+@pytest.mark.slow
 def test_view_waits_while_all_its_renderers_are_off_screen(wire, wait_for, monkeypatch):
     def publish_and_wait_for_frame():
         frames = len(wire.at)

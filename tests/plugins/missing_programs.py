@@ -1,6 +1,6 @@
 """A test that needs an optional program is skipped without it. In CI, where all are installed, it fails.
 
-`python -m tests.plugins.missing_programs` lists the missing programs; `make test` ends with that list.
+`python -m tests.plugins.missing_programs` lists the missing programs; `make test-all` ends with that list.
 """
 
 import os
@@ -14,6 +14,7 @@ import pytest
 
 from natslab.commands.doctor import find_chromium
 from natslab.peers import catalogue
+from tests.plugins import tiers
 
 NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"
 
@@ -45,6 +46,7 @@ PROGRAMS = {
 
 def require(name):
     """Return the path of one of PROGRAMS, or skip the test."""
+    tiers.require_slow(f"needs {name}")
     program = PROGRAMS[name]
     return program.find() or pytest.skip(f"{name} is missing: {program.installation}")
 

@@ -1,57 +1,117 @@
-"""Keep the tests that start no process apart from the others, which are marked `live`.
+"""Hold each test to its tier; CONTRIBUTING.md says which make target runs which.
 
-The marker is added for the fixtures, folders and other markers below. A test without it fails if it starts a
-process, even if the code under test catches the error.
+An unmarked test starts no process. A `live` test may use one server that a fixture of its file has started.
+Only a `slow` test may start other processes, need an optional program, inject a fault, sleep or set a short
+timer. A test that does more than its marker allows fails, even if the code under test catches the error.
 """
 
+import functools
+import signal
 import sys
+from dataclasses import dataclass, field
 from pathlib import Path
 
 import pytest
 
+from natslab import Lab
 from natslab.servers.process.supervisor import Supervisor
+from tests.plugins import timers
 
-LIVE_FIXTURES = {"lab", "shared", "fleet", "deployment", "nats_lab"}
-LIVE_FOLDERS = tuple(Path(__file__).parents[1] / name for name in ("benchmarks", "browser", "notebooks"))
-LIVE_MARKERS = {"soak", "alone"}
+TESTS = Path(__file__).parents[1]
+LIVE_FIXTURES = {"lab", "shared"}
+SLOW_FIXTURES = {"fleet", "deployment", "nats_lab"}
+SLOW_FOLDERS = (f"{TESTS}/benchmarks/", f"{TESTS}/browser/")
+SLOW_MARKERS = {"slow", "nightly", "soak", "alone"}
 PROCESS_EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 #: These take longest. If they started last, the other workers would be idle until they end.
 SLOWEST = (
-    "tests/programs/", "tests/released/", "tests/challenges/", "tests/lab/test_secrets.py", "tests/test_",
-    "tests/attached/", "tests/notebooks/test_workshop.py", "tests/browser/workbench/", "tests/browser/test_",
-    "tests/views/",
+    "notebooks/", "tests/programs/", "tests/released/", "tests/challenges/", "tests/lab/test_secrets.py",
+    "tests/test_", "tests/attached/", "tests/notebooks/test_workshop.py", "tests/browser/workbench/",
+    "tests/browser/test_", "tests/views/",
 )  # fmt: skip
 
-#: The commands that the running test has tried to start; None while that is allowed.
-_attempts = None
+
+@dataclass
+class Guard:
+    """What the running test, which is not marked `slow`, has done so far."""
+
+    is_live: bool
+    in_shared_fixture: bool = False
+    has_server: bool = False
+    offences: list = field(default_factory=list)
 
 
-def _refuse(command):
-    if _attempts is not None:
-        _attempts.append(str(command)[:200])
-        raise RuntimeError("only a test marked `live` may start a process")
+_guard = None
+
+
+def require_slow(action, marker="slow"):
+    """Fail the running test unless it is marked `slow`. `action` completes the sentence "This test ..."."""
+    if _guard is not None:
+        _guard.offences.append(f"Add @pytest.mark.{marker}, because this test {action[:200]}")
+        raise RuntimeError(_guard.offences[-1])
+
+
+def _check_start(command):
+    """Allow only a shared fixture's first server, and the checks of its binary and configuration."""
+    if _guard is None:
+        return
+    if "supervisor_child" in command:  # there is one for all tests, and the first that needs it starts it
+        if not _guard.is_live:
+            require_slow("needs the supervisor", "live")
+        return
+    is_server = "--ports_file_dir" in command
+    if not (_guard.in_shared_fixture and "nats-server" in command) or (is_server and _guard.has_server):
+        require_slow(f"starts {command}")
+    if not _guard.is_live:
+        require_slow("uses a shared server", "live")
+    _guard.has_server |= is_server
+
+
+def _check_signal(pid, number):
+    if number != signal.SIGHUP:
+        require_slow(f"sends {number.name} to a server")
+
+
+def _check_before(owner, name, check):
+    method = getattr(owner, name)
+
+    @functools.wraps(method)
+    def checked(self, *arguments, **options):
+        check(*arguments)
+        return method(self, *arguments, **options)
+
+    setattr(owner, name, checked)
 
 
 def pytest_configure():
     def audit(event, arguments):
         if event in PROCESS_EVENTS:
-            _refuse(arguments[:2])
-
-    # A supervisor that an earlier test has left running starts servers without any event in this process.
-    def guarded_start(self, argv, *arguments, start=Supervisor.start, **options):
-        _refuse(argv)
-        return start(self, argv, *arguments, **options)
+            _check_start(str(arguments[:2]))
 
     sys.addaudithook(audit)
-    Supervisor.start = guarded_start
+    # The supervisor starts and signals servers without any event in this process.
+    _check_before(Supervisor, "start", lambda argv, *_: _check_start(str(argv)))
+    _check_before(Supervisor, "signal", _check_signal)
+    _check_before(Lab, "kill_client", lambda *_: require_slow("kills a client"))
+
+
+def _has_large_or_fresh_lab(item):
+    mark = item.get_closest_marker("lab")
+    return bool(mark and {"servers", "start", "fresh"}.intersection(mark.kwargs))
 
 
 def pytest_itemcollected(item):
-    if (
-        LIVE_FIXTURES.intersection(getattr(item, "fixturenames", ()))
-        or LIVE_MARKERS.intersection(mark.name for mark in item.iter_markers())
-        or str(item.path).startswith(tuple(f"{folder}/" for folder in LIVE_FOLDERS))
-    ):
+    fixtures = getattr(item, "fixturenames", ())
+    has_lab = LIVE_FIXTURES.intersection(fixtures)
+    is_slow = (
+        SLOW_FIXTURES.intersection(fixtures)
+        or SLOW_MARKERS.intersection(mark.name for mark in item.iter_markers())
+        or str(item.path).startswith(SLOW_FOLDERS)
+        or (has_lab and _has_large_or_fresh_lab(item))
+    )
+    if is_slow:
+        item.add_marker("slow")
+    if is_slow or has_lab:
         item.add_marker("live")
 
 
@@ -61,16 +121,39 @@ def pytest_collection_modifyitems(config, items):
 
 
 @pytest.hookimpl(wrapper=True)
-def pytest_runtest_call(item):
-    global _attempts
-    attempts = _attempts = None if item.get_closest_marker("live") else []
+def pytest_fixture_setup(fixturedef):
+    if (guard := _guard) is None:
+        return (yield)
+    before, guard.in_shared_fixture = guard.in_shared_fixture, fixturedef.scope == "module"
     try:
         return (yield)
     finally:
-        _attempts = None
-        if attempts:
-            pytest.fail(f"Add @pytest.mark.live, because this test starts {attempts[0]}", pytrace=False)
+        guard.in_shared_fixture = before
 
 
-# Not the teardown, which may end a fixture that a live test of the same file has started.
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_call(item):
+    global _guard
+    if not isinstance(item, pytest.Function) or item.get_closest_marker("slow"):  # or a lesson's cell
+        return (yield)
+    guard = _guard = Guard(is_live=bool(item.get_closest_marker("live")))
+    try:
+        return (yield)
+    finally:
+        _guard = None
+        if guard.offences:
+            pytest.fail(guard.offences[0], pytrace=False)
+
+
+# Not the teardown, which may end a fixture that a slow test of the same file has started.
 pytest_runtest_setup = pytest_runtest_call
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_pyfunc_call(pyfuncitem):
+    if _guard is None:
+        return
+    test = pyfuncitem.path, pyfuncitem.originalname
+    # Without a server, a duration is only data.
+    if timer := timers.find_sleep(*test) or (_guard.is_live and timers.find_short_timer(*test)):
+        require_slow(f"depends on the clock: {timer}")

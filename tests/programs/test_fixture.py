@@ -7,7 +7,7 @@ import pytest
 
 import natslab
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 TESTS = """
 import nats, pytest

@@ -9,7 +9,7 @@ import natslab
 from natslab.servers.process.ports import free_port
 from tests.programs.test_fixture import run_pytest
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 HEADER = """
 import asyncio, socket, nats, pytest, pytest_asyncio

@@ -6,7 +6,7 @@ from natslab.faults import services, stalls
 from tests.kit.wording import mentions
 from tests.programs.samples import PULL, RECORD, labels
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 AT_LEAST_ONCE = """
 async def invariant(nc, folder):

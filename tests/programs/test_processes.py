@@ -128,7 +128,7 @@ def test_program_that_forks_and_exits_leaves_nothing(nats_lab, alive, tmp_path):
     wait_until(lambda: not any(map(alive, pids)))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_programs_end_when_the_kernel_is_killed(alive):
     code = source(f"{FORKING}await nc.subscribe('work')")
     kernel = (

@@ -170,7 +170,7 @@ def test_only_an_open_connection_is_verified(check):
         assert not check(*ports)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("auth", ["users", "nkeys", "jwt", "callout"])
 def test_program_is_logged_in_with_every_kind_of_authentication(auth):
     with Lab.start(auth=auth) as lab, RawClient(lab.program("raw").url) as client:

@@ -66,7 +66,7 @@ def test_result_without_digests_is_replaced(tmp_path):
     assert all(b"second-run" in content for content in contents(tmp_path).values())
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_fixture_that_fails_in_teardown_leaves_a_recording(tmp_path):
     (tmp_path / "test_mine.py").write_text(
         "import pytest\n"

@@ -58,6 +58,7 @@ def bill(tmp_path, monkeypatch):
     return run
 
 
+@pytest.mark.slow
 def test_lost_message_is_named_without_a_scenario_and_the_printed_command_replays_it(bill, capsys):
     result = bill(ACK, INVOICE, only="kill after ack 1")
     assert mentions(result.failures[0].reason, "INVOICES", "order-1"), result.report()
@@ -65,6 +66,7 @@ def test_lost_message_is_named_without_a_scenario_and_the_printed_command_replay
     assert "order-1" in capsys.readouterr().out
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("exactly_once", [False, True])
 def test_repeated_message_fails_only_on_request(bill, exactly_once):
     result = bill(INVOICE, ACK, only="kill before ack 1", exactly_once=exactly_once)
@@ -74,6 +76,7 @@ def test_repeated_message_fails_only_on_request(bill, exactly_once):
     assert result.compared == ["INVOICES"] and (exactly_once or mentions(result.text(), "database"))
 
 
+@pytest.mark.slow
 def test_workload_keeps_its_connection_and_subscription_during_a_restart(bill):
     waits_for_invoices = """
 nc.options["allow_reconnect"] = False
@@ -90,6 +93,7 @@ await echo.next_msg(30)
     assert result.finding.diagram().split("\n\n")[1].split()[:3] == ["workload", "n1", "billing"]
 
 
+@pytest.mark.slow
 def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
     port = free_port()
     workload = f"NATS_URL=127.0.0.1:{port} python orders.py"
@@ -97,6 +101,7 @@ def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
     assert result.not_reached, result.report()
 
 
+@pytest.mark.slow
 def test_exit_status_of_the_workload_judges_a_file_that_reset_empties(bill, tmp_path):
     checks = f"""{ORDERS}
 while "order-2" not in open("done").read():
@@ -108,12 +113,14 @@ assert "order-1" in open("done").read(), "order-1 is not done"
     assert len((tmp_path / "resets").read_text()) == 3
 
 
+@pytest.mark.slow
 def test_state_that_outlives_a_run_is_not_blamed_on_a_fault(bill, tmp_path):
     seen = str(tmp_path / "seen")
     result = bill(f"os.path.exists({seen!r}) or {INVOICE}", f"open({seen!r}, 'w')", ACK)
     assert (result.exit_code, result.total) == (2, 0) and mentions(result.text(), "INVOICES", "--reset")
 
 
+@pytest.mark.slow
 def test_failing_reset_and_workload_are_named_without_their_passwords(bill):
     line = "echo no route to postgres://app:hunter2secret@db; exit 3"
     for flag in ("reset", "workload"):
@@ -123,6 +130,7 @@ def test_failing_reset_and_workload_are_named_without_their_passwords(bill):
         assert "hunter2secret" not in shown + mask_credentials(f"natslab explore --{flag} '{line}' -- app")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_lazy", [False, True])
 def test_workload_waits_for_an_http_port_that_opens_late(bill, tmp_path, is_lazy):
     connect = 'nc = await nats.connect(os.environ["NATS_URL"])'
@@ -137,6 +145,7 @@ def test_workload_waits_for_an_http_port_that_opens_late(bill, tmp_path, is_lazy
     ).check()  # fmt: skip
 
 
+@pytest.mark.slow
 def test_ready_is_retried_before_the_workload_and_after_a_restart(explore, tmp_path):
     slow_start = f"""
 async def handle(msg):
@@ -163,6 +172,7 @@ open(str(os.getpid()), "w")
     assert (tmp_path / "calls").read_text().split() == ["0", "1", "2", "1", "2"]
 
 
+@pytest.mark.slow
 def test_services_of_a_scenario_get_their_folder_and_address_and_suffer_faults(explore, tmp_path):
     (tmp_path / "front").mkdir()
     forwards = """
@@ -184,6 +194,7 @@ await nc.subscribe("news", queue="front", cb=forward)
     assert mentions(result.notes, "front", "reset")
 
 
+@pytest.mark.slow
 def test_heartbeat_of_one_service_does_not_keep_a_publisher_beside_it_busy(explore, tmp_path):
     (tmp_path / "shop.py").write_text(source('await nc.publish("hello")'))
     beats = "async def beat():\n    while await asyncio.sleep(2, True):\n        await nc.publish('beat')\n"
@@ -191,6 +202,7 @@ def test_heartbeat_of_one_service_does_not_keep_a_publisher_beside_it_busy(explo
     explore(f"{beats}task = asyncio.create_task(beat()){REPEATS_WORK}", more, only="kill after ack 2").check()
 
 
+@pytest.mark.slow
 def test_cwd_and_port_are_the_programs_own_and_are_replayed(explore, tmp_path):
     port, project = free_port(), tmp_path / "project"
     project.mkdir()
@@ -212,12 +224,14 @@ def test_cwd_and_port_are_the_programs_own_and_are_replayed(explore, tmp_path):
     )
 
 
+@pytest.mark.slow
 def test_work_on_a_timer_is_waited_for_and_struck(explore):
     timer = f"await nc.subscribe('news')\nawait asyncio.sleep(4.5){REPEATS_WORK}"
     result = explore(timer, only="drop ack 2", timeout=60)
     assert result.failures[0].reason == "done ['1', '2', '2']"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("wait", "done"),
     [
@@ -239,6 +253,7 @@ def test_ack_wait_is_skipped_during_the_workload_only_if_that_waits_for_it(explo
     assert failure.skipped and failure.reason == f"done {done.split()}"
 
 
+@pytest.mark.slow
 def test_request_that_a_fault_makes_fail_leaves_the_verdict_to_the_invariant(explore):
     service = f"""
 async def handle(msg):
@@ -256,6 +271,7 @@ await nc.subscribe("a", cb=handle)
     assert mentions(broken.failures[0].reason, "['1']", "TimeoutError")
 
 
+@pytest.mark.slow
 def test_lab_from_files_has_the_users_accounts_and_permissions(explore, tmp_path):
     (tmp_path / "nats.conf").write_text("""
         jetstream {}
@@ -274,6 +290,7 @@ def test_lab_from_files_has_the_users_accounts_and_permissions(explore, tmp_path
         explore(files="nats.conf", user="biling")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("servers", [1, 3])
 def test_report_says_if_the_files_overrule_the_scenarios_servers(explore, tmp_path, servers):
     (tmp_path / "nats.conf").write_text("jetstream {}")
@@ -281,6 +298,7 @@ def test_report_says_if_the_files_overrule_the_scenarios_servers(explore, tmp_pa
     assert mentions(explore(more=more, files="nats.conf").notes, "SERVERS") == (servers == 3)
 
 
+@pytest.mark.slow
 def test_diagram_shows_only_the_named_message_even_if_its_id_is_deep_in_a_programs_payload(explore):
     program = f"""{PULL}    await nc.publish("charge", b"x" * 1000 + b" job-%b-f00d" % msg.data)
     {RECORD}
@@ -295,6 +313,7 @@ def test_diagram_shows_only_the_named_message_even_if_its_id_is_deep_in_a_progra
     ), diagram
 
 
+@pytest.mark.slow
 def test_output_of_a_program_that_does_not_start_is_shown(explore, capsys):
     explore("print('the real cause')\nprint('startup failed')\nsys.exit(1)", write_only=True)
     assert exploring.main("explore", ["scenario.py", "--", "python", "worker.py"]) == 2

@@ -19,6 +19,7 @@ from tests.programs.test_proxy import recorded
 pytestmark = pytest.mark.live
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", ["tls", "mutual", "tls_first"])
 def test_plain_client_exchanges_messages_with_backpressure(mode):
     with Lab.start(**{mode: True}) as lab:
@@ -44,6 +45,7 @@ def send_without_waiting_for_info(url, source="127.0.0.1"):
         return next((line for line in lines if line.startswith((b"PONG", b"-ERR"))), b"")
 
 
+@pytest.mark.slow
 def test_certificate_is_that_of_the_programs_user_and_only_for_verified_connections():
     with Lab.start(mutual=True) as lab:
         lab.add_user("ann", pub_deny=["secret"])
@@ -57,6 +59,7 @@ def test_certificate_is_that_of_the_programs_user_and_only_for_verified_connecti
         assert b"certificate" in send_without_waiting_for_info(url, "127.0.0.2")
 
 
+@pytest.mark.slow
 def test_program_fails_over_and_an_expired_certificate_is_reported():
     with Lab.start(servers=2, tls=True) as lab:
         lab.program("billing", ECHO)
@@ -77,6 +80,7 @@ def test_program_fails_over_and_an_expired_certificate_is_reported():
         wait_until(lambda: not lab.run("natslab program ls").notes)
 
 
+@pytest.mark.slow
 def test_imported_lab_with_tls_on_only_one_server(tmp_path):
     for name, other, tls in (("a", "b", "tls {cert_file: a.pem, key_file: a.key}"), ("b", "a", "")):
         cluster = f'cluster {{name: c, port: 6222, routes: ["nats://{other}:6222"]}}'

@@ -88,7 +88,7 @@ def test_tape_masks_content_but_keeps_names():
     assert (snap.data, data) == ({"a": [{"****": 1}]}, {"a": [{"Marker7391": 1}]})
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("password", ["qz", "swordfish", "Mar/ker 7391"])
 def test_imported_password_is_masked(tmp_path, password):
     conf = tmp_path / "n1.conf"
@@ -113,7 +113,7 @@ def test_configured_password_and_inherited_url_are_masked(nats_lab, monkeypatch)
     assert program.log() == "**** **** bear\n"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_replay_works_without_showing_a_secret(tmp_path, monkeypatch, capsys):
     monkeypatch.chdir(tmp_path)
     Path("worker.py").write_text(
@@ -193,7 +193,7 @@ def test_recorded_command_has_no_secret(nats_lab):
     assert "A=****" in events and "lion" not in events
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_traceback_in_pytest_shows_no_variable(tmp_path):
     test = "def test(nats_lab): nats_lab.program('a', 'no-such-program', env={'KEY': 'Marker' + '7391'})"
     (tmp_path / "test_mine.py").write_text(test)

@@ -127,7 +127,7 @@ APPENDS = source(
 )
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_each_run_of_an_exploration_starts_from_the_users_file(project):
     Path("worker.py").write_text(APPENDS)
     Path("scenario.py").write_text(

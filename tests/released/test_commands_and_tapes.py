@@ -32,14 +32,14 @@ STATES = {
 }
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_unknown_commands_and_flags_are_noticed():
     assert not accepts("%nats pub", "--never-was")
     assert not accepts("natslab run", "--never-was")
     assert not accepts("%nats stream never-was")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("commit", COMMITS)
 def test_released_commands_and_flags_are_accepted(commit):
     """In the list, X stands for a value, and the global flags are under `%nats rtt`."""

@@ -37,7 +37,7 @@ def test_released_api_is_still_present() -> None:
     assert not gone
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_package_exports_exactly_the_public_names() -> None:
     assert set(natslab.__all__) == {
         "Attached", "AuthRequest", "Grant", "LabServer", "Program", "Recording", "View",
@@ -76,7 +76,7 @@ CHANGED = [
 ]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("path", CHANGED, ids=lambda p: p.stem)
 def test_a_lesson_of_the_first_release_runs_unchanged(path: Path, tmp_path: Path) -> None:
     options = {"timeout": 60, "kernel_name": "python3", "resources": {"metadata": {"path": str(tmp_path)}}}
@@ -106,7 +106,7 @@ def test_released_tape_keeps_its_events_and_view_state() -> None:
     assert kept.view("stream", "ORDERS").state.streams["ORDERS"].messages == 11
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_released_backup_is_restored() -> None:
     with Lab.up():
         info = parse(f"stream restore '{RELEASED / 'backup-0.1.0'}' --replicas 1").run()
@@ -115,7 +115,7 @@ def test_released_backup_is_restored() -> None:
         assert parse("consumer info ORDERS work").run().ack_floor.stream_seq == 3
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_released_store_directory_is_opened(tmp_path: Path) -> None:
     shutil.copytree(RELEASED / "store-0.1.0", tmp_path / "store")  # a server writes into it
     with Lab.up(store=tmp_path / "store"):

@@ -26,7 +26,7 @@ print(len(names))
 """
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("release", ["5f1054a", "40e101f", "0a38ab6"])
 def test_every_released_module_is_importable_and_loaded_once(release):
     names = (RELEASED / release / "modules.txt").read_text()
@@ -47,7 +47,7 @@ def test_a_module_that_never_existed_is_not_found():
         import natslab.servers.clients.never  # noqa: F401
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_labs_follows_the_default_session():
     labs = natslab.labs
     assert (labs.lab, labs.attached, labs.opened, labs.remote(), labs.chosen()) == (None,) * 5

@@ -28,6 +28,6 @@ def documented_objects():
         }  # fmt: skip
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_released_names_accept_their_arguments(documented_objects):
     assert incompatible_names(read_json(SAMPLES / "surface-python.json")["names"], documented_objects) == {}

@@ -23,7 +23,7 @@ def samples(tmp_path, monkeypatch):
     monkeypatch.chdir(shutil.copytree(SAMPLES, tmp_path / "samples"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_course_folder_keeps_its_selection_and_the_learners_work():
     edited, added = Path("course/01-publish-subscribe.ipynb"), Path("course/30-parking-garage.ipynb")
     work = edited.read_bytes()
@@ -33,7 +33,7 @@ def test_course_folder_keeps_its_selection_and_the_learners_work():
     assert edited.read_bytes() == work
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_progress_file_is_reported():
     Path("ann").mkdir()
     shutil.copy("course/natslab-progress.jsonl", "ann")
@@ -41,7 +41,7 @@ def test_progress_file_is_reported():
     assert mentions(terminal("progress", "ann"), "copies", "radio", question)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_selected_context_has_all_its_fields(monkeypatch):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(Path("config").resolve()))
     stored = {key: value for key, value in read_json("config/nats/context/shop.json").items() if value}
@@ -65,6 +65,7 @@ def test_account_backup_restores_stream_bucket_and_objects(lab):
     assert Path("menu.txt").read_bytes() == b"tea"
 
 
+@pytest.mark.slow
 def test_saved_class_has_the_released_header(lab):
     """Only users' own programs read this file, so a new one must look like the sample."""
     go("natslab class open")

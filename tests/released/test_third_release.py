@@ -45,6 +45,7 @@ def passed_stages(folder):
     return subprocess.check_output([sys.executable, "-c", code], cwd=folder, text=True).split()
 
 
+@pytest.mark.slow
 def test_explore_and_diff_keep_their_exit_statuses_and_files():
     terminal("explore", SCENARIO, "--only", "kill before ack 1", "--out", "again", "--", *WORKER, status=1)
     assert set(os.listdir("explored")) <= set(os.listdir("again"))
@@ -54,6 +55,7 @@ def test_explore_and_diff_keep_their_exit_statuses_and_files():
     terminal("diff", "explored/run.tape", "tape-programs", status=1)
 
 
+@pytest.mark.slow
 def test_scenario_variables_faults_and_schedules_are_read():
     def explore(settings, **options):
         failing_setup = "async def setup(nc, folder): 1 / 0"  # ends the run before the program starts
@@ -69,6 +71,7 @@ def test_scenario_variables_faults_and_schedules_are_read():
             explore(f"{variable} = -1")
 
 
+@pytest.mark.slow
 def test_pytest_suite_keeps_its_results_and_artifacts():
     command = [sys.executable, "-m", "pytest", "--strict-markers", "--natslab-artifacts", "kept"]
     done = subprocess.run([*command, "application/suite.py"], capture_output=True, text=True)
@@ -77,6 +80,7 @@ def test_pytest_suite_keeps_its_results_and_artifacts():
     assert saved >= {"lab.tape", "lab.html", "server-n1.log", "program-prices.log"}
 
 
+@pytest.mark.slow
 def test_course_keeps_its_work_and_the_teachers_challenge():
     lesson = "01-publish-subscribe.ipynb"
     terminal("lessons", "course")
@@ -89,6 +93,7 @@ def test_course_keeps_its_work_and_the_teachers_challenge():
     terminal("challenge", "check", "tripler", "--", "false", cwd="course", status=1)
 
 
+@pytest.mark.slow
 def test_downloaded_work_is_restored_whole():
     terminal("work", "restore", "work.zip", "--folder", "restored")
     for name, digest in FACTS["work"].items():
@@ -121,6 +126,7 @@ def test_teachers_key_gives_the_account_that_a_server_already_has():
     assert new == old
 
 
+@pytest.mark.slow
 def test_exports_are_imported_applied_and_generated_again(monkeypatch):
     known = FACTS["deployment"]
     for number, variable in enumerate(known["variables"]):
@@ -140,6 +146,7 @@ def test_exports_are_imported_applied_and_generated_again(monkeypatch):
             assert kind == "nack" or set(known["variables"]) <= set(generated.secrets)
 
 
+@pytest.mark.slow
 def test_released_names_keep_their_arguments_and_results_their_keys():
     surface = read_json("surface-python.json")
     exploration = natslab.explore(SCENARIO, WORKER, only="kill before ack 1")
@@ -166,6 +173,7 @@ def test_released_names_keep_their_arguments_and_results_their_keys():
     assert set(surface["peers"]) <= set(catalogue.PEERS)
 
 
+@pytest.mark.slow
 def test_released_lessons_reach_the_lab_through_its_fleet():
     with natslab.Lab.start(auth="jwt") as lab:
         lab.run("stream add LEDGER --subjects ledger --defaults")

@@ -23,7 +23,7 @@ def hide_server_binaries(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> Non
     monkeypatch.setattr("sysconfig.get_path", lambda _: str(tmp_path / "scripts"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_environment_variable_takes_precedence(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     mine = program(tmp_path / "my-server")
     monkeypatch.setenv(binary.ENV_VARIABLE, str(mine))
@@ -54,7 +54,7 @@ def test_variable_naming_a_missing_file_raises(monkeypatch: pytest.MonkeyPatch, 
         binary.find()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_program_that_is_not_nats_server_is_rejected(monkeypatch: pytest.MonkeyPatch, tmp_path: Path) -> None:
     other = program(tmp_path / "other", "#!/bin/sh\necho hello\nexit 3\n")
     monkeypatch.setenv(binary.ENV_VARIABLE, str(other))
@@ -64,18 +64,18 @@ def test_program_that_is_not_nats_server_is_rejected(monkeypatch: pytest.MonkeyP
         run(Fleet.start(single()))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_installed_server_is_at_least_2_15() -> None:
     assert tuple(int(part) for part in binary.version().split(".")) >= (2, 15)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_importing_the_module_does_not_import_nats() -> None:
     code = "import natslab.servers.process.binary, sys; assert 'nats' not in sys.modules"
     assert subprocess.run([sys.executable, "-c", code], check=False).returncode == 0
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("version", ["2.12.0-dev", "2.11.0-preview.1"])
 def test_version_of_a_prerelease(version, tmp_path):
     assert (

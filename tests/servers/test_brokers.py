@@ -64,6 +64,7 @@ def check_rabbitmq_login(url):
         pika.BlockingConnection(parameters)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("peer", "check_login"), [("redis", check_redis_login), ("rabbitmq", check_rabbitmq_login)]
 )
@@ -95,6 +96,7 @@ def test_broker_is_private_and_ends_with_a_killed_owner(peer, check_login, tmp_p
     assert list(home.iterdir()) == []
 
 
+@pytest.mark.slow
 def test_stop_removes_process_and_folder_and_leaves_other_brokers():
     require("redis")
     with start_redis() as other:
@@ -124,6 +126,7 @@ def install_redis_script(tmp_path, monkeypatch):
     return install
 
 
+@pytest.mark.slow
 def test_failed_start_reports_the_output_without_the_password(install_redis_script):
     install_redis_script('cat "$1"; exit 1')
     with start_redis() as broker, pytest.raises(ServerError) as caught:
@@ -131,6 +134,7 @@ def test_failed_start_reports_the_output_without_the_password(install_redis_scri
     assert "requirepass" in str(caught.value) and broker.password not in str(caught.value)
 
 
+@pytest.mark.slow
 def test_timeout_leaves_the_broker_starting(install_redis_script):
     install_redis_script("exec sleep 300")
     with start_redis() as broker:

@@ -21,7 +21,7 @@ from tests.kit.refusals import raises
 from tests.kit.waiting import until
 from tests.servers.client_lab import Lab, box, in_lab
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_every_message_is_counted_once_at_every_speed() -> None:

@@ -23,7 +23,7 @@ from tests.kit.refusals import raises
 from tests.kit.waiting import TIMEOUT, until
 from tests.servers.client_lab import Lab, box, in_lab
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_max_payload_is_enforced_to_the_byte(snapshot) -> None:

@@ -10,7 +10,7 @@ from natslab.clients import records
 from tests.kit.waiting import until
 from tests.servers.client_lab import in_lab
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 async def connect_with_stream(lab, **config):

@@ -23,6 +23,7 @@ from tests.servers.client_lab import Lab, box, in_lab
 pytestmark = pytest.mark.live
 
 
+@pytest.mark.slow
 def test_client_lifecycle_is_reported_in_order() -> None:
     async def life(it: Lab) -> None:
         a = await it.connect("a")
@@ -58,6 +59,7 @@ def test_client_lifecycle_is_reported_in_order() -> None:
     in_lab(life)
 
 
+@pytest.mark.slow
 def test_subscribers_do_not_see_the_trace_header() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
@@ -76,6 +78,7 @@ def test_subscribers_do_not_see_the_trace_header() -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_tracing_is_skipped_when_disabled_or_untrusted() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -111,6 +114,7 @@ def test_tracing_is_skipped_when_disabled_or_untrusted() -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_jetstream_stores_no_trace_header() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -131,6 +135,7 @@ def test_jetstream_stores_no_trace_header() -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_held_deliveries_and_acking_clients_are_reported() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -196,6 +201,7 @@ def test_stored_messages_are_aggregated_exactly() -> None:
     assert len(many) < 150 and sum(s.count for s in many) == 4950 and max(s.seq for s in many) == 9998
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("old_style", [False, True])
 def test_request_outcomes_are_reported(old_style: bool) -> None:
     async def go(it: Lab) -> None:
@@ -245,6 +251,7 @@ def test_request_outcomes_are_reported(old_style: bool) -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_gather_collects_replies_and_reports_outcomes(snapshot) -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -278,6 +285,7 @@ def test_gather_collects_replies_and_reports_outcomes(snapshot) -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_same_named_clients_get_unique_labels_and_numbers() -> None:
     async def go(it: Lab) -> None:
         a, a2, a3 = [await it.connect("a") for _ in range(3)]
@@ -294,6 +302,7 @@ def test_same_named_clients_get_unique_labels_and_numbers() -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_auto_unsubscribe_is_reported_as_closed() -> None:
     async def go(it: Lab) -> None:
         a = await it.connect("a")
@@ -312,6 +321,7 @@ def test_auto_unsubscribe_is_reported_as_closed() -> None:
     in_lab(go)
 
 
+@pytest.mark.slow
 def test_auto_unsubscribe_in_a_burst_is_counted_exactly() -> None:
     async def go(it: Lab) -> None:
         a, b = await it.connect("a"), await it.connect("b")
@@ -337,6 +347,7 @@ def test_headers_are_read_as_nats_py_reads_them() -> None:
         assert parse_header_lines(block) == theirs(block)
 
 
+@pytest.mark.slow
 def test_reply_subject_is_not_recorded_as_needed():
     async def scenario(it):
         requester, responder = await it.connect("a"), await it.connect("b")
@@ -352,6 +363,7 @@ def test_reply_subject_is_not_recorded_as_needed():
     in_lab(scenario)
 
 
+@pytest.mark.slow
 def test_traced_message_is_awaited():
     async def scenario(it):
         await (await it.connect("a")).publish("x")
@@ -361,6 +373,7 @@ def test_traced_message_is_awaited():
     in_lab(scenario)
 
 
+@pytest.mark.slow
 def test_waiting_messages_become_a_backlog():
     async def scenario(it):
         client = await it.connect("a")
@@ -374,6 +387,7 @@ def test_waiting_messages_become_a_backlog():
     in_lab(scenario)
 
 
+@pytest.mark.slow
 def test_closing_the_registry_waits_for_its_clients():
     async def scenario(it):
         client = await it.connect("a")

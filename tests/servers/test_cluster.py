@@ -22,7 +22,7 @@ from tests.kit.clusters import tcp_ports
 from tests.kit.interest import until_interest
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 WaitFor = Callable[..., float]
 

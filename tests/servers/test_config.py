@@ -48,7 +48,7 @@ def accepted(text: str, folder: Path) -> bool:
     return done.returncode == 0
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_nats_server_accepts_the_generated_config(tmp_path: Path) -> None:
     mappings = {
         "orders.new": (Target("orders.v2.new"),),
@@ -63,7 +63,7 @@ def test_nats_server_accepts_the_generated_config(tmp_path: Path) -> None:
     assert not accepted(text + "max_paload: 1", tmp_path)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @given(st.text(max_size=30) | st.sampled_from(NASTY))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_any_value_is_quoted_safely(tmp_path: Path, foreign: str) -> None:
@@ -73,7 +73,7 @@ def test_any_value_is_quoted_safely(tmp_path: Path, foreign: str) -> None:
     assert accepted(text, tmp_path), text
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @given(st.text(alphabet=st.characters(codec="utf-8"), min_size=1, max_size=20))
 @settings(max_examples=40, deadline=None, suppress_health_check=[HealthCheck.function_scoped_fixture])
 def test_any_key_is_quoted_safely_or_rejected(tmp_path: Path, foreign: str) -> None:

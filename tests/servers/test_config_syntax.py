@@ -159,7 +159,7 @@ def file(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     return tmp_path / "test.conf"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("count", [600, pytest.param(20_000, marks=pytest.mark.soak)])
 def test_random_documents_are_read_as_the_server_reads_them(file: Path, count: int) -> None:
     rng, accepted = random.Random(count), 0
@@ -184,7 +184,7 @@ def test_random_documents_are_read_as_the_server_reads_them(file: Path, count: i
     assert count / 3 < accepted < count * 0.9
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_server_reads_what_dumps_writes(file: Path) -> None:
     settings = {
         "numbers": [1, -2, 3],
@@ -213,7 +213,7 @@ def test_a_key_used_as_a_variable_stays_if_the_server_knows_it() -> None:
     }
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("encoding", ["utf-8", "latin-1", "utf-8-sig", "utf-16", "utf-32"])
 @pytest.mark.parametrize("newline", ["\n", "\r\n", "\r"])
 def test_common_encodings_and_newlines_are_read(file: Path, encoding: str, newline: str) -> None:
@@ -229,7 +229,7 @@ def test_conflicting_values_for_two_aliases_warn() -> None:
     assert "max_conn and MAX_CONNECTIONS" in warning
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("slip", "meant"),
     [

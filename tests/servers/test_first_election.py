@@ -24,6 +24,7 @@ def campaigning(fleet: Fleet) -> list[str]:
     return [name for name, server in fleet.servers.items() if server.log(grep="cluster bootstrapping")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("auth", [None, "jwt"])
 def test_one_server_campaigns_and_the_cluster_forms(auth) -> None:
     fleet = run(Fleet.start(cluster(3, auth=auth)))
@@ -35,6 +36,7 @@ def test_one_server_campaigns_and_the_cluster_forms(auth) -> None:
         run(fleet.stop())
 
 
+@pytest.mark.slow
 def test_candidate_gets_no_route_until_all_are_there_or_time_is_up(monkeypatch: pytest.MonkeyPatch) -> None:
     start, order = Server.start, []
 
@@ -65,6 +67,7 @@ def test_gate_opens_once_every_server_has_subscribed_to_vote_requests() -> None:
     assert first.gate is second.gate is None
 
 
+@pytest.mark.slow
 def test_persistent_store_is_left_alone(tmp_path: Path) -> None:
     fleet = run(Fleet.start(cluster(2, store=tmp_path)))
     try:
@@ -73,6 +76,7 @@ def test_persistent_store_is_left_alone(tmp_path: Path) -> None:
         run(fleet.stop())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("servers", [2, 4])
 def test_peer_file_equals_that_of_a_new_server(servers: int, monkeypatch: pytest.MonkeyPatch) -> None:
     async def leave_links_closed(*_: object) -> None:

@@ -179,6 +179,7 @@ def test_first_connection_to_a_frozen_server_raises(fleet: Fleet) -> None:
     assert run(fleet.query("n1", "varz"))["server_name"] == "n1"
 
 
+@pytest.mark.slow
 def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
     fleet = run(Fleet.start(single()))
     run(fleet.watcher_client())
@@ -192,6 +193,7 @@ def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
         run(fleet.watcher_client())
 
 
+@pytest.mark.slow
 def test_a_failed_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
     store = tmp_path / "store"
@@ -201,6 +203,7 @@ def test_a_failed_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.Monke
     assert [path.name for path in tmp_path.iterdir()] == ["store"]
 
 
+@pytest.mark.slow
 def test_store_outlives_the_lab(tmp_path: Path) -> None:
     async def publish(fleet: Fleet, say: bytes | None) -> int:
         client = await nats.connect(**fleet.login())
@@ -226,6 +229,7 @@ def test_topologies_compare_by_value() -> None:
     assert single() != single(http=True)
 
 
+@pytest.mark.slow
 def test_initial_mappings_are_applied() -> None:
     fleet = run(Fleet.start(single(mappings={"in": "out"})))
 

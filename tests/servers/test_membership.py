@@ -19,7 +19,7 @@ from natslab.servers.config.topology import Topology, cluster, leafnodes, single
 from tests.kit.interest import until_interest
 from tests.kit.waiting import TIMEOUT
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 WaitFor = Callable[..., float]
 

@@ -16,7 +16,7 @@ def test_ports_that_are_not_bound_yet_are_not_returned_twice():
     assert len({free_port() for _ in range(500)}) == 500
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_another_process_avoids_ports_that_are_not_bound_yet():
     mine = {free_port() for _ in range(400)}
     code = f"from {ports.__name__} import free_port; print(*(free_port() for _ in range(5000)))"
@@ -39,7 +39,7 @@ def listening_ports():
     }
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("start", [partial(Lab.supercluster, {"east": 2, "west": 1}), Lab.leafnodes])
 def test_lab_listens_on_no_port_that_a_starting_kernel_may_have_picked(start):
     before = listening_ports()

@@ -98,7 +98,7 @@ def go(test: Callable[[], Coroutine[Any, Any, None]]) -> None:
     asyncio.run(asyncio.wait_for(test(), TIMEOUT))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_bytes_pass_both_ways_and_are_counted() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -113,7 +113,7 @@ def test_bytes_pass_both_ways_and_are_counted() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_counts_survive_a_reconnect() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -128,7 +128,7 @@ def test_counts_survive_a_reconnect() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_cut_resets_connections_and_refuses_new_ones() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -154,7 +154,7 @@ def test_cut_resets_connections_and_refuses_new_ones() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -173,7 +173,7 @@ def test_hold_keeps_sockets_open_and_buffers_bytes() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_held_bytes_are_delivered_before_eof() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -188,7 +188,7 @@ def test_held_bytes_are_delivered_before_eof() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_held_connection_can_be_cut() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -203,7 +203,7 @@ def test_a_held_connection_can_be_cut() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_delay_adds_latency_and_keeps_the_order() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -233,7 +233,7 @@ def test_delay_adds_latency_and_keeps_the_order() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_heal_releases_delayed_bytes_immediately() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -246,7 +246,7 @@ def test_heal_releases_delayed_bytes_immediately() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_slow_reader_applies_backpressure() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -259,7 +259,7 @@ def test_slow_reader_applies_backpressure() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_hold_buffer_is_bounded() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -274,7 +274,7 @@ def test_hold_buffer_is_bounded() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_connection_is_reset_if_the_target_is_down() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -285,7 +285,7 @@ def test_connection_is_reset_if_the_target_is_down() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
     async def test() -> None:
         async with pair("leafnode") as p:
@@ -296,7 +296,7 @@ def test_a_leafnode_is_only_dialled_from_the_leaf() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_healing_a_healthy_link_raises() -> None:
     async def test() -> None:
         async with pair() as p:
@@ -402,7 +402,7 @@ def test_framing_handles_any_payload(payloads: list[bytes], data: st.DataObject)
     assert count == len(payloads) and [frame.payload for frame in frames] == payloads
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_failing_listener_does_not_affect_others() -> None:
     async def test() -> None:
         asyncio.get_running_loop().set_exception_handler(lambda *_: None)
@@ -437,7 +437,7 @@ def test_control_line_with_missing_fields_is_rejected(line: bytes) -> None:
         Frame(link, "a", "b", line, b"", 0.0)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("strange", [b"RMSG A s what\r\n", b"RMSG A s -99999\r\n", b"RMSG A s\r\n"])
 def test_unparsable_bytes_are_still_forwarded(strange: bytes) -> None:
     async def test() -> None:
@@ -459,7 +459,7 @@ def test_unparsable_bytes_are_still_forwarded(strange: bytes) -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_no_frame_is_lost_when_natslab_reads_late() -> None:
     """The proxy applies backpressure to the servers, so that every message can be recorded."""
 
@@ -491,7 +491,7 @@ def test_no_frame_is_lost_when_natslab_reads_late() -> None:
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
@@ -525,7 +525,7 @@ def test_killed_proxy_restarts_with_its_link_state(alive: Callable[[int], bool])
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> None:
     async def test() -> None:
         async with pair() as p:
@@ -540,7 +540,7 @@ def test_closing_the_proxy_ends_its_process(alive: Callable[[int], bool]) -> Non
     go(test)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
     busy, done = threading.Event(), threading.Event()
 
@@ -575,7 +575,7 @@ def test_bytes_pass_while_the_event_loop_is_blocked() -> None:
             run(carrier.close())
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
     monkeypatch.setattr("natslab.servers.process.helper.PROCESS_TIMEOUT", 600)
 

@@ -20,7 +20,7 @@ from natslab.servers.proxy.framing import Frame
 from tests.kit.interest import until_interest
 from tests.kit.waiting import until
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 WaitFor = Callable[..., float]
 

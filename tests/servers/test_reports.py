@@ -173,7 +173,7 @@ def read_hub(folder, program):
                 yield decode(AccountInfo, query(client, "ACCOUNTZ", account=name)["account_detail"])
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("release", [None, *(pytest.param(r, marks=pytest.mark.soak) for r in MISSING)])
 def test_servers_send_every_declared_field(tmp_path, release):
     program = releases.program(release or releases.resolve(None))
@@ -238,7 +238,7 @@ def test_who_leads(clustered, replicas, cluster, leads):
     assert [asset.is_led_by("n1") for asset in (info, *info.consumer_detail)] == [leads, leads]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_standalone_server_leads_its_streams_and_consumers(tmp_path):
     with Foreign(tmp_path) as shop:
         app, admin = (f"--server {shop.url(user)}" for user in ("app", "admin"))

@@ -197,6 +197,7 @@ def test_thaw_needs_no_notification_from_the_system(fleet: Fleet, monkeypatch: p
     assert routed(fleet, "orders") == "orders"
 
 
+@pytest.mark.slow
 def test_server_binary_can_have_another_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "broker-v2").symlink_to(binary.find())
     monkeypatch.setenv(binary.ENV_VARIABLE, str(tmp_path / "broker-v2"))
@@ -337,6 +338,7 @@ def test_log_is_filtered_by_text_level_and_time(fleet: Fleet, wait_for: WaitFor)
         server.log(level="loud")
 
 
+@pytest.mark.slow
 def test_start_raises_if_the_port_is_in_use() -> None:
     with socket.create_server(("127.0.0.1", 0)) as taken:
         port = taken.getsockname()[1]
@@ -355,6 +357,7 @@ def test_start_raises_if_the_port_was_taken_while_down(fleet: Fleet) -> None:
     assert server.state == "up"
 
 
+@pytest.mark.slow
 def test_server_listens_on_the_given_port() -> None:
     port = free_port()
     fleet = run(Fleet.start(single(port=port)))
@@ -365,6 +368,7 @@ def test_server_listens_on_the_given_port() -> None:
         run(fleet.stop())
 
 
+@pytest.mark.slow
 def test_bad_config_error_omits_the_temporary_path(tmp_path: Path) -> None:
     with pytest.raises(ServerError, match="Server n1 did not start") as e:
         run(Fleet.start(single(max_payload=-5, mappings={"a..b": "c"})))
@@ -426,6 +430,7 @@ def test_interrupted_start_leaves_it_down(fleet: Fleet, alive: Callable[[int], b
     assert server.state == "up"
 
 
+@pytest.mark.slow
 def test_interrupted_fleet_leaves_nothing(tmp_path: Path, wait_for: WaitFor) -> None:
     for delay in (0.0, 0.0005, 0.001, 0.002, 0.004, 0.008):
 
@@ -451,6 +456,7 @@ def test_concurrent_restarts_and_kill_are_serialised(fleet: Fleet) -> None:
     assert server.state == "up"
 
 
+@pytest.mark.slow
 def test_stop_kills_the_server_after_two_seconds() -> None:
     """A frozen server simulates one that ignores SIGTERM."""
     fleet = run(Fleet.start(single()))
@@ -487,6 +493,7 @@ def listeners(pid: int) -> list[str]:
     return found
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="needs /proc")
 @pytest.mark.parametrize("http", [False, True])
 def test_listens_on_loopback_only(http: bool) -> None:

@@ -88,6 +88,7 @@ def owner() -> Iterator[Callable[..., Owner]]:
         one.end()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rounds", [5, pytest.param(20, marks=pytest.mark.soak)])
 def test_killed_owner_leaves_nothing(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor, rounds: int
@@ -102,6 +103,7 @@ def test_killed_owner_leaves_nothing(
         print(f"{took * 1000:.0f} ms")
 
 
+@pytest.mark.slow
 def test_killed_owner_leaves_no_frozen_server(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
 ) -> None:
@@ -111,6 +113,7 @@ def test_killed_owner_leaves_no_frozen_server(
     wait_for(lambda: not (alive(one.server) or one.folder.exists()))
 
 
+@pytest.mark.slow
 def test_owner_killed_during_startup_leaves_nothing(alive: Alive, wait_for: WaitFor, tmp_path: Path) -> None:
     """The owner is killed at several points, starting from the launch of the supervisor."""
     code = "print(1, flush=True)\n" + SLEEP
@@ -138,6 +141,7 @@ def environment(pid: int) -> str:
         return ""
 
 
+@pytest.mark.slow
 def test_exited_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
     for last in ("", "sys.exit(3)", "raise RuntimeError('x')", "os._exit(0)"):
         code = OWNER + f"say()\n{last}\n"
@@ -154,6 +158,7 @@ def test_exited_owner_leaves_nothing(alive: Alive, wait_for: WaitFor) -> None:
             assert not done.stderr
 
 
+@pytest.mark.slow
 def test_forked_child_does_not_keep_servers_alive(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
 ) -> None:
@@ -173,6 +178,7 @@ def test_forked_child_does_not_keep_servers_alive(
         os.kill(fork, signal.SIGKILL)
 
 
+@pytest.mark.slow
 def test_an_interrupt_does_not_reach_the_server(owner: Callable[..., Owner], alive: Alive) -> None:
     one = owner()
     os.killpg(one.process.pid, signal.SIGINT)
@@ -183,6 +189,7 @@ def test_an_interrupt_does_not_reach_the_server(owner: Callable[..., Owner], ali
     assert alive(one.server) and alive(one.supervisor)
 
 
+@pytest.mark.slow
 def test_a_terminated_supervisor_cleans_up(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor
 ) -> None:
@@ -191,6 +198,7 @@ def test_a_terminated_supervisor_cleans_up(
     wait_for(lambda: not alive(one.server) and not one.folder.exists())
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="PR_SET_PDEATHSIG")
 def test_a_killed_supervisor_takes_the_servers_with_it(alive: Alive, wait_for: WaitFor) -> None:
     mine = Supervisor()
@@ -229,6 +237,7 @@ def test_server_inherits_no_pipes_or_process_group(fleet: Fleet) -> None:
     assert os.getsid(pid) != os.getsid(0)
 
 
+@pytest.mark.slow
 def test_store_is_locked_by_another_process(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor, tmp_path: Path
 ) -> None:
@@ -247,6 +256,7 @@ def test_store_is_locked_by_another_process(
     assert (store / "n1").is_dir()
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(sys.platform != "linux", reason="PR_SET_PDEATHSIG")
 def test_lock_outlives_a_killed_supervisor(
     owner: Callable[..., Owner], alive: Alive, wait_for: WaitFor, tmp_path: Path
@@ -272,6 +282,7 @@ def test_lock_outlives_a_killed_supervisor(
     shutil.rmtree(one.folder)  # no supervisor is left to remove it
 
 
+@pytest.mark.slow
 def test_store_is_locked_within_one_process(tmp_path: Path) -> None:
     fleet = run(Fleet.start(single(store=tmp_path)))
     try:
@@ -285,6 +296,7 @@ def test_store_is_locked_within_one_process(tmp_path: Path) -> None:
     run(run(Fleet.start(single(store=tmp_path))).stop())
 
 
+@pytest.mark.slow
 def test_starting_a_missing_program_raises(tmp_path: Path) -> None:
     async def start() -> None:
         await supervisor().start([str(tmp_path / "gone")], tmp_path / "out", None, lambda *_: None)
@@ -293,6 +305,7 @@ def test_starting_a_missing_program_raises(tmp_path: Path) -> None:
         run(start())
 
 
+@pytest.mark.slow
 def test_only_managed_processes_are_signalled() -> None:
     assert run(supervisor().signal(os.getpid(), signal.SIGKILL)) is False
 

@@ -30,6 +30,7 @@ def age(base):
         os.utime(path, (1, 1), follow_symlinks=False)
 
 
+@pytest.mark.slow
 def test_first_folder_of_a_supervisor_sweeps_only_abandoned_ones(tmp_path):
     base, elsewhere = tmp_path / "tmp", tmp_path / "elsewhere"
     for folder in (base / "natslab_workshop", base / "natslab_0123abcd", elsewhere):
@@ -81,6 +82,7 @@ def test_folder_that_was_replaced_by_a_link_is_not_followed(tmp_path):
     assert (project / "n1" / "data").exists()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", [0o555, 0o000])
 def test_read_only_folders_are_removed(tmp_path, mode):
     folder, outside = abandon(tmp_path), tmp_path / "outside"

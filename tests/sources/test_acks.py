@@ -55,6 +55,7 @@ def newest(w: Watched, what: str, consumer: str = "C") -> dict[str, Any]:
     ][-1]
 
 
+@pytest.mark.slow
 @BOTH
 def test_each_kind_of_ack_is_recorded_with_its_client(storage: StorageType) -> None:
     async def go() -> None:
@@ -91,6 +92,7 @@ def test_each_kind_of_ack_is_recorded_with_its_client(storage: StorageType) -> N
     run(go())
 
 
+@pytest.mark.slow
 def test_a_sampled_ack_has_the_delay_that_the_server_measured(monkeypatch) -> None:
     monkeypatch.setattr("natslab.sources.acks.SAMPLE_WAIT", 1.0)  # how long an ack waits for its sample
 
@@ -105,6 +107,7 @@ def test_a_sampled_ack_has_the_delay_that_the_server_measured(monkeypatch) -> No
     run(go())
 
 
+@pytest.mark.slow
 def test_wildcard_subscriber_is_not_credited_with_a_delivery() -> None:
     async def go() -> list[Deliver]:
         async with watching() as w:
@@ -121,6 +124,7 @@ def test_wildcard_subscriber_is_not_credited_with_a_delivery() -> None:
     assert [(d.client, d.seq) for d in run(go())] == [("a", 1)]
 
 
+@pytest.mark.slow
 @BOTH
 def test_ack_wait_expires_by_backoff_until_max_deliver(storage: StorageType) -> None:
     async def go() -> None:
@@ -160,6 +164,7 @@ def test_ack_wait_expires_by_backoff_until_max_deliver(storage: StorageType) -> 
     run(go())
 
 
+@pytest.mark.slow
 def test_immediate_redelivery_is_recorded_after_the_expiry(monkeypatch) -> None:
     # Only the redelivery can reveal the end of the wait, however late the first delivery was read.
     monkeypatch.setattr("natslab.sources.acks.GRACE", 10)
@@ -179,6 +184,7 @@ def test_immediate_redelivery_is_recorded_after_the_expiry(monkeypatch) -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_deliveries_to_an_external_client_are_inferred() -> None:
     """Its acks are observed; its deliveries are inferred from them or from the state file."""
 
@@ -205,6 +211,7 @@ def test_deliveries_to_an_external_client_are_inferred() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_ack_wait_does_not_expire_while_the_server_is_frozen() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -257,6 +264,7 @@ def test_ack_wait_expires_early_after_a_restart(how: str) -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_recreated_consumer_forgets_old_deliveries() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -276,6 +284,7 @@ def test_recreated_consumer_forgets_old_deliveries() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_expiry_with_ack_policy_all_and_none() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -294,6 +303,7 @@ def test_expiry_with_ack_policy_all_and_none() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_store_delivery_and_ack_are_recorded_in_order() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -355,6 +365,7 @@ def test_fast_consumer_is_summarised_and_slow_one_is_not() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_ack_payload_parsing() -> None:
     assert (
         parse_ack_body(b"")
@@ -395,6 +406,7 @@ def test_consumer_state_file_decoding() -> None:
         decode(b"\x16\x01" + whole[2:])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["_INBOX.>", "_INBOX.*", "*.*"])
 def test_inbox_wildcard_subscriber_is_not_the_receiver(pattern: str) -> None:
     async def go() -> None:
@@ -412,6 +424,7 @@ def test_inbox_wildcard_subscriber_is_not_the_receiver(pattern: str) -> None:
     run(go())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["mine.*", "mine.>"])
 def test_raw_pull_to_a_wildcard_inbox_names_its_client(pattern: str) -> None:
     async def go() -> None:

@@ -13,7 +13,7 @@ from tests.kit.watching import watching
 from tests.sources.test_acks import fetch_all, newest, start, story
 from tests.sources.test_streams import agree, make, put
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @contextlib.asynccontextmanager

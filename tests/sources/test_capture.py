@@ -8,7 +8,7 @@ from natslab.loop import run
 from tests.kit.watching import watching
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_message_stored_in_a_new_stream_has_no_trace_header() -> None:
     async def go() -> None:
         async with watching() as w:

@@ -12,7 +12,7 @@ from natslab.tape.event import Conn, Drop, End, Event, Many, Pub, Recv, Server, 
 from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import watching
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_request_and_reply_are_recorded() -> None:

@@ -20,7 +20,7 @@ from tests.kit.interest import until_interest
 from tests.kit.waiting import TIMEOUT
 from tests.kit.watching import Watched, watching
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 BOTH = pytest.mark.parametrize("sources", [True, False], ids=["watched", "alone"])
 

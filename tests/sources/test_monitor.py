@@ -11,7 +11,7 @@ from natslab.tape.event import Conn, Server, Snap, Sub
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def newest(w: Watched, what: str) -> dict[str, Any]:

@@ -49,7 +49,7 @@ def test_allowing_replies_keeps_what_was_allowed(before, after):
     assert before or widened.allows(Right("publish", "orders"))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_least_privilege_notes_what_its_command_cannot_express(snapshot):
     usage = Usage()
     usage.record_subscription("prices", "", "_INBOX")

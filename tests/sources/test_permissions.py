@@ -34,7 +34,7 @@ def permissions(dice: random.Random) -> Permissions:
     return Permissions(publish, subscribe, dice.choice([0, 0, 1]))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, *(pytest.param(n, marks=pytest.mark.soak) for n in range(1, 15))])
 def test_generated_permissions_match_the_server(seed: int) -> None:
     dice = random.Random(seed)
@@ -57,6 +57,7 @@ def test_generated_permissions_match_the_server(seed: int) -> None:
     run(compare())
 
 
+@pytest.mark.slow
 def test_python_client_error_names_the_violated_rule(
     lab: Lab, caplog: pytest.LogCaptureFixture, snapshot
 ) -> None:
@@ -105,6 +106,7 @@ async def stores(client: Client) -> None:
     assert (await bucket.get("menu")).data == b"tea"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("program", "lines"),
     [
@@ -136,6 +138,7 @@ def test_the_real_program_needs_each_permission(lab: Lab, go: Any, program: Any,
         assert not lab.do(works(name)), lacking
 
 
+@pytest.mark.slow
 def test_responder_needs_no_inbox_permission(lab: Lab, go: Any) -> None:
     go("reply prices 4 --as pricer --queue all")
     go("pub early x --as pricer")

@@ -17,7 +17,7 @@ from natslab.tape.event import Leader, Quorum, Raft, Snap
 from tests.kit.waiting import TIMEOUT
 from tests.sources.rafting import Raftlab, folded, rafting
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 #: No follower starts an election on its own this soon after its leader stopped, in seconds.
 ELECTION_TIMEOUT = 2.5

@@ -77,6 +77,7 @@ async def agree(w: Watched, js: Any, stream: str = S) -> None:
     assert seqs_on_tape(w, stream) == await seqs_on_server(w, js, stream)
 
 
+@pytest.mark.slow
 def test_stored_messages_have_the_servers_timestamp() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -102,6 +103,7 @@ def test_stored_messages_have_the_servers_timestamp() -> None:
     run(go())
 
 
+@pytest.mark.slow
 @BOTH
 def test_messages_evicted_by_limits_name_the_limit(storage: StorageType) -> None:
     async def go() -> None:
@@ -131,6 +133,7 @@ def test_messages_evicted_by_limits_name_the_limit(storage: StorageType) -> None
     run(go())
 
 
+@pytest.mark.slow
 @BOTH
 def test_removal_by_age_ttl_marker_and_rollup(storage: StorageType) -> None:
     async def go() -> None:
@@ -178,6 +181,7 @@ def _messages(w: Watched, stream: str) -> int:
     return count
 
 
+@pytest.mark.slow
 @BOTH
 def test_removal_by_work_queue_and_interest_retention(storage: StorageType) -> None:
     async def go() -> None:
@@ -210,6 +214,7 @@ def test_removal_by_work_queue_and_interest_retention(storage: StorageType) -> N
     run(go())
 
 
+@pytest.mark.slow
 @BOTH
 def test_deletes_and_purges_are_observed(storage: StorageType) -> None:
     async def go() -> None:
@@ -239,6 +244,7 @@ def test_deletes_and_purges_are_observed(storage: StorageType) -> None:
     run(go())
 
 
+@pytest.mark.slow
 @BOTH
 def test_recreated_stream_is_recorded_as_new(storage: StorageType) -> None:
     async def go() -> None:
@@ -263,6 +269,7 @@ def test_recreated_stream_is_recorded_as_new(storage: StorageType) -> None:
     run(go())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("how", ["kill", "restart"])
 def test_restart_repeats_and_loses_no_events(how: str) -> None:
     async def go() -> None:
@@ -290,6 +297,7 @@ def test_restart_repeats_and_loses_no_events(how: str) -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_stream_lost_before_its_first_report_is_cleared() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -304,6 +312,7 @@ def test_stream_lost_before_its_first_report_is_cleared() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_existing_store_is_recorded_once(tmp_path: Path) -> None:
     """For a store from an earlier lab, the tape has the current messages but not those already evicted."""
 
@@ -324,6 +333,7 @@ def test_existing_store_is_recorded_once(tmp_path: Path) -> None:
     run(go(False))
 
 
+@pytest.mark.slow
 def test_burst_is_aggregated_with_exact_counts() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -348,6 +358,7 @@ def test_burst_is_aggregated_with_exact_counts() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_compressed_block_is_not_mistaken_for_a_deletion() -> None:
     """The server may compress a block before the source has read it."""
 
@@ -373,6 +384,7 @@ def test_compressed_block_is_not_mistaken_for_a_deletion() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_memory_stream_is_tracked_from_clients_and_counters() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -402,6 +414,7 @@ def test_memory_stream_is_tracked_from_clients_and_counters() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_poll_without_changes_appends_no_events() -> None:
     async def go() -> None:
         async with watching() as w:
@@ -428,6 +441,7 @@ def test_poll_without_changes_appends_no_events() -> None:
     run(go())
 
 
+@pytest.mark.slow
 def test_reading_does_not_modify_the_store_files(tmp_path: Path) -> None:
     async def go() -> None:
         async with watching(sources=False) as w:

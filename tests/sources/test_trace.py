@@ -12,7 +12,7 @@ from natslab.tape.event import Conn, End, Event, Hop, Pub, Snap
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import Watched, watching
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def way(w: Watched, message: str) -> list[tuple[str, ...]]:

@@ -59,7 +59,7 @@ def _words(alphabet: list[str], n: int) -> list[list[str]]:
     return [[w, *rest] for w in alphabet for rest in _words(alphabet, n - 1)]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_matcher_agrees_with_the_server_on_random_pairs() -> None:
     """100 patterns x 100 subjects, each pair judged by the server's own matcher (subsz?test=)."""
     chance = random.Random(20)

@@ -14,7 +14,7 @@ from tests.kit.tenants import share, tenants
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 @pytest.fixture(autouse=True)

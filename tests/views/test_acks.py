@@ -24,7 +24,7 @@ from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 class Shop:

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import pytest
+
 from natslab.tape.event import Ack, Drop, Snap, Store
 from natslab.views import deadletters
 from natslab.views.deadletters.fold import MAX_MESSAGES
@@ -59,6 +61,7 @@ def test_identical_payloads_are_not_redrives(desk: Desk, snapshot) -> None:
     assert not desk.state("deadletters").trails()[0].followed
 
 
+@pytest.mark.slow
 def test_mirrors_and_sources_do_not_park_expired_letter(desk: Desk) -> None:
     desk.do(
         "js stream add JOBS --subjects jobs --defaults",

@@ -465,7 +465,7 @@ def listed_items(lab: Lab, *of: str) -> list[tuple[str, str, str]]:
     return [(entry.kind, entry.verb, item) for entry in state.entries for item in entry.items]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_lab_events_are_listed_in_order(wait_for: Callable[..., float]) -> None:
     with Lab.up(servers=3) as lab:
@@ -492,7 +492,7 @@ def test_real_lab_events_are_listed_in_order(wait_for: Callable[..., float]) -> 
         assert listed_items(lab, "faults") == []
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_stream_and_consumer_events_are_listed(wait_for: Callable[..., float]) -> None:
     from natslab.commands.run import parse

@@ -23,6 +23,7 @@ def lab():
         yield lab
 
 
+@pytest.mark.slow
 def test_wildcard_member_joins_two_queue_groups(lab):
     members = {name: lab.run(f"sub jobs.{name} --queue q --as {name}") for name in ("mail", "bill")}
     lab.run("pub jobs.mail x --count 3")
@@ -42,6 +43,7 @@ def test_wildcard_member_joins_two_queue_groups(lab):
     assert not any(v.differs for v in build_verdicts(routing, routing.last, list(routing.subs.values())))
 
 
+@pytest.mark.slow
 def test_stream_import_joins_the_queue_groups_of_two_accounts(lab):
     lab.run("natslab account export A 'jobs.>'")
     lab.run("natslab account import SHOP 'jobs.>' --from A --prefix a")
@@ -115,6 +117,7 @@ def test_every_message_is_counted_once_while_groups_merge_and_split(seed):
     assert not story.state.twice
 
 
+@pytest.mark.slow
 def test_mapped_message_counts_only_for_the_group_that_receives_it(lab):
     lab.configure("accounts { A { mappings { old: new } } }")
     jobs = [lab.run(f"sub {name} --queue q --as {name}") for name in ("new", "old")]
@@ -153,6 +156,7 @@ def test_attached_queue_groups_are_joined_by_overlap_within_an_account():
     assert [len(section.rows) for section in queue.counters.build_chart(run.state).sections] == [2, 1, 1]
 
 
+@pytest.mark.slow
 def test_subscribers_of_another_account_are_no_rivals(lab):
     lab.run("reply price 5 --queue q --as ours")
     lab.run("reply price 6 --queue q --as theirs --user ann")
@@ -167,6 +171,7 @@ def test_subscribers_of_another_account_are_no_rivals(lab):
     assert not lab.view("queue").state.plain
 
 
+@pytest.mark.slow
 def test_reply_to_another_account_is_no_dropped_message(lab):
     lab.run("natslab account export A price --service")
     lab.run("natslab account import SHOP price --from A")
@@ -177,6 +182,7 @@ def test_reply_to_another_account_is_no_dropped_message(lab):
     assert list(lab.view("requests").state.requests[0].among) == ["pricing"]
 
 
+@pytest.mark.slow
 def test_stream_of_another_account_does_not_capture_a_message(lab):
     lab.run("stream add ORDERS --subjects orders --defaults --user ann")
     lab.run("pub orders x")
@@ -187,12 +193,14 @@ def test_stream_of_another_account_does_not_capture_a_message(lab):
     assert "purged" in [entry.verb for entry in lab.view("events", "ORDERS@SHOP").state.entries]
 
 
+@pytest.mark.slow
 def test_journey_does_not_suggest_a_subscriber_of_another_account(lab):
     lab.run("sub orders.nwe --as stranger --user ann")
     lab.run("pub orders.new x")
     assert "stranger" not in lab.view("journey").svg()
 
 
+@pytest.mark.slow
 def test_account_from_a_configuration_is_known_before_anyone_connects(lab):
     lab.configure(
         'accounts { TILL { users: [{user: till, password: tea}], exports: [{stream: "sales.>"}] } }'

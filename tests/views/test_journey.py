@@ -73,6 +73,7 @@ def client(lab: Lab, name: str, user: str, on: str = "n1", *, sub: str = "", pub
     return lab.do(begin())
 
 
+@pytest.mark.slow
 def test_delivery_denied_by_subscribe_permission(lab: Lab, wait_for: Callable[..., float]) -> None:
     state = traced(lab, "eu.*")
     assert journey.case_of(state) is None and mentions(described(state), "%nats trace eu.new")
@@ -100,6 +101,7 @@ def test_delivery_denied_by_subscribe_permission(lab: Lab, wait_for: Callable[..
         assert case is None or not case.losses
 
 
+@pytest.mark.slow
 def test_denied_publish_is_a_permission_loss(lab: Lab) -> None:
     client(lab, "visitor", "guest", pub="open")
     state = traced(lab, "open")
@@ -112,12 +114,14 @@ def test_denied_publish_is_a_permission_loss(lab: Lab) -> None:
     assert '["Secret"]' in journey.case_of(state).loss.advice + journey.case_of(state).loss.evidence
 
 
+@pytest.mark.slow
 def test_denied_subscription_is_a_permission_loss(lab: Lab) -> None:
     client(lab, "clerk", "guest", "n2", sub="pay")
     state = traced(lab, "pay", "nats pub pay x")
     assert outcome(state) == ([], [("n1", "permission")]) and mentions(described(state), "pay", "clerk")
 
 
+@pytest.mark.slow
 def test_mapping_is_blamed_for_undelivered_message(lab: Lab) -> None:
     for subject, commands in (
         ("void", ["nats pub void x"]),
@@ -130,6 +134,7 @@ def test_mapping_is_blamed_for_undelivered_message(lab: Lab) -> None:
     assert snapshotted(listeners(state))["ann"][0] == "passed"
 
 
+@pytest.mark.slow
 def test_journey_and_routing_name_the_other_account(lab: Lab) -> None:
     kitchen = client(lab, "kitchen", "test", sub="tokyo")
     state = traced(lab, "tokyo", "nats pub tokyo x")
@@ -146,12 +151,14 @@ def test_journey_and_routing_name_the_other_account(lab: Lab) -> None:
     assert routing.table(view.state).rows[0] == row
 
 
+@pytest.mark.slow
 def test_exported_message_is_not_a_loss(lab: Lab) -> None:
     client(lab, "partner", "test", sub="shared")
     state = traced(lab, "shared", "nats pub shared x")
     assert outcome(state) == ([], []) and mentions(described(state), "TEST")
 
 
+@pytest.mark.slow
 def test_no_interest_names_the_closest_subscriber(lab: Lab) -> None:
     no_interest = ([], [("n1", "interest")])
     state = traced(lab, "lima.orders", "nats pub lima.orders x")
@@ -166,11 +173,13 @@ def test_no_interest_names_the_closest_subscriber(lab: Lab) -> None:
     assert outcome(state) == no_interest and mentions(described(state), "late")
 
 
+@pytest.mark.slow
 def test_stream_counts_as_a_receiver(lab: Lab) -> None:
     state = traced(lab, "bill", "js stream add BILLS --subjects bill --defaults", "nats pub bill x -J")
     assert outcome(state) == (["BILLS"], []) and mentions(journey.describe(state)[0], "bill", "BILLS")
 
 
+@pytest.mark.slow
 def test_many_subscribers_with_long_names_fit(lab: Lab) -> None:
     subject = "<b&" + "wide" * 30
     servers = [*lab.servers, *["n2"] * 6]
@@ -179,6 +188,7 @@ def test_many_subscribers_with_long_names_fit(lab: Lab) -> None:
     assert [fate for fate, _ in listeners(state).values()].count("delivered") == len(servers)
 
 
+@pytest.mark.slow
 def test_frozen_and_partitioned_servers_are_marked(lab: Lab, wait_for: Callable[..., float]) -> None:
     def status_of_n3(*commands: str) -> str | None:
         column = journey.case_of(traced(lab, "news", *commands)).column("n3")

@@ -619,6 +619,7 @@ def test_real_conditional_writes(lab: Lab) -> None:
     assert state.buckets["CAS"].keys["a"].value == "2"
 
 
+@pytest.mark.slow
 def test_real_expiry_leaves_a_marker(lab: Lab) -> None:
     async def go() -> None:
         js = (await lab.client("shop")).jetstream()

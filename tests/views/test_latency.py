@@ -12,7 +12,7 @@ from tests.kit.streams import go
 from tests.views.pictures import check
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_view_matches_measured_runs(tmp_path: Path) -> None:
     with natslab.Lab.up() as lab:

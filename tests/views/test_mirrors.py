@@ -572,7 +572,7 @@ async def jetstream(lab: Lab) -> Any:
     return (await lab.client("shop")).jetstream()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
     # Must run before any test that uses this module's lab, because only one lab can be up at a time.
@@ -602,7 +602,7 @@ def test_real_cut_off_source_shows_true_lag(snapshot) -> None:
         assert mirrors.describe(state)[0] == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_same_name_sources_differ_by_domain() -> None:
     edges = ("edge1", "edge2")
@@ -715,7 +715,7 @@ def test_simple_level_keeps_the_interleaved_sources() -> None:
     assert {"braid/ALL/thread", "omission"} <= simple_marks(mirrors, two_sources().state).keys()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 @pytest.mark.parametrize(("owner", "reader", "origin"), [("SHOP", "A", "SALES@SHOP"), ("A", "SHOP", "SALES")])
 def test_a_real_mirror_finds_its_origin_in_another_account(owner: str, reader: str, origin: str) -> None:

@@ -12,7 +12,7 @@ from natslab.lab import Lab
 from tests.views.test_statements import Desk
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_block_purge_is_detected_without_its_request(wait_for: Callable[..., float]) -> None:
     async def replace(desk: Desk) -> None:

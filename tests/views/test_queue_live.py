@@ -17,7 +17,7 @@ from tests.kit.watching import watching
 from tests.kit.wording import mentions
 from tests.views.pictures import check
 
-pytestmark = [pytest.mark.live, pytest.mark.live_pictures]
+pytestmark = [pytest.mark.slow, pytest.mark.live_pictures]
 
 #: The view reports one fair distribution in a thousand as unfair, so the tests' limit for p is far lower.
 NEVER_BY_CHANCE = 1e-7

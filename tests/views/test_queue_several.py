@@ -67,7 +67,7 @@ def test_fairness_is_not_checked_across_leafnodes() -> None:
     check(queue, story.state)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_routes_share_but_leafnodes_prefer_local() -> None:
     async def reply(message) -> None:

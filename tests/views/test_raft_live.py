@@ -16,7 +16,7 @@ from tests.kit.replicas import Trio, play, trio
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed
 
-pytestmark = [pytest.mark.live, pytest.mark.live_pictures]
+pytestmark = [pytest.mark.slow, pytest.mark.live_pictures]
 
 
 @pytest.fixture(scope="module")

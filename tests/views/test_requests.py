@@ -605,7 +605,7 @@ def test_random_events_give_a_valid_picture(events: list[tuple[Event, float]]) -
 # --- a real server ---------------------------------------------------------------------------
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_requests() -> None:
     async def go() -> State:

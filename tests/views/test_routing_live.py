@@ -48,7 +48,7 @@ async def replay_tape(watched: Watched, *of: str) -> Story:
     return story
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_fan_out() -> None:
     async def go() -> Story:
@@ -89,7 +89,7 @@ def test_a_real_fan_out() -> None:
     story.check()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_real_wildcards_agree_with_the_matcher() -> None:
     patterns = [
@@ -125,7 +125,7 @@ def test_real_wildcards_agree_with_the_matcher() -> None:
         story.check()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_queue_group_and_a_request() -> None:
     async def go() -> Story:
@@ -153,7 +153,7 @@ def test_a_real_queue_group_and_a_request() -> None:
     story.check()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_mapping() -> None:
     mappings = {"orders.old.*": "orders.eu.{{wildcard(1)}}", "w.x": (Target("w.v1", 90), Target("w.v2", 10))}
@@ -237,7 +237,7 @@ def test_configured_and_observed_mapping_weights(lab: Lab, go: Bench, mapped: Ca
     assert {f"rule/m.*.*.t/move/{move}" for move in ("2/1", "1/2", "1/3")} <= set(marks)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_stream() -> None:
     async def go() -> Story:
@@ -258,7 +258,7 @@ def test_a_real_stream() -> None:
     assert way(story.check(), "way/store/ORDERS").width == 3
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_bulk() -> None:
     async def go() -> Story:
@@ -297,7 +297,7 @@ def checked_state(lab: Lab) -> State:
     return state
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_echoed_trace_header_counts_as_one_receiver() -> None:
     with Lab.start() as lab:
@@ -342,7 +342,7 @@ def test_traced_deliveries_imply_subscriptions() -> None:
     story.check()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_messages_from_external_publishers_are_counted() -> None:
     with Lab.start() as lab:
@@ -389,7 +389,7 @@ def test_bulk_in_flight_is_not_reported_as_external() -> None:
     story.check()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_untraced_delivery_to_external_client_is_unknown() -> None:
     with Lab.start() as lab:
@@ -472,7 +472,7 @@ def reached(lab: Lab, *of: str) -> tuple[str, list[str], list[str]]:
     return shown.subject, active_publishers(shown), sorted(v.sub.client for v in shown.verdicts if v.got)
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_republished_message_is_shown_with_its_stream_as_the_publisher() -> None:
     with Lab.start() as lab:
@@ -487,7 +487,7 @@ def test_a_republished_message_is_shown_with_its_stream_as_the_publisher() -> No
         assert reached(lab, "orders.>") == ("orders.us", ["shop"], ["audit"])
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 @pytest.mark.parametrize("stored", [False, True])
 def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -> None:
@@ -505,7 +505,7 @@ def test_a_filter_finds_an_imported_message_under_either_subject(stored: bool) -
             wait_until(lambda of=of: reached(lab, of)[1:] == (["till"], ["books", "packer"]))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_messages_from_and_to_mqtt_clients_are_shown_and_counted() -> None:
     with Lab.start(mqtt=True) as lab:

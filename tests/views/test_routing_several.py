@@ -202,7 +202,7 @@ async def _connect_clients(lab: Lab, *rows: tuple[str, str, str]) -> dict[str, A
     return clients
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_message_through_routes() -> None:
     with Lab.up(servers=3) as lab:
@@ -244,7 +244,7 @@ def test_a_real_message_through_routes() -> None:
         assert mentions(snapshotted(routing.describe(state)[1]), "n1", "n2", "n3")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_real_message_through_leafnodes() -> None:
     with Lab.leafnodes(edges=("edge1", "edge2")) as lab:

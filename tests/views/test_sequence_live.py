@@ -54,6 +54,7 @@ def labels_of(lab, kind, name, *lines, user="app"):
     return [label for label in labels() if label != "publish finished"]
 
 
+@pytest.mark.slow
 @both_kinds_of_client
 def test_only_replies_that_settle_a_message_are_drawn_as_settling_it(lab, kind):
     lab.run(f"stream add {kind} --subjects {kind} --retention work --defaults")
@@ -70,6 +71,7 @@ def test_only_replies_that_settle_a_message_are_drawn_as_settling_it(lab, kind):
     assert [verbs[seq] for seq in range(1, 11)] == ["ack"] * 4 + ["term"] + ["ignored"] * 5
 
 
+@pytest.mark.slow
 @both_kinds_of_client
 def test_write_through_a_domain_is_drawn_under_its_key(lab, kind):
     lab.run(f"kv add {kind}")
@@ -85,6 +87,7 @@ def test_write_through_a_domain_is_drawn_under_its_key(lab, kind):
     assert f"KV_{kind}" in lab.view("routing", f"$KV.{kind}.>").state.burst.streams
 
 
+@pytest.mark.slow
 @both_kinds_of_client
 def test_write_through_an_import_goes_to_the_exporters_bucket(lab, kind):
     lab.run(f"kv add shared-{kind}")
@@ -94,6 +97,7 @@ def test_write_through_an_import_goes_to_the_exporters_bucket(lab, kind):
     assert not any("@" in name for name in lab.view("kv").state.buckets)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("subject", "flag", "user"), [("audited", "--no-ack", "app"), ("apart", "", "till")])
 def test_request_is_no_stream_publish_unless_a_stream_responds(lab, subject, flag, user):
     lab.run(f"stream add {subject} --subjects {subject} {flag} --defaults")
@@ -104,6 +108,7 @@ def test_request_is_no_stream_publish_unless_a_stream_responds(lab, subject, fla
     assert lab.view("requests", subject).state.outcomes == {"answered": 1}
 
 
+@pytest.mark.slow
 def test_responses_of_both_a_stream_and_a_service_are_drawn(lab):
     lab.run("stream add BOTH --subjects both --defaults")
     lab.run("reply both 5")
@@ -137,7 +142,7 @@ def test_imports_and_mappings_lead_into_a_stream():
     assert stored == {"orders.*": ["SHOP"], "shop.*": ["TILL"], "old.*": ["SHOP"]}
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_programs_pub_ack_tells_namesakes_in_two_domains_apart(tmp_path):
     for name, link in {"hub": "port: 7422", "edge": 'remotes: [{url: "nats://hub:7422"}]'}.items():
         (tmp_path / f"{name}.conf").write_text(f"jetstream {{domain: {name}}}\nleafnodes {{{link}}}")

@@ -334,7 +334,7 @@ asyncio.run(main())
 """
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_exploration_finds_an_id_at_the_end_of_a_long_payload(tmp_path):
     (tmp_path / "scenario.py").write_text(SCENARIO)
     (tmp_path / "worker.py").write_text(WORKER)

@@ -19,7 +19,7 @@ from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_history_loads_on_demand_and_survives_restart(wait_for: Any) -> None:
     with Lab.up() as lab:

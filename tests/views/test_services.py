@@ -7,6 +7,7 @@ from collections.abc import Callable
 from typing import Any
 
 import nats
+import pytest
 from nats.micro import add_service
 from nats.micro.request import Request, ServiceError
 
@@ -58,6 +59,7 @@ def test_all_errors_are_counted_without_stats_requests(lab: Lab) -> None:
     assert (ann.stats["in_msgs"], called) == (4, [])
 
 
+@pytest.mark.slow
 def test_dead_instance_and_successor_have_separate_rows(lab: Lab) -> None:
     serve(lab, lab.do(lab.connect("ben")), "soup")
     for _ in range(3):

@@ -93,6 +93,7 @@ def test_suggested_command_creates_the_missing_stream(desk: Desk, view: str) -> 
     assert offered(desk.until(lambda state: not state.streams["NEW"].exists, "stream", "NEW")) == line
 
 
+@pytest.mark.slow
 def test_expired_marker_is_not_reported_as_missing(desk: Desk, snapshot) -> None:
     def marker_expired(state):
         entry = state.buckets["SESSIONS"].keys["sue"].entries[-1]
@@ -231,7 +232,7 @@ def test_lowered_limit_has_its_own_removal_reason(desk: Desk, snapshot) -> None:
     assert desk.stream_loses("LOGS", reasons) == snapshot
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_views_note_a_frozen_or_down_server(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:

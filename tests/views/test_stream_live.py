@@ -183,6 +183,7 @@ def test_discard_new_per_subject(desk: Desk) -> None:
     assert orders.lets_in("orders.us")
 
 
+@pytest.mark.slow
 def test_duplicates_inside_and_outside_the_window(desk: Desk) -> None:
     desk.make("ORDERS", "orders.>", duplicate_window=3600 * NS)
     desk.pub("orders.eu", 2, "-H Nats-Msg-Id:a")
@@ -319,7 +320,7 @@ def test_100000_messages_are_counted_exactly(desk: Desk) -> None:
     assert mentions(desk.sentence(), "ORDERS", "100 000")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], snapshot) -> None:
     with Lab.up() as lab:
@@ -342,7 +343,7 @@ def test_file_stream_survives_a_server_crash(wait_for: Callable[..., float], sna
         assert desk.until(lambda s: s.messages == 4).kept == [4, 5, 6, 7]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 @pytest.mark.parametrize(("servers", "looks_between"), [(3, True), (1, True), (1, False)])
 def test_messages_lost_in_a_power_cut_are_shown_and_their_sequences_reused(

@@ -14,7 +14,7 @@ from tests.kit.streams import Bench
 from tests.kit.wording import mentions
 from tests.views.pictures import check, snapshotted
 
-pytestmark = [pytest.mark.live, pytest.mark.live_pictures]
+pytestmark = [pytest.mark.slow, pytest.mark.live_pictures]
 
 
 def checked_state(lab: Lab) -> State:

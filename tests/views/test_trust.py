@@ -28,7 +28,7 @@ def logins_after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
     }
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     with Lab.up(auth="jwt") as lab:
@@ -46,7 +46,7 @@ def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytes
         assert logins_after(lab)["joe"] == ("User Authentication Revoked", "revoked")
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_passwords_and_a_token() -> None:
     with Lab.up() as lab:
         gate = lab.token_server()
@@ -61,7 +61,7 @@ def test_passwords_and_a_token() -> None:
     assert gate.server.state == "down"
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_a_configured_sys_is_shown_and_the_labs_own_is_not() -> None:
     with Lab.up() as lab:
         lab.configure("accounts { SYS { users: [{user: sys, password: tea}] } }")

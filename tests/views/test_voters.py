@@ -76,7 +76,7 @@ def test_removed_peer_has_no_vote_until_the_leader_lists_it_again():
         assert votes in topology.describe(run.state)[1]
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_peer_remove_shrinks_the_majority():
     with Lab.start(3) as lab:
         wait_until(lambda: all(node.meta_peers for node in lab.view("topology").state.nodes.values()))
@@ -88,7 +88,7 @@ def test_peer_remove_shrinks_the_majority():
         assert "1 of 2" in lab.run(f"natslab kill {other}").text()
 
 
-@pytest.mark.live
+@pytest.mark.slow
 def test_core_servers_do_not_make_up_for_lost_jetstream_servers(tmp_path):
     routes = ", ".join(f"nats://{name}:6222" for name in NAMES)
     for name in NAMES:

@@ -24,7 +24,7 @@ def checked_state(lab: Lab, *of: str) -> Any:
     return state
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "expected"),
     [
@@ -50,7 +50,7 @@ def test_tap_reads_only_unencrypted_frames(options: Any, expected: Any) -> None:
         socket.create_connection(("127.0.0.1", int(url.rpartition(":")[2])))
 
 
-@pytest.mark.live
+@pytest.mark.slow
 @pytest.mark.live_pictures
 def test_a_busy_client_loses_nothing_and_does_not_fill_the_tape(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("natslab.sources.tap.source.MAX_FRAMES", FRAMES)

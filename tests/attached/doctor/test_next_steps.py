@@ -12,7 +12,7 @@ from tests.attached.doctor.test_links import add_replicated_stream
 from tests.kit import deployment as kit
 from tests.kit.foreign import Foreign, go, until
 
-pytestmark = pytest.mark.live
+pytestmark = pytest.mark.slow
 
 
 def test_next_steps_work_without_a_meta_leader(tmp_path, monkeypatch):
