@@ -12,6 +12,8 @@ from tests.test_layers import FILES
 #: The modules that may write directly.
 EXEMPT = {
     "natslab._util.files",
+    "natslab._util.varying",  # appends to the temporary file of a notebook test
+    "natslab.authoring.masks",  # creates that file
     "natslab.faults.workspace",  # copies into the temporary folder of a run
     "natslab.servers.process.supervisor_child",  # runs without natslab: locks, logs and exclusive creation
     "natslab.servers.process.temp_folders",  # also runs without natslab
