@@ -142,7 +142,7 @@ reading: $(STAMP)
 	$(PYTEST) -q tests/browser/test_reading.py -k 00-meet-the-lab
 
 browser: $(STAMP)  ## run the tests in JupyterLab and Chromium
-	@$(list_missing) | grep -q '^ *chromium:' || $(MAKE) --no-print-directory $(COLAB)/.installed
+	@$(list_missing) | grep -q '^ *chromium:' || $(MAKE) --no-print-directory $(COLAB)/.installed $(NODE_MODULES)
 	$(PYTEST) -n $(BROWSERS) $(BY_FILE) -m 'not soak' tests/browser
 
 # Every process writes a file of its own. Tracing slows tests down, so the report also follows a failure.

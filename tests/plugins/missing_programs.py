@@ -5,6 +5,7 @@
 
 import os
 import shutil
+import sys
 from collections.abc import Callable
 from functools import partial
 from pathlib import Path
@@ -25,6 +26,12 @@ class Program(NamedTuple):
     installation: str
 
 
+def find_node():
+    """The Makefile installs Node.js beside this Python if the one on PATH is too old."""
+    node = shutil.which("node", path=os.path.dirname(sys.executable)) or shutil.which("node")
+    return node if NODE_MODULES.is_dir() else None
+
+
 PROGRAMS = {
     "chromium": Program(find_chromium, "all browser tests", "apt install chromium, or set NATSLAB_CHROMIUM"),
     "prometheus": Program(
@@ -33,9 +40,9 @@ PROGRAMS = {
     "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
     "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),
     "typescript": Program(
-        lambda: catalogue.find("node") if NODE_MODULES.is_dir() else None,
+        find_node,
         "the TypeScript tests",
-        "install Node.js, then run `npm ci` in labextension/",
+        "run `make lint`, which installs the npm packages",
     ),
     **{
         name: Program(partial(catalogue.find, name), f"what uses {peer.description}", peer.installation)
