@@ -57,28 +57,29 @@ test-all: $(STAMP)  ## run lint and every test but the long versions: about an h
 check: lint quick  ## run lint and the tests that start no process
 
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --prefer-binary --no-compile
-PRINT_REQUIREMENTS := import tomllib; project = tomllib.load(open("pyproject.toml", "rb"))["project"]; \
-  print(*project["dependencies"], *project["optional-dependencies"]["lab"], sep="\n")
+# pip would compile on one core only. Some packages have files that are not meant to compile.
+COMPILE := $(BIN)/python -W ignore -m compileall -qq -j 0 $(VENV)/lib || true
 
-# The last two lines only save time: the dry run builds the browser code while most packages are installed.
-# The pipe runs both at once, and unlike &, lets Ctrl-C stop both. The next rule repeats and reports what failed.
 $(BIN)/pip:
 	@$(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11))' || \
 	  { echo "natslab needs Python 3.11 or newer; select one: make PYTHON=python3.12"; exit 1; }
 	@$(PYTHON) -m venv $(VENV) || \
 	  { echo "Python cannot create a virtual environment; on Debian: apt install python3-venv"; exit 1; }
-	@echo "Installing natslab into $(VENV), which takes a minute or two."
-	@$(BIN)/python -c '$(PRINT_REQUIREMENTS)' | grep -v '^natslab' > $(VENV)/requirements.txt
-	@$(PIP_INSTALL) -r $(VENV)/requirements.txt >&2 | \
-	  $(PIP_INSTALL) --no-input --dry-run --no-deps --ignore-installed -e . >/dev/null 2>&1 || true
-.PRECIOUS: $(BIN)/pip
 
-# pip would compile on one core only. Some packages have files that are not meant to compile.
-$(LAB_STAMP): EXTRAS := lab
-$(STAMP): EXTRAS := lab,test
-$(LAB_STAMP) $(STAMP): $(INSTALL_INPUTS) | $(BIN)/pip
-	$(PIP_INSTALL) -e '.[$(EXTRAS)]'
-	@$(BIN)/python -W ignore -m compileall -qq -j 0 $(VENV)/lib || true
+# A temporary uv halves the time. It ignores pip's settings, so pip does the work if they name an index, or if uv fails.
+$(LAB_STAMP): $(INSTALL_INPUTS) | $(BIN)/pip
+	@echo "Installing the course into $(VENV), which takes about a minute."
+	@{ ! $(BIN)/python -m pip config list | grep -qE '\.(index-url|no-index)=' && \
+	  $(PIP_INSTALL) --only-binary uv --upgrade --target $(VENV)/natslab-uv 'uv>=0.5' && \
+	  $(VENV)/natslab-uv/bin/uv pip install --no-cache --python $(BIN)/python --reinstall-package natslab -e '.[lab]'; \
+	} >/dev/null 2>&1 || $(PIP_INSTALL) -e '.[lab]'
+	@rm -rf $(VENV)/natslab-uv
+	@$(COMPILE)
+	@touch $@
+
+$(STAMP): $(INSTALL_INPUTS) | $(BIN)/pip
+	$(PIP_INSTALL) -e '.[lab,test]'
+	@$(COMPILE)
 	@touch $(LAB_STAMP) $@
 
 # For work on the browser code. If Node.js is missing or too old (see hatch_build.py), $(BIN) gets one.
