@@ -50,5 +50,5 @@ def test_run_leaves_no_process_or_folder(
 
 @pytest.mark.slow
 def test_a_cell_that_fails_gives_no_answer() -> None:
-    with pytest.raises(OSError, match="seen"):
+    with pytest.raises(OSError, match="ZeroDivisionError"):
         own_run.start_run("1 / 0").result(30)

@@ -183,6 +183,7 @@ def test_non_jetstream_reply_raises_client_error(lab: Lab, call: Any, snapshot) 
 
 @pytest.mark.slow
 def test_request_to_a_frozen_server_reports_it_as_frozen(lab: Lab, call: Any, snapshot) -> None:
+    call("INFO")  # connects the client
     lab.server("n1").freeze()
     try:
         with raises((Timeout, ServerError), snapshot, "frozen"):
