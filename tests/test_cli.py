@@ -169,7 +169,7 @@ def test_run_reports_bad_input_and_output_paths(natslab: Run, tmp_path: Path) ->
     assert done.returncode == 1 and "cannot be written" in done.stderr
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_test_command_compares_stored_outputs(natslab: Run, tmp_path: Path) -> None:
     work = tmp_path / "work"
     notebook(work / "same.ipynb", "%load_ext natslab\n%natslab up", "%nats pub a b", "%natslab down")
@@ -331,7 +331,7 @@ def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterat
     process.communicate(timeout=TIMEOUT)
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_lab_opens_the_lessons(
     jupyterlab: subprocess.Popen[str], tmp_path: Path, runtime_dir: Path, wait_for: Callable[..., float]
 ) -> None:

@@ -61,7 +61,7 @@ def root(built: Path, tmp_path: Path) -> Path:
     return shutil.copytree(built, tmp_path / "repository")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path) -> None:
     article = read_page(built, "notebooks/80-news.html").article
     script = (built / "build/site/notebooks" / article.script["src"]).read_text()

@@ -13,6 +13,7 @@ from tests.authoring.conftest import Typed
 pytestmark = pytest.mark.slow
 
 
+@pytest.mark.nightly
 def test_store_and_test_obey_the_same_markers(typed: Typed) -> None:
     tags = ["nbval-skip", "skip-execution", "nbval-raises-exception", "raises-exception"]
     cells = [new_code_cell("1 / 0", metadata={"tags": [tag]}) for tag in tags]

@@ -19,6 +19,7 @@ pytestmark = pytest.mark.slow
 PAGE = ROOT / "docs" / "your-own-lesson.md"
 
 
+@pytest.mark.nightly
 def test_documented_example_lesson_works_end_to_end(typed: Typed, monkeypatch: pytest.MonkeyPatch) -> None:
     new, *sources, store_and_test, hand_out, _review, _peers = (block.strip() for block in blocks(PAGE))
     assert mentions(typed(new), "30-authentication.ipynb")

@@ -42,7 +42,7 @@ def recorded(folder):
     return [(record.lesson, record.id, record.right) for record in progress.read_records(folder)]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tmp_path, monkeypatch):
     (tmp_path / "mine").mkdir()
     monkeypatch.chdir(tmp_path / "mine")  # the folder of lessons is found from below
@@ -68,7 +68,7 @@ def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tm
     assert "+ x" in format_report(roster.read_roster([tmp_path]))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_correct_program_passes_every_stage_with_a_new_seed(doubler, tmp_path):
     edit("worker.py", ".encode())", '.encode(), headers={"Nats-Msg-Id": msg.data.decode()})')
     edit("worker.py", 'b"hello"', 'b"hello " + msg.data')

@@ -41,7 +41,7 @@ def doctor(lab):
     return {found.rule for found in findings if found.level == "trouble" or found.rule == "reconnects"}
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     "seed",
     [*SEEDS.values(), *(pytest.param(seed, marks=pytest.mark.soak) for seed in range(21, 101))],

@@ -130,14 +130,14 @@ def test_no_answer_renders_as_a_nested_list(path: Path) -> None:
         assert not re.search(r"^> \d+\. \d+\.$", cell.source, re.MULTILINE), cell.id
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_natslab_test_passes_a_shipped_lesson(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "natslab", "test", "03-request-reply.ipynb"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True)
     assert done.returncode == 0, done.stdout
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize(("failures", "code"), [(1, 0), (2, 1)])
 def test_retry_tolerates_one_failure(failures: int, code: int, tmp_path: Path) -> None:
     cell = f"with open({str(tmp_path / 'runs')!r}, 'a') as f: assert f.tell() + f.write('x') > {failures}"

@@ -182,6 +182,7 @@ def test_saga_completes_an_oversized_order_and_charges_nothing_for_malformed_one
     with_program(test)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("payload", "headers", "is_shipped"),
     [

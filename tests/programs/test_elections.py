@@ -68,7 +68,7 @@ def test_failed_check_is_retried_while_a_server_rejoins(action):
     assert tracker.may_retry
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_scenario_sees_the_number_of_servers_that_replaces_its_own(explore):
     scenario = """
         SERVERS = 1
@@ -79,7 +79,7 @@ def test_scenario_sees_the_number_of_servers_that_replaces_its_own(explore):
     explore(more=scenario, servers=3, only="kill before ack 1").check()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_invariant_that_meets_an_election_is_called_again(explore):
     scenario = """
         import asyncio

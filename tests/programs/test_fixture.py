@@ -69,6 +69,7 @@ def test_plugin_loads_nothing_slow_unless_it_is_used(tmp_path):
     assert "1 passed" in run_pytest(tmp_path)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("marker", "action"),
     [("", "down()"), ("", "server('n1').kill()"), ("", "server('n1').freeze()"), ("watch=False", "url")],

@@ -64,6 +64,7 @@ def write_project(folder, port=0, **files):
         (folder / f"{name}.py").write_text(HEADER + text.replace("PORT", str(port)))
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("scope", "in_module", "in_conftest"),
     [
@@ -87,6 +88,7 @@ def test_suite_for_a_fixed_port_runs_and_a_failure_shows_its_own_traffic(
     assert [(step.subject, step.detail) for step in steps] == [("orders.new", "milk")]
 
 
+@pytest.mark.nightly
 def test_lab_lasts_as_long_as_the_fixtures_that_use_it(tmp_path):
     write_project(
         tmp_path,
@@ -157,6 +159,7 @@ def test_localhost_is_ipv6_first(nats_url, monkeypatch):
     assert "3 passed in" in (output := run_pytest(tmp_path)), output
 
 
+@pytest.mark.nightly
 def test_session_lab_has_the_options_of_all_its_tests(tmp_path):
     tests = """
 def test_unmarked(nats_lab_session):
@@ -190,6 +193,7 @@ def test_projects_own_nats_url_starts_no_lab(tmp_path):
     assert "1 passed" in run_pytest(tmp_path)
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize(("family", "host"), [(socket.AF_INET, "127.0.0.1"), (socket.AF_INET6, "::1")])
 def test_port_in_use_is_named_without_a_traceback(tmp_path, family, host):
     port = free_port()
@@ -205,6 +209,7 @@ def test_port_in_use_is_named_without_a_traceback(tmp_path, family, host):
     assert "fixture.py" not in output
 
 
+@pytest.mark.nightly
 def test_xdist_needs_a_group_for_a_fixed_port(tmp_path):
     tests = """
 def test_any_port(nats_url): assert not list_streams(nats_url)
@@ -221,6 +226,7 @@ def test_grouped(nats_url): assert not list_streams("localhost:PORT")
     assert "2 passed, 1 error in" in output and "xdist_group" in output, output
 
 
+@pytest.mark.nightly
 def test_xdist_is_named_when_a_programs_port_is_in_use(tmp_path):
     with socket.create_server(("127.0.0.1", port := free_port())):
         write_project(tmp_path, port, conftest=PROGRAM, test_mine="def test(): pass")

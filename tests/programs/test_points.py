@@ -110,7 +110,7 @@ def test_pull_request_gives_its_batch_and_when_its_loss_is_noticed(payload, expe
     assert parse_pull(payload) == expected
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_subject_with_a_short_random_id_is_struck_and_can_be_replayed(explore):
     program = """
 async def handle(msg):
@@ -141,7 +141,7 @@ await nc.subscribe("go", cb=handle)
     assert mentions(result.text(), "drop publish first.time 1", "delete-consumer")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_confirmation_of_an_ack_and_a_stream_read_are_points(explore):
     trusting = f"""{PULL}    try:
         await nc.jetstream(timeout=2).get_msg("JOBS", 1)

@@ -58,7 +58,7 @@ def bill(tmp_path, monkeypatch):
     return run
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_lost_message_is_named_without_a_scenario_and_the_printed_command_replays_it(bill, capsys):
     result = bill(ACK, INVOICE, only="kill after ack 1")
     assert mentions(result.failures[0].reason, "INVOICES", "order-1"), result.report()
@@ -66,7 +66,7 @@ def test_lost_message_is_named_without_a_scenario_and_the_printed_command_replay
     assert "order-1" in capsys.readouterr().out
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("exactly_once", [False, True])
 def test_repeated_message_fails_only_on_request(bill, exactly_once):
     result = bill(INVOICE, ACK, only="kill before ack 1", exactly_once=exactly_once)
@@ -76,7 +76,7 @@ def test_repeated_message_fails_only_on_request(bill, exactly_once):
     assert result.compared == ["INVOICES"] and (exactly_once or mentions(result.text(), "database"))
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_workload_keeps_its_connection_and_subscription_during_a_restart(bill):
     waits_for_invoices = """
 nc.options["allow_reconnect"] = False
@@ -93,7 +93,7 @@ await echo.next_msg(30)
     assert result.finding.diagram().split("\n\n")[1].split()[:3] == ["workload", "n1", "billing"]
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_workload_that_shares_the_programs_fixed_port_suffers_no_faults(bill):
     port = free_port()
     workload = f"NATS_URL=127.0.0.1:{port} python orders.py"
@@ -113,7 +113,7 @@ assert "order-1" in open("done").read(), "order-1 is not done"
     assert len((tmp_path / "resets").read_text()) == 3
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_state_that_outlives_a_run_is_not_blamed_on_a_fault(bill, tmp_path):
     seen = str(tmp_path / "seen")
     result = bill(f"os.path.exists({seen!r}) or {INVOICE}", f"open({seen!r}, 'w')", ACK)
@@ -130,7 +130,7 @@ def test_failing_reset_and_workload_are_named_without_their_passwords(bill):
         assert "hunter2secret" not in shown + mask_credentials(f"natslab explore --{flag} '{line}' -- app")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize("is_lazy", [False, True])
 def test_workload_waits_for_an_http_port_that_opens_late(bill, tmp_path, is_lazy):
     connect = 'nc = await nats.connect(os.environ["NATS_URL"])'
@@ -194,7 +194,7 @@ await nc.subscribe("news", queue="front", cb=forward)
     assert mentions(result.notes, "front", "reset")
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_heartbeat_of_one_service_does_not_keep_a_publisher_beside_it_busy(explore, tmp_path):
     (tmp_path / "shop.py").write_text(source('await nc.publish("hello")'))
     beats = "async def beat():\n    while await asyncio.sleep(2, True):\n        await nc.publish('beat')\n"
@@ -202,7 +202,7 @@ def test_heartbeat_of_one_service_does_not_keep_a_publisher_beside_it_busy(explo
     explore(f"{beats}task = asyncio.create_task(beat()){REPEATS_WORK}", more, only="kill after ack 2").check()
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_cwd_and_port_are_the_programs_own_and_are_replayed(explore, tmp_path):
     port, project = free_port(), tmp_path / "project"
     project.mkdir()
@@ -224,14 +224,14 @@ def test_cwd_and_port_are_the_programs_own_and_are_replayed(explore, tmp_path):
     )
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_work_on_a_timer_is_waited_for_and_struck(explore):
     timer = f"await nc.subscribe('news')\nawait asyncio.sleep(4.5){REPEATS_WORK}"
     result = explore(timer, only="drop ack 2", timeout=60)
     assert result.failures[0].reason == "done ['1', '2', '2']"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 @pytest.mark.parametrize(
     ("wait", "done"),
     [
@@ -253,7 +253,7 @@ def test_ack_wait_is_skipped_during_the_workload_only_if_that_waits_for_it(explo
     assert failure.skipped and failure.reason == f"done {done.split()}"
 
 
-@pytest.mark.slow
+@pytest.mark.nightly
 def test_request_that_a_fault_makes_fail_leaves_the_verdict_to_the_invariant(explore):
     service = f"""
 async def handle(msg):

@@ -172,6 +172,7 @@ def test_server_joins_the_majority_during_a_partition(wait_for: WaitFor) -> None
         run(fleet.stop())
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("description", [cluster(1, wires=False), cluster(3, wires=False)], ids=["1", "3"])
 def test_servers_can_be_added_without_a_proxy(description: Topology, wait_for: WaitFor) -> None:
     """Servers connect directly, and reconnect after each of them restarts."""

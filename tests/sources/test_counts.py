@@ -171,6 +171,7 @@ def test_frames_stay_small_and_few(lab: natslab.Lab, wall: LiveViews) -> None:
             ), name
 
 
+@pytest.mark.nightly
 @pytest.mark.parametrize("how", ["close", "drain", "unsubscribe", "auto"])
 def test_subscriber_leaving_mid_burst_is_counted_exactly(lab: natslab.Lab, wall: LiveViews, how: str) -> None:
     async def go() -> tuple[int, CountingSubscriber, CountingSubscriber]:

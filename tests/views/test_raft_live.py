@@ -39,6 +39,7 @@ def agrees(three: Trio) -> bool:
     return True
 
 
+@pytest.mark.nightly
 def test_view_matches_servers_after_cut_kill_and_freeze(three: Trio) -> None:
     play(three)
     three.until(lambda: agrees(three))

@@ -39,6 +39,7 @@ def test_reaching_max_deliver_is_reported(deployment, attempts, handle):
     expect(deployment.attach(), ("gives up", "billing", "trouble"), ("gives up", "audit", "note"))
 
 
+@pytest.mark.nightly
 @LOGINS
 @pytest.mark.parametrize("max_msgs", [-1, 200], ids=["growing", "at its limit"])
 def test_redeliveries_of_a_filtered_consumer_are_reported(deployment, system, max_msgs):
