@@ -38,7 +38,7 @@ def status_of(jupyter, query, body=None, route="work"):
             return error.code
 
 
-@pytest.mark.nightly
+@pytest.mark.slow
 def test_authorizer_decides_who_may_download_and_restore(tmp_path):
     with configured(tmp_path, READ_ONLY) as jupyter:
         (jupyter.docs / "course.natslab").write_text("{}")
