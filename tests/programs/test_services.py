@@ -366,3 +366,9 @@ def test_invalid_programs_are_refused(explore, more, fact):
     with pytest.raises(CommandError) as error:
         explore(more=more)
     assert fact in str(error.value)
+
+
+def test_missing_workload_is_named_if_python_is_not_on_the_path(capsys, monkeypatch, tmp_path):
+    monkeypatch.setenv("PATH", str(tmp_path))
+    assert exploring.main("explore", ["--", "python", "worker.py"]) == 2
+    assert "--workload" in capsys.readouterr().err

@@ -113,6 +113,7 @@ def explore(
     """
     from natslab.faults import explorer, scenario
     from natslab.faults.result import Interrupted
+    from natslab.servers.programs.launch import search_path
 
     out, source = check_out_folder(out), None
     for name in ("workload", "reset"):
@@ -122,7 +123,7 @@ def explore(
     # With --workload, a Python file that is no executable can only be meant as a scenario.
     is_scenario = bool(words[1:]) and words[0].endswith(".py") and not os.access(words[0], os.X_OK)
     has_path = source is None and bool(words) and (options["workload"] is None or is_scenario)
-    if has_path and not os.path.exists(words[0]) and shutil.which(words[0]):
+    if has_path and not os.path.exists(words[0]) and shutil.which(words[0], path=search_path()):
         has_path = False  # the command itself, so the scenario or --workload is missing
 
     def complete(result: Exploration) -> None:

@@ -70,7 +70,7 @@ def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str]
     if not os.path.isdir(folder):
         raise CommandError(f"The folder {folder} does not exist.", "Specify the program's working directory.")
     variables = {name: value for name, value in os.environ.items() if name not in _CONNECTION_VARIABLES}
-    variables |= {"PATH": _search_path(), "PYTHONUNBUFFERED": "1", "PWD": str(folder)}
+    variables |= {"PATH": search_path(), "PYTHONUNBUFFERED": "1", "PWD": str(folder)}
     secrets = Secrets()
     for name, value in (env or {}).items():
         if not name or "=" in name or "\0" in f"{name}{value}":
@@ -114,7 +114,7 @@ def insert_url(launch: Launch, url: str, secrets: Secrets) -> Launch:
     return replace(launch, argv=argv, env=env)
 
 
-def _search_path() -> str:
+def search_path() -> str:
     """Return PATH with this Python's folder added: first, unless the user has activated another environment.
 
     A kernel or a test often runs from an environment that is not activated, and `python` should mean that.
