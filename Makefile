@@ -106,9 +106,10 @@ lint: ruff $(LINT_MODULES)  ## run ruff, mypy, ESLint and Prettier
 	$(BIN)/mypy
 	$(WITH_NODE) node labextension/lint/check.mjs
 
-# Each worker collects every test, so more than three of them would cost more than they save.
+# Each worker collects every test, which takes much of this short run.
+fast: WORKERS = 3
 fast: $(STAMP)
-	$(BIN)/pytest --nbval -q -n 3 $(BY_FILE) -m 'not slow' $(FIRST_LESSONS) $(NO_BROWSER)
+	$(BIN)/pytest --nbval -q -n $(WORKERS) $(BY_FILE) -m 'not slow' $(FIRST_LESSONS) $(NO_BROWSER)
 
 slow: $(STAMP) $(NODE_MODULES)  ## run the slow tests of the gate
 	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'slow and not (nightly or alone or soak)' $(NO_BROWSER)

@@ -33,7 +33,7 @@ SLOWEST = (
 
 @dataclass
 class Guard:
-    """What the running test, which is not marked `slow`, has done so far."""
+    """The state and tier violations of the running test, if it is not marked `slow`."""
 
     is_live: bool
     in_shared_fixture: bool = False
