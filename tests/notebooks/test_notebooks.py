@@ -144,3 +144,12 @@ def test_retry_tolerates_one_failure(failures: int, code: int, tmp_path: Path) -
     nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell)]), tmp_path / "my.ipynb")
     done = subprocess.run([sys.executable, "-m", "natslab", "test", "--retry", "my.ipynb"], cwd=tmp_path)
     assert (done.returncode, (tmp_path / "runs").read_text()) == (code, "xx")
+
+
+@pytest.mark.nightly
+def test_killed_run_fails_beside_one_that_passes(tmp_path: Path) -> None:
+    cells = {"passes.ipynb": "pass", "killed.ipynb": "import os; os.kill(os.getppid(), 9); os._exit(0)"}
+    for name, cell in cells.items():
+        nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell(cell)]), tmp_path / name)
+    done = subprocess.run([sys.executable, "-m", "natslab", "test", "--jobs", "2", *cells], cwd=tmp_path)
+    assert done.returncode == 1
