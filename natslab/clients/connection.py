@@ -298,7 +298,18 @@ class LabConnection(BaseClient):
             self._max_payload = min(self._max_payload, limit)
         if not self.no:
             self._register()
+        self._time_writes(self._transport)
         self._report_state("open")
+
+    def _time_writes(self, transport: Any) -> None:
+        """Tell the registry whenever nats-py writes its buffer, which a blocking call can delay for long."""
+        write = type(transport).writelines
+
+        def writelines(frames: list[bytes]) -> None:
+            self.hub.record_write(self.label, time.time())
+            write(transport, frames)
+
+        transport.writelines = writelines
 
     def _process_op_err(self, e: Exception) -> Coroutine[Any, Any, None]:
         """Remember `e` as the reason for the disconnect, and return nats-py's coroutine that handles it."""

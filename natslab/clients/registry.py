@@ -90,6 +90,9 @@ class ClientRegistry:
         self.pending_traces: dict[str, float] = {}
         #: The client that last acknowledged a delivery: ack subject ($JS.ACK...) -> label.
         self.ackers: dict[str, str] = {}
+        #: When that acknowledgement left the client's buffer: ack subject -> time.time().
+        self.ack_times: dict[str, float] = {}
+        self._buffered_acks: dict[str, list[str]] = {}  # by label
         #: Requests to JetStream's API that may change something: subject, client, body, time.time().
         self._api_requests: deque[tuple[str, str, bytes, float]] = deque(maxlen=MAX_API_REQUESTS)
         # credentials -> (may trace, account)
@@ -253,9 +256,17 @@ class ClientRegistry:
         Above 20,000 entries, the older half is forgotten.
         """
         self.ackers[reply] = client
+        self._buffered_acks.setdefault(client, []).append(reply)
         if len(self.ackers) > MAX_ACKERS:
             for old in list(self.ackers)[: MAX_ACKERS // 2]:
                 self.ackers.pop(old, None)
+                self.ack_times.pop(old, None)
+            self._buffered_acks.clear()
+
+    def record_write(self, client: str, at: float) -> None:
+        """Record that the client's acknowledgements so far go to the server at the unix time `at`."""
+        for reply in self._buffered_acks.pop(client, ()):
+            self.ack_times[reply] = at
 
     def record_api_request(self, subject: str, client: str, body: bytes) -> None:
         """Remember a JetStream API request by the client with label `client`, for `pop_api_request`."""

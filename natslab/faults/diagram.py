@@ -20,7 +20,7 @@ def _playback_events(tape: Tape) -> list[Event]:
     """Return the events of a recording, and those before its start that name its servers and programs."""
     return [
         event
-        for event in tape.between(0, tape.head)
+        for event in tape.order.between(0, tape.head)
         if event.n > tape.first
         or isinstance(event, Server)
         or (isinstance(event, Snap) and event.what == "program" and event.data.get("state") != "exited")

@@ -15,6 +15,7 @@ from natslab.drawing.scene import Circle, Flight, Group, Mark, Scene, Text
 from natslab.drawing.text import wrap_runs
 from natslab.errors import CommandError
 from natslab.playback.player import Player
+from natslab.tape.order import Position
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from natslab.views._contract import Table, blank_scene
@@ -61,7 +62,7 @@ def build_filmstrip(player: Player, n: int | None = None) -> Filmstrip:
     moments = (
         [(m, n) for m, n in moments if n >= tape.cut][-MAX_FRAMES:] if moments[-1][1] > tape.first else []
     )
-    states = [player.at(n) for _, n in moments]
+    states = [player.at(Position(n)) for _, n in moments]
     for state in states:
         state.mode, state.selection = "paused", film.selection
     drawn: list[Frame] = [view.frame(state) for state in states]
@@ -109,7 +110,7 @@ def _last_event_at(tape: Tape, t: float) -> int:
     low, high = tape.cut, tape.head
     while low < high:
         middle = (low + high + 1) // 2
-        if tape.between(middle - 1, middle)[0].t <= t:
+        if tape.order.between(middle - 1, middle)[0].t <= t:
             low = middle
         else:
             high = middle - 1

@@ -80,12 +80,12 @@ def build_steps(player: Player, to: int) -> dict[str, Any]:
 
     def draw(detail: bool) -> dict[str, Any]:
         deltas, frames = SceneEncoder(controls=False, bounded=False), []
-        for n in sorted({to, *(step.n for step in steps)}):
+        for n in sorted({to, *(int(step.n) for step in steps)}):
             scene = player.scene(n, mode="paused", width=NARROW, detail=detail)
             frames.append(_Frame(n, scene.now, deltas.frame(scene)))
         return _with_tables(player, frames)
 
-    return {"steps": steps, "simple": draw(False)} | (
+    return {"steps": [step.json() for step in steps], "simple": draw(False)} | (
         {"narrow": draw(True)} if player.has_simple_level else {}
     )
 
@@ -179,7 +179,9 @@ def _sample_frames(player: Player, required: set[int], ends: list[int]) -> list[
     """
     tape = player.tape
     first, last = tape.first, ends[-1]
-    landmarks = [e.n for e in tape.between(first, last) if isinstance(e, (Server, Mark))][: MAX_SAMPLES // 4]
+    landmarks = [e.n for e in tape.order.between(first, last) if isinstance(e, (Server, Mark))][
+        : MAX_SAMPLES // 4
+    ]
     share = max(1, (MAX_SAMPLES - len(landmarks) - len(required)) // len(ends))
     stretches = [range(a, b, max(1, (b - a) // share)) for a, b in itertools.pairwise([first, *ends])]
     samples = sorted({*itertools.chain(*stretches), *landmarks, *required})
@@ -283,7 +285,7 @@ class PageData:
                     elements[track] = Timeline(tape).update(group, to)
                 if to is not None and os.environ.get(STEPS_VARIABLE):
                     elements[f"{name}-{to}"] = recorded = build_steps(player, to)
-                    ends += [step.n for step in recorded["steps"]]
+                    ends += [int(step.n) for step in recorded["steps"]]
             elements[name] = build_reel(player, ends)
         return elements
 

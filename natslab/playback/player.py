@@ -6,6 +6,7 @@ import bisect
 import contextlib
 import gc
 import itertools
+import math
 import threading
 import time
 import weakref
@@ -19,6 +20,7 @@ from natslab._util import plugins
 from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
 from natslab.tape.cursor import BURST_GAP
 from natslab.tape.event import Event
+from natslab.tape.order import Reader
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from natslab.views._contract import ViewState
@@ -52,8 +54,10 @@ def _restart_players(name: str) -> None:
 plugins.VIEWS.changed.add(_restart_players)
 
 
-class Player:
+class Player(Reader):
     """Computes one view's state, scene, summary and table at any event of a tape; keyframes speed up seeks.
+
+    It folds the tape in causal order, and "event `n`" means that position, except for `at`.
 
     Parameters
     ----------
@@ -73,6 +77,21 @@ class Player:
         if self._is_added:
             with _added_lock:
                 _added_players.add(self)
+        with tape.order.lock:
+            tape.order.readers.add(self)
+
+    def fork(self) -> Player:
+        """Return an independent player of the same view, which has this one's keyframes."""
+        other = Player(self.tape, self.name, self.filters)
+        with self._lock, self.tape.order.lock:
+            other._positions, other._keyframes = self._positions[:], dict(self._keyframes)
+            other._size, other._compressed, other.valid = self._size, set(self._compressed), self.valid
+        return other
+
+    @property
+    def keyframes(self) -> list[int]:
+        """The positions that it reaches without folding, in order."""
+        return self._positions[:]
 
     def restart(self, view: Any) -> None:
         """Use this definition of the view from now on, and discard all states computed so far."""
@@ -110,9 +129,10 @@ class Player:
         return bool(getattr(self.view, "SIMPLE", False))
 
     def at(self, n: int | None = None) -> Any:
-        """Return a copy of the view's state right after event `n` (by default the newest)."""
+        """Return a copy of the view's state at a Position, after the tape's event `n`, or at its end."""
         with self._lock:
-            state = self._decode(self._encode(self._seek(n)))
+            position = None if n is None else self.tape.order.locate(n)
+            state = self._decode(self._encode(self._seek(position)))
             return self.view.unwrap(state) if self._is_added else state
 
     def scene(
@@ -249,7 +269,7 @@ class Player:
 
     def time_of(self, n: int) -> float:
         """Return the time of event `n` in tape seconds; 0 if the tape has dropped it."""
-        return next((event.t for event in self.tape.between(n - 1, n)), 0.0)
+        return next((event.t for event in self.tape.order.between(n - 1, n)), 0.0)
 
     def stops(self) -> list[tuple[int, bool]]:
         """Return (event number, is a turning point) for every stop on the tape; [] if the view has none."""
@@ -297,22 +317,35 @@ class Player:
     def _seek(self, n: int | None) -> ViewState:
         """Move the player to event `n` (None: the newest) and return its own state, not a copy.
 
-        `n` is clamped to the tape. On the way it may load, save and drop keyframes.
+        `n` is clamped to the tape, and extended over the events that happened together with it. On the way it
+        may load, save and drop keyframes.
         """
-        head = self.tape.head
-        target = head if n is None else max(0, min(n, head))
+        order, head = self.tape.order, self.tape.head
+        while True:
+            with order.lock:
+                newest = order.update(math.inf if n is None else n)
+                # The events that a caller has waited for may since have moved behind later arrivals.
+                last = newest if n is None and newest - head < READ_BATCH else head
+                target = order.find_step_end(last if n is None else max(0, min(int(n), last)))
+                self._rewind(target)
+                end = min(target, self._n + READ_BATCH)
+                events = order.read(self._n, end) if self._n < end else []
+            for i in range(0, len(events), FOLD_BATCH):
+                self._fold(events[i : i + FOLD_BATCH])
+            self._n = end
+            if end == target:
+                return self._state
+
+    def _rewind(self, target: int) -> None:
+        """Discard what late events have made wrong, and go to the nearest valid state up to `target`."""
+        valid, self.valid = self.valid, math.inf
+        if valid < self._positions[-1]:
+            self._drop_keyframes([n for n in self._positions if n > valid])
         if self._cut != self.tape.cut:
             self._apply_cut(self.tape.cut)
         start = self._positions[bisect.bisect_right(self._positions, target) - 1]
-        if target < self._n or start > self._n:
+        if not start <= self._n <= min(target, valid):
             self._load_keyframe(start)
-        while self._n < target:
-            step = min(target, self._n + READ_BATCH)
-            events = self.tape.between(self._n, step)
-            for i in range(0, len(events), FOLD_BATCH):
-                self._fold(events[i : i + FOLD_BATCH])
-            self._n = step
-        return self._state
 
     def _apply_cut(self, cut: int) -> None:
         """Record that the tape discarded its events up to `cut`, and drop the keyframes between 0 and it.

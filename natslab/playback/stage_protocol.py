@@ -143,7 +143,7 @@ class FrameSender:
         The three steps are queued on natslab's loop; it does not wait.
         """
         self.receive({"op": "select", "key": key})
-        self.receive({"op": "seek", "n": n})
+        self.receive({"op": "seek", "n": self._player.tape.order.locate(n)})
         loop().post(self._send, {"op": "look"})
 
     @property
@@ -240,11 +240,10 @@ class FrameSender:
 
     async def _start_replay(self, last: int) -> None:
         """Pause before the steps that led to event `last`, and send them; the renderer seeks to each."""
-        player = Player(self._player.tape, self._player.name, self._player.filters)
-        steps = await asyncio.to_thread(find_steps, player, last)
+        steps = await asyncio.to_thread(find_steps, self._player.fork(), last)
         if steps:
-            self._cursor.seek(steps[0].n)
-        self._send({"op": "steps", "steps": steps})
+            self._cursor.seek(int(steps[0].n))
+        self._send({"op": "steps", "steps": [step.json() for step in steps]})
 
     def _end_replay(self) -> None:
         """Return to the present if this view's replay has left it."""

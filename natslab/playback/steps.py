@@ -11,6 +11,7 @@ import msgspec
 
 from natslab.playback.player import Player
 from natslab.tape.event import Link, Server
+from natslab.tape.order import Position
 from natslab.tape.tape import Tape
 
 MAX_STEPS = 8
@@ -21,11 +22,15 @@ _NUMBER = re.compile(r"\d[\d,.\s]*")
 
 
 class Step(msgspec.Struct, frozen=True):
-    """A point at which a replay rests: right after event `n`."""
+    """A point at which a replay rests: at position `n` of the causal order."""
 
-    n: int
+    n: Position
     summary: str
     t: float  # tape seconds
+
+    def json(self) -> dict[str, object]:
+        """Return the step as a renderer receives it."""
+        return {"n": int(self.n), "summary": self.summary, "t": self.t}
 
 
 def find_steps(player: Player, last: int) -> list[Step]:
@@ -42,7 +47,8 @@ def find_steps(player: Player, last: int) -> list[Step]:
             if not hasattr(player.view, "step"):  # a headline is about the event that brought it
                 earlier = [(words, positions[:1]) for words, positions in earlier]
             steps = [_to_step(player, words, positions) for words, positions in (*earlier, final)]
-            return [Step(max(first, opening[0] - opening.step), "before", player.time_of(opening[0])), *steps]
+            before = Position(max(first, opening[0] - opening.step))
+            return [Step(before, "before", player.time_of(opening[0])), *steps]
         last = first
     return []
 
@@ -76,7 +82,7 @@ def _condense(tape: Tape, runs: list[_Run]) -> tuple[range, list[_Run]]:
             return runs[0][1], [runs[i] for i in kept]
 
     def is_fault(n: int) -> bool:
-        return any(isinstance(event, Server | Link) for event in tape.between(n - 1, n))
+        return any(isinstance(event, Server | Link) for event in tape.order.between(n - 1, n))
 
     last = [runs[i] for i in ends[-MAX_STEPS:]]
     start = next(
@@ -89,7 +95,7 @@ def _to_step(player: Player, words: str, positions: range) -> Step:
     """Return the step at a run's last visible change, which polls and heartbeats may follow for minutes."""
     final = _content(player, positions[-1])
     n = positions[bisect.bisect(positions, False, key=lambda n: _content(player, n) == final)]
-    return Step(n, words, player.time_of(n))
+    return Step(Position(n), words, player.time_of(n))
 
 
 def _content(player: Player, n: int) -> object:

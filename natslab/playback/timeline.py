@@ -46,6 +46,7 @@ class Timeline:
         self._changed: list[tuple[str, str]] = []  # links of the newest sign
         self._bands: dict[str, list[dict[str, Any]]] = {}  # group -> bands
         self._t1 = 0.0
+        self._positions: dict[int, int] = {}  # of signs and bands, once they are final
 
     def update(self, group: str = "", to: int | None = None) -> dict[str, Any]:
         """Read the new events up to `to` (by default all), and return the "track" message for the renderer.
@@ -89,17 +90,27 @@ class Timeline:
             self._bars = [[*pair[-1][:2], sum(bar[2] for bar in pair)] for pair in pairs]
         while len(self._ticks) > 2 * BINS:
             self._ticks = self._ticks[1::2]
-        bands = self._bands.get(group, [])
+        bands = [band | {"n": self._locate(band["n"])} for band in self._bands.get(group, [])]
         elected = [
             {"n": b["n"], "t": b["t0"], "glyph": "◎", "text": b["text"], "name": ""} for b in bands[1:]
         ]
-        signs = sorted([*self._signs, *elected], key=lambda s: (s["t"], s["n"])) if elected else self._signs
+        signs = [sign | {"n": self._locate(sign["n"])} for sign in self._signs]
+        if elected:
+            signs = sorted([*signs, *elected], key=lambda s: (s["t"], s["n"]))
         return {
             "op": "track", "n0": tape.first, "head": head,
             "t0": round(self._t0, 3), "t1": round(max(self._t1, now), 3),
             "pubs": self._bars[:], "beats": self._ticks[:],
-            "signs": signs[:], "bands": [dict(band) for band in bands],
+            "signs": signs, "bands": bands,
         }  # fmt: skip
+
+    def _locate(self, n: int) -> int:
+        """Return the position at which views show event `n`."""
+        order = self._tape.order
+        position = self._positions.get(n) or int(order.locate(n))
+        if max(n, position) <= order.final:
+            self._positions[n] = position
+        return position
 
     def _add_leader(self, event: Leader) -> None:
         """End the group's current leader band if the leader or term changed, and start the new leader's.

@@ -409,6 +409,10 @@ class AckSource:
             return
         t = at - self._tape.started
         tracked = self._track(attempt.stream, attempt.consumer)
+        # Our copy can arrive after the deliveries that the ack has allowed.
+        sent = self._registry.ack_times.get(reply, at) - self._tape.started
+        if max(t - ACK_TRANSIT, self._up_since.get(tracked.leader, 0.0)) < sent < t:
+            t = sent
         stream, consumer, tries, seq, cseq = attempt[:5]
         if not tracked.attempts.has_seen(cseq):
             self._infer_delivery(stream, consumer, tracked, seq, cseq, tries, t)

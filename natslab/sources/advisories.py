@@ -15,6 +15,7 @@ from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched
 from natslab.sources.acks import AckSource
+from natslab.sources.api_responses import ResponseReports, find_changed_stream
 from natslab.sources.cluster_subscription import ClusterSubscription
 from natslab.sources.monitor import Monitor
 from natslab.tape.event import Ack, Snap
@@ -51,6 +52,9 @@ class AdvisorySource:
         self._buffer: list[Msg] = []
         self._timer: asyncio.TimerHandle | None = None
         self._rates: dict[str, tuple[float, int]] = {}
+        self._responses = ResponseReports(tape, monitor)
+        monitor.add_listener(lambda report: self.flush())  # so that the newest report is also the last
+        monitor.add_listener(self._responses.on_report)
 
     async def start(self) -> None:
         """Subscribe to advisories on every server. Raises ServerError if no server responds."""
@@ -138,6 +142,7 @@ class AdvisorySource:
                 return
             data = audited | ({} if account == topology.default_account else {"account": account})
             self._monitor.wake()
+            self._report_response(advisory, account, t)
         if self._count_within_limit(kind):
             self._tape.append(
                 Snap(
@@ -150,6 +155,18 @@ class AdvisorySource:
                     data={"type": str(advisory["type"]), **data},
                 )
             )
+        if data.get("action") == "delete":
+            self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)
+
+    def _report_response(self, audit: dict[str, Any], account: str, t: float) -> None:
+        """Report the stream or consumer that an audited request has created or changed, if any."""
+        response = load_json(audit.get("response") or "{}")
+        if name := find_changed_stream(str(audit["subject"]), response):
+            label = self._fleet.topology.stream_label(account, name)
+            # Deletion advisories do not tell apart the streams of one name in several domains.
+            server, domain_of = str(audit["server"]), self._fleet.topology.domain_of
+            if domain_of(self._monitor.leader((label,)) or server) == domain_of(server):
+                self._responses.add(label, server, response, t)
 
     def _infer_server(self, advisory: dict[str, Any]) -> str:
         """Return the server that presumably sent an advisory: the only server, or the asset's leader.

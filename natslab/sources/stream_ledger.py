@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import time
 from collections import deque
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
+from itertools import groupby
 from typing import Any, NamedTuple
 
 from natslab.tape.event import LOST, How
@@ -20,6 +21,7 @@ MAX_TRACKED = 5_000  # messages tracked individually; older ones are only counte
 # Reasons that a request or ack still in transit may correct.
 _TENTATIVE_REASONS = ("deleted", "acked", "terminated", "no interest", "consumer deleted", "")
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
+MAX_SPLIT = 200  # messages of one removal that are dated individually
 RECENT = 2.0  # seconds in which a request can explain a removal
 
 
@@ -41,6 +43,13 @@ class Removal(NamedTuple):
     number: int
     why: str
     how: How
+
+
+class Cause(NamedTuple):
+    """What dates a removal: the unix time of a request or ack, or a new message's sequence; 0 if unknown."""
+
+    at: float = 0.0
+    by: int = 0
 
 
 class AckInfo(NamedTuple):
@@ -93,15 +102,16 @@ class StreamLedger:
         ] = {}  # consumers that were deleted: name -> when, unix seconds
         self._lowered: dict[str, float] = {}  # limits that were lowered: name -> when that was noticed
         self._erased: dict[int, float] = {}  # removed, reason still pending: seq -> when noticed
+        self._causes: dict[int, Cause] = {}  # of the latest removals, by sequence
 
     # --- evidence ----------------------------------------------------------------------------
 
-    def note_delete(self, seq: int) -> None:
-        """Record a request to delete message `seq` (0 if unknown), as evidence for a later removal."""
+    def note_delete(self, seq: int, at: float = 0.0) -> None:
+        """Record a request at unix time `at` to delete message `seq` (0 if unknown), as evidence."""
         if not seq:
             self._blind_deletes.append(time.time())
             return
-        self._deleted[seq] = time.time()
+        self._deleted[seq] = at
         while len(self._deleted) > 1_000:
             del self._deleted[next(iter(self._deleted))]
 
@@ -158,6 +168,7 @@ class StreamLedger:
         self.bytes += info.length
         self._subjects.setdefault(info.subject, deque()).append(seq)
         removals = self._enforce_limits(info)
+        self._causes |= {removal.seq: Cause(by=seq) for removal in removals if removal.why in _LIMITS}
         if len(self.tracked) > MAX_TRACKED:
             self._untrack(next(iter(self.tracked)))
         return removals
@@ -223,6 +234,7 @@ class StreamLedger:
             if how == "inferred" and why == "deleted" and is_brief and self._find_evidence(seq) is None:
                 why = "max_age"
             del self._unread[seq]
+            self._causes[seq] = self._find_cause(seq, why)
             removals.append(Removal(seq, seq, 1, why, how))
         return merge_removals(sorted(removals))
 
@@ -305,6 +317,7 @@ class StreamLedger:
 
     def _remove(self, seq: int, why: str = "") -> None:
         """Remove a message from the ledger and its count, and use up the request that explains `why`."""
+        self._causes[seq] = self._find_cause(seq, why)
         if why == "purged":
             purge = next((purge for purge in self._purges if self._purge_covers(purge, seq)), None)
             if purge is not None:
@@ -315,6 +328,32 @@ class StreamLedger:
         self.acked.pop(seq, None)
         self._deleted.pop(seq, None)
         self.messages -= 1
+
+    def _find_cause(self, seq: int, why: str) -> Cause:
+        """Return what dates the removal of a message for this reason."""
+        if why == "purged":
+            return Cause(next((purge.at for purge in self._purges if self._purge_covers(purge, seq)), 0.0))
+        times = {
+            "deleted": self._deleted.get(seq, 0.0),
+            "consumer deleted": max(self._deleted_consumers.values(), default=0.0),
+            **dict.fromkeys(("acked", "terminated"), self.acked.get(seq, AckInfo()).at),
+        }
+        at = times.get(why, 0.0)
+        by = self.rollup[0] if why == "rollup" else seq if why == "no interest" else 0
+        return Cause(at if time.time() - at < RECENT else 0.0, by)
+
+    def split_by_cause(self, removals: Iterable[Removal]) -> Iterator[tuple[Removal, Cause]]:
+        """Yield recent removals with their causes; a short range with several causes comes in parts."""
+        if len(self._causes) > 2 * MAX_TRACKED:
+            self._causes.clear()  # those of long ranges are never asked for
+        for removal in removals:
+            seqs = range(removal.seq, removal.last + 1)
+            if removal.why == LOST or not removal.number == len(seqs) <= MAX_SPLIT:
+                yield removal, self._causes.pop(removal.last, Cause())
+                continue
+            for cause, group in groupby(seqs, lambda seq: self._causes.pop(seq, Cause())):
+                part = list(group)
+                yield removal._replace(seq=part[0], last=part[-1], number=len(part)), cause
 
     def _untrack(self, seq: int) -> None:
         """Stop tracking a message individually, without changing the message count.

@@ -16,6 +16,7 @@ from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.sources.ack_subject import Attempt
+from natslab.sources.asset_data import consumer_data, stream_data
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import Monitor
 from natslab.sources.stream_files import (
@@ -39,9 +40,6 @@ REMOVAL_GRACE = 0.3  # seconds that a removal waits for the request that explain
 LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old one had
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
 
-_STATE = ("messages", "bytes", "first_seq", "last_seq", "num_subjects", "num_deleted", "consumer_count")
-_COUNTS = ("num_ack_pending", "num_redelivered", "num_waiting", "num_pending")
-_ORIGIN = ("name", "lag", "filter_subject", "subject_transforms", "external", "error")
 _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
 
 
@@ -238,12 +236,13 @@ class StreamSource:
                 continue  # its stream was deleted while this report was made
             if asset.requested < self._reset_at.get(key, -math.inf):
                 continue  # it may show the deliveries that were discarded
-            data = _consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
+            data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
             if self._emitted.get(key) != data or self._leaders.get(key) != asset.leader or outdated:
                 self._emitted[key], self._created[key], self._leaders[key] = data, asset.created, asset.leader
                 # A report that is read late must not look newer than the deliveries since it was made.
-                at = self._emitted_at[key] = min(self._tape.now(), asset.requested + MAX_REPORT_DELAY)
+                at = min(self._tape.now(), asset.requested + MAX_REPORT_DELAY)
+                at = self._emitted_at[key] = self._tape_time(asset.info.get("ts", "")) or at
                 self._emit_snap(asset.leader, "consumer" if len(key) > 1 else "stream", data, at)
 
     def _emit_unlisted(self) -> None:
@@ -272,7 +271,7 @@ class StreamSource:
         Follows a leader change, reconfigures the ledger, and appends the Store and Drop events that the
         report implies. The Snap itself is not appended.
         """
-        name, data = asset.key[0], _stream_data(asset.key[0], asset.info)
+        name, data = asset.key[0], stream_data(asset.key[0], asset.info)
         tracked = self._streams.get(name) or self._track_stream(asset, data)
         if tracked.leader != asset.leader:
             self._change_leader(tracked, asset)
@@ -472,8 +471,8 @@ class StreamSource:
                 events = []
                 self._deleted[name] = self._created[(name,)]
                 for key in [key for key in self._emitted if key[0] == name and len(key) > 1]:
-                    self._emit_gone(key)
-                self._emit_gone((name,))
+                    self._emit_gone(key, event.t)
+                self._emit_gone((name,), event.t)
             if isinstance(event, Deliver | Ack):
                 key = event.stream, event.consumer
                 if key in self._emitted:
@@ -483,6 +482,10 @@ class StreamSource:
                 if key in self._emitted:
                     self._reset_at[key] = event.t
                     self._emitted_at[key], self._active_at[key] = -math.inf, event.t  # repeat its report
+            elif isinstance(event, Snap) and event.source == "advisories" and event.what != "advisory":
+                key = tuple(event.data[part] for part in ("stream", "name") if part in event.data)
+                if key in self._emitted:
+                    self._emitted_at[key] = -math.inf  # repeat its report, which may be newer
             elif isinstance(event, Server) and event.state == "starting":
                 self._on_server_start(event)
             events.append(event)
@@ -579,7 +582,7 @@ class StreamSource:
             )  # only an empty request is for everything
             tracked.ledger.note_purge(Purge(at, str(request.get("filter") or ""), seq, purged, unknown_scope))
         else:
-            tracked.ledger.note_delete(seq)
+            tracked.ledger.note_delete(seq, event.t + self._tape.started)
             if tracked.blocks is None and seq:
                 tracked.ledger.note_erased(seq)
 
@@ -693,10 +696,11 @@ class StreamSource:
             for removal in removals:
                 sums[removal[3:]] = sums.get(removal[3:], 0) + removal.number
             removals = [Removal(0, 0, number, *key) for key, number in sums.items()]
-        for removal in removals:
+        for removal, cause in tracked.ledger.split_by_cause(removals):
             self._tape.append(
                 Drop(
-                    t=self._tape.now(),
+                    t=cause.at - self._tape.started if cause.at else self._tape.now(),
+                    by=cause.by,
                     source="streams",
                     place=tracked.leader,
                     how=removal.how,
@@ -747,47 +751,3 @@ def _message_info(subject: str, at: float, length: int, headers: dict[str, str])
     """Return the ledger's MessageInfo for a message, with the TTL and marker flag from its headers."""
     ttl = max(0.0, parse_ttl(headers.get("Nats-TTL", "")))
     return MessageInfo(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
-
-
-def _stream_data(name: str, info: dict[str, Any]) -> dict[str, Any]:
-    """Return the data of a Snap "stream" from a JSZ stream report, without fields that always change."""
-    config, state = info.get("config") or {}, info.get("state") or {}
-    data: dict[str, Any] = {
-        "name": name,
-        "config": config,
-        "state": {key: state.get(key, 0) for key in _STATE},
-        "kept": "events",
-    }
-    if mirror := info.get("mirror"):
-        data["mirror"] = {key: mirror[key] for key in _ORIGIN if key in mirror}
-    if sources := info.get("sources"):
-        data["sources"] = [{key: source[key] for key in _ORIGIN if key in source} for source in sources]
-    if suffix := name.removeprefix(config.get("name", name)):
-        data = _qualify_origins(data, suffix) | {"config": _qualify_origins(config, suffix)}
-    return data
-
-
-def _qualify_origins(block: dict[str, Any], suffix: str) -> dict[str, Any]:
-    """Return a copy of a stream's config or data in which origins of its own account end in `suffix`."""
-
-    def qualify(origin: dict[str, Any]) -> dict[str, Any]:
-        """Return a mirror or source with its name on the tape."""
-        return origin if origin.get("external") else origin | {"name": f"{origin.get('name')}{suffix}"}
-
-    result = dict(block)
-    if block.get("mirror"):
-        result["mirror"] = qualify(block["mirror"])
-    if block.get("sources"):
-        result["sources"] = [qualify(source) for source in block["sources"]]
-    return result
-
-
-def _consumer_data(stream: str, info: dict[str, Any]) -> dict[str, Any]:
-    """Return the data of a Snap "consumer" from a JSZ consumer report: its config, counters and flags."""
-    data: dict[str, Any] = {"stream": stream, "name": info["name"], "config": info.get("config") or {}}
-    for key in ("delivered", "ack_floor"):
-        pair = info.get(key) or {}
-        data[key] = {part: pair.get(part, 0) for part in ("consumer_seq", "stream_seq")}
-    data |= {key: info.get(key, 0) for key in _COUNTS}
-    data |= {key: bool(info.get(key, False)) for key in ("paused", "push_bound")}
-    return data

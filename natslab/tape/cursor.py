@@ -169,11 +169,11 @@ class Cursor:
 
     def _clamp(self, n: int) -> int:
         """Return the event number `n`, limited to the range of the tape."""
-        return max(self._tape.first, min(n, self._tape.head))
+        return max(self._tape.first, min(int(n), self._tape.head))
 
     def _time_of(self, n: int) -> float:
         """Return the time of event `n` in tape seconds; 0 if it is not on the tape."""
-        events = self._tape.between(n - 1, n)
+        events = self._tape.order.between(n - 1, n)
         return events[0].t if events else 0.0
 
     def _burst_boundary(self, n: int, direction: int) -> int:

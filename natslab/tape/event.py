@@ -40,7 +40,7 @@ class Base(msgspec.Struct, kw_only=True, omit_defaults=True, tag_field="kind", g
 
     Attributes
     ----------
-    n: its number on the tape, from 1. This is the only order: `t` may go backwards.
+    n: its number on the tape, from 1, in the order of arrival: `t` may go backwards.
     t: seconds since the tape began; the server's timestamp if it gave one (same machine, same clock).
     source: the name of the event source that appended it.
     place: the server or client at which it happened.
@@ -339,6 +339,7 @@ class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
     seq: the first stream sequence; 0 if unknown.
     count: the number of messages.
     last: the last stream sequence if there are several; none from `seq` to `last` remains.
+    by: the sequence of the message whose storing removed them, through a limit or a rollup; else 0.
     """
 
     why: str
@@ -348,6 +349,7 @@ class Drop(Base, tag="drop", kw_only=True, omit_defaults=True):
     seq: int = 0
     count: int = 1
     last: int = 0
+    by: int = 0
 
 
 class Deliver(Base, tag="deliver", kw_only=True, omit_defaults=True):

@@ -33,6 +33,7 @@ from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
 from natslab.tape.journal import Journal, replace_surrogates
 from natslab.tape.masking import mask_event
+from natslab.tape.order import CausalOrder
 
 RING_SIZE = 50_000  # events kept in memory
 FORMAT = 1
@@ -55,6 +56,7 @@ class _Head(msgspec.Struct, tag="tape", tag_field="kind", omit_defaults=True):
     foreign: bool = False
     natslab: str = ""  # the version that wrote it; if set, the file ends with a trailer
     views: tuple[tuple[str, ...], ...] = ()
+    pictures: tuple[int, ...] = ()
 
 
 class _Last(msgspec.Struct, tag="whole", tag_field="kind"):
@@ -87,6 +89,7 @@ class Tape:
 
     Internal
     --------
+    order: its events in causal order, as views show them.
     cursor: the playback position that its views share.
     retained: whether `close` keeps the journal.
     secrets: what is masked in the events that are appended.
@@ -112,6 +115,7 @@ class Tape:
         self.views: tuple[tuple[str, ...], ...] = ()
         self.pictures: deque[int] = deque(maxlen=MAX_PICTURES)
         self.head = 0
+        self.order = CausalOrder(self)
         self.cursor = Cursor(self)
         self._first = 0
         self._cut = 0
@@ -219,7 +223,7 @@ class Tape:
                 )
             head = _Head(
                 FORMAT, self.started, replace_surrogates(self.lab), self._first, self.cut, self.foreign,
-                __version__, self.views,
+                __version__, self.views, tuple(self.pictures),
             )  # fmt: skip
             try:
                 with rewriting(target) as out:
@@ -273,6 +277,7 @@ class Tape:
         tape = cls(head.lab, head.started, head.foreign)
         tape.recorded, tape.views = True, head.views[-MAX_VIEWS:]
         tape._first, tape._cut = head.first, head.cut
+        tape.pictures.extend(head.pictures)
         tape._ended_at = 0.0
         tape.damaged_lines = damaged
         count = 0

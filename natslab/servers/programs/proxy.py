@@ -136,6 +136,7 @@ class ClientProxy(HelperProcess):
         else:
             if isinstance(message, records.Note) and message.kind == "ack sent":
                 self._registry.record_ack(message.data["reply"], message.client)
+                self._registry.record_write(message.client, message.at)
             elif isinstance(message, records.Connection) and message.state == "open":
                 self._connections[message.no] = message
             elif isinstance(message, records.Connection):

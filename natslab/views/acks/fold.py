@@ -34,6 +34,12 @@ def fold(state: State, event: Event) -> None:
     fields.
     """
     fold_common(state, event)
+    if (
+        isinstance(event, Deliver | Ack)
+        and event.source == "acks"
+        and state.is_gone(event.stream, event.consumer)
+    ):
+        return
     if isinstance(event, Deliver):
         if is_wanted(state, event.stream, event.consumer):
             _on_deliver(state, event)

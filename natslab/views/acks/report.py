@@ -18,6 +18,7 @@ from natslab.views.acks.settle import (
 )
 from natslab.views.acks.state import (
     LAG,
+    MAX_GONE,
     MAX_TRACKED,
     SETTLED,
     Cell,
@@ -62,6 +63,7 @@ def _forget_stream(state: State, name: str) -> None:
     state.streams.pop(name, None)
     state.deleted.pop(name, None)
     for consumer in state.of_stream(name):
+        state.gone = [*state.gone[-MAX_GONE:], consumer.key]
         del state.consumers[consumer.key]
 
 
@@ -223,7 +225,7 @@ def on_file_report(state: State, event: Snap) -> None:
     """
     data = event.data
     stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
-    if not stream or not is_wanted(state, stream, name):
+    if not stream or not is_wanted(state, stream, name) or state.is_gone(stream, name):
         return
     if "floor" not in data:
         return  # no state file: the event only counts acks not emitted individually
@@ -433,4 +435,5 @@ def _forget_consumer(state: State, stream: str, name: str) -> None:
     """Remove a consumer from the state, if present, and record its name in `state.deleted`."""
     if state.consumers.pop(f"{stream}/{name}", None) is not None:
         state.deleted[stream] = name
+        state.gone = [*state.gone[-MAX_GONE:], f"{stream}/{name}"]
         state.change.record("deleted", name, state.now)

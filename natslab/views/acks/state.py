@@ -17,6 +17,7 @@ MIN_TRACKED = 50  # each consumer may track at least this many
 MAX_ATTEMPTS = 8  # attempts kept per message
 MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
 MAX_GAPS = 2_000  # ranges of sequences removed from a stream
+MAX_GONE = 50  # deleted consumers that are remembered
 LAG = 0.5  # seconds by which a report may be older than the events before it
 IDLE_AFTER = 1.5  # seconds without events after which counters and cells must agree
 
@@ -225,11 +226,17 @@ class State(ViewState, kw_only=True):
     streams: dict[str, Stream] = {}
     consumers: dict[str, Consumer] = {}  # "ORDERS/billing"
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer
+    gone: list[str] = []  # the keys of recently deleted consumers
     change: Change = msgspec.field(default_factory=Change)
 
     def consumer(self, stream: str, name: str) -> Consumer:
         """Return the named consumer of a stream; raise KeyError if it is unknown."""
         return self.consumers[f"{stream}/{name}"]
+
+    def is_gone(self, stream: str, name: str) -> bool:
+        """Return whether a consumer is known to be deleted, so that a late ack must not bring it back."""
+        key = f"{stream}/{name}"
+        return key not in self.consumers and key in self.gone
 
     def of_stream(self, stream: str) -> list[Consumer]:
         """Return the consumers of a stream, in the order in which they were first seen."""

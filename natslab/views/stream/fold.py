@@ -53,6 +53,8 @@ def fold(state: State, event: Event) -> None:
             last = max(event.seq, event.last)
             whole = event.seq and event.count == last - event.seq + 1
             record_change(state, "removed", event.stream, last if whole else 0, event.count)
+    elif event.source == "acks" and _is_about_deleted_consumer(state, event):
+        return
     elif isinstance(event, Deliver):
         if event.stream in state.streams:
             _on_deliver(state.streams[event.stream], event)
@@ -68,6 +70,14 @@ def fold(state: State, event: Event) -> None:
         for stream in state.streams.values():
             if stream.limits.replicas == 1 and stream.place in ("", event.name):
                 stream.again, stream.restarted = True, event.t
+
+
+def _is_about_deleted_consumer(state: State, event: Event) -> bool:
+    """Return whether an ack, or what was inferred about a delivery, came after its consumer's deletion."""
+    names = event.data if isinstance(event, Snap) else {}
+    stream = state.streams.get(getattr(event, "stream", names.get("stream", "")))
+    name = getattr(event, "consumer", names.get("consumer"))
+    return stream is not None and name not in stream.readers and (name in stream.left or not stream.exists)
 
 
 def _is_wanted(state: State, name: str) -> bool:
@@ -517,6 +527,7 @@ def _on_snapshot(state: State, event: Snap) -> None:
         if data.get("gone"):
             if stream.readers.pop(name, None):
                 record_change(state, "consumer deleted", name)
+                stream.left = [*stream.left[-MAX_GONE:], name]
         elif name:
             if name not in stream.readers:
                 record_change(state, "consumer", name)

@@ -160,6 +160,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     refused: int = 0
     duplicates: int = 0
     readers: dict[str, Reader] = {}
+    left: list[str] = []  # recently deleted consumers
     bytes: int = 0  # as the server counts them, headers and subjects included
     told: int = 0  # messages in the server's newest report
     missing: int = 0  # that count minus the messages tracked here; may be negative

@@ -1,0 +1,74 @@
+"""Report a stream or consumer at the moment of its creation or change, from the API's own response.
+
+A poll would find it only after it has been used, and would miss one that is deleted at once.
+"""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from natslab._util.times import unix_time
+from natslab.sources.asset_data import consumer_data, stream_data
+from natslab.sources.leader_reports import Key, MergedReport
+from natslab.sources.monitor import Monitor
+from natslab.tape.event import Snap
+from natslab.tape.tape import Tape
+
+MAX_AGE = 2.0  # seconds after which a response is outdated, and a poll must have listed what it describes
+
+_CHANGE = re.compile(r"\.API\.(?:STREAM\.(?:CREATE|UPDATE)|CONSUMER\.(?:DURABLE\.)?CREATE)\.")
+
+
+def find_changed_stream(subject: str, response: dict[str, Any]) -> str:
+    """Return the stream's name if this response describes a new or changed stream or consumer; else ""."""
+    if not _CHANGE.search(subject) or "config" not in response:
+        return ""
+    return str(response.get("stream_name") or response["config"]["name"])
+
+
+class ResponseReports:
+    """Appends the Snaps "stream" and "consumer" for API responses, and their end if no poll takes over."""
+
+    def __init__(self, tape: Tape, monitor: Monitor) -> None:
+        self._tape = tape
+        self._monitor = monitor
+        self._unlisted: dict[Key, float] = {}  # tape seconds of responses that no poll has followed yet
+
+    def add(self, stream: str, server: str, response: dict[str, Any], audited_at: float) -> None:
+        """Report what `server` has responded about `stream` or one of its consumers."""
+        t = unix_time(response.get("ts")) - self._tape.started
+        if not 0 <= audited_at - t < MAX_AGE:
+            return
+        key: Key
+        if "stream_name" in response:
+            key, data = (stream, str(response["name"])), consumer_data(stream, response)
+        else:
+            key, data = (stream,), stream_data(stream, response)
+            data["kept"] = "file" if data["config"].get("storage") == "file" else "events"
+        self._unlisted[key] = t
+        self._append(key, t, server, data)
+
+    def end(self, key: Key, t: float) -> None:
+        """Report that a consumer, or a stream with its consumers, was gone at tape time `t`."""
+        for each in sorted(self._unlisted, reverse=True):
+            if each[: len(key)] == key and self._unlisted[each] < t:
+                del self._unlisted[each]
+                stream = {"stream": each[0]} if len(each) > 1 else {}
+                self._append(each, t, "", {**stream, "name": each[-1], "gone": True})
+
+    def on_report(self, report: MergedReport) -> None:
+        """Leave what a poll lists to the StreamSource, and end what has vanished without an advisory."""
+        requested = {asset.key: asset.requested for asset in report.present}
+        polled_at, streams = self._monitor.listed
+        for key, t in tuple(self._unlisted.items()):
+            if requested.get(key, t) > t:
+                self._unlisted.pop(key, None)
+                continue
+            is_overdue = len(key) > 1 and polled_at > t + MAX_AGE and key not in self._monitor.unreported()
+            if is_overdue or key[0].partition("@")[0] not in streams:
+                self.end(key, polled_at)
+
+    def _append(self, key: Key, t: float, server: str, data: dict[str, Any]) -> None:
+        what = "consumer" if len(key) > 1 else "stream"
+        self._tape.append(Snap(t=t, source="advisories", place=server, what=what, data=data))

@@ -1,0 +1,276 @@
+"""The rules that put causes before their effects, although each source reports with a delay of its own.
+
+A lab's processes share one clock. A client's send and a server's timestamp are exact. A receipt or a poll
+proves only that something had happened by then, so sequence numbers may move such an event back, to just
+before the first event that implies it. The events of an unknown source stay where they arrived.
+"""
+
+from __future__ import annotations
+
+import heapq
+import math
+from collections.abc import Iterable
+from operator import attrgetter
+from typing import Any
+
+import msgspec
+
+from natslab.tape.event import LOST, Ack, Deliver, Drop, End, Event, Hop, Recv, Server, Snap, Store
+
+MAX_DELAY = 10.0  # seconds by which an event can move back; beyond that, the clock may have been set
+REPORT_LAG = 0.5  # seconds by which a report or a state file may be outdated
+MAX_RANGE = 200  # messages of one removal whose deliveries are looked up
+
+_IN_OWN_ORDER = frozenset(("clients", "raft"))
+_TIMED = frozenset(("acks", "advisories", "streams", "lab"))
+_LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
+# Message 3 is followed by its PubAck, then by the reports whose last sequence is 3, then by message 4.
+_PUB_ACK, _REPORT = 0.25, 0.5
+
+_Asset = tuple[str, str]  # a stream, and one of its consumers or ""
+
+
+class Entry(msgspec.Struct, eq=False):
+    """An event, and what is known about its place."""
+
+    event: Any
+    time: float  # tape seconds by which it had happened
+    role: str = ""  # in JetStream; see `_find_role`
+    asset: _Asset = ("", "")
+    number: float = 0  # in the sequence of its asset
+    receipt: Entry | None = None  # the Recv of a Deliver
+    joined: bool = False  # no frame may separate it from the entry before it
+    latest: float = math.inf  # the tape seconds to which `sort_entries` has moved it back
+
+
+class Intake:
+    """Makes an Entry of each event, in the order of arrival."""
+
+    def __init__(self) -> None:
+        self.newest = 0.0  # the latest time of an entry
+        self._previous = Entry(None, 0.0)
+        self._receipt: Entry | None = None
+        self._source_times: dict[str, float] = {}
+        self._trace_times: dict[str, float] = {}  # message id -> its latest arrival at a server
+        self._exact_streams: set[str] = set()  # those that stamp a message when they store it
+
+    def add(self, event: Event, entries: list[Entry]) -> None:
+        """Append the event's entry to `entries`. A deletion also limits the times of the earlier ones."""
+        entry, source = Entry(event, max(event.t, self.newest)), event.source
+        if event.t >= self.newest - MAX_DELAY:
+            if source == "trace":
+                self._time_trace(entry)
+            elif source in _IN_OWN_ORDER:
+                is_reading = type(event) is Snap and event.what in ("services", "backlog")
+                previous = self._source_times.get(source, 0.0)
+                # A reading is dated when it is taken, but a new endpoint must precede its first request.
+                is_early = is_reading and event.t - previous < REPORT_LAG
+                entry.time = self._source_times[source] = previous if is_early else max(event.t, previous)
+            elif source in _TIMED and (type(event) is not Store or event.stream in self._exact_streams):
+                entry.time = event.t
+            if type(event) is Recv:
+                self._receipt = entry
+        if source and type(event) in (Store, Drop, Deliver, Ack, Snap, Server):
+            self._set_role(entry, entries)
+        self.newest, self._previous = max(self.newest, entry.time), entry
+        entries.append(entry)
+
+    def _time_trace(self, entry: Entry) -> None:
+        """Make all that one server did with a message a single step, at the time of its arrival there."""
+        event, previous, times = entry.event, self._previous, self._trace_times
+        if type(event) is End:
+            entry.joined = event.id in times
+            entry.time = times.pop(event.id, event.t)
+        elif event.step != "in" and type(previous.event) is Hop and previous.event.id == event.id:
+            entry.time, entry.joined = previous.time, True
+        else:
+            entry.time, times[event.id] = event.t, max(event.t, times.get(event.id, 0.0))
+            if len(times) > 1_000:  # of traces that never end
+                del times[next(iter(times))]
+
+    def _set_role(self, entry: Entry, entries: list[Entry]) -> None:
+        """Give the entry its role in JetStream, if it has one."""
+        event, previous = entry.event, self._previous
+        try:
+            entry.role, entry.asset, entry.number = _find_role(event)
+        except (LookupError, TypeError, ValueError, AttributeError, OverflowError):
+            return  # an incomplete report proves nothing
+        stream, consumer = entry.asset
+        if entry.role == "delivery" and event.source == "clients":
+            entry.receipt, self._receipt = self._receipt, None
+        elif entry.role == "removal" and not event.by and event.why in _LIMITS:
+            # Before `Drop.by` existed, such a removal directly followed its cause.
+            if previous.asset == entry.asset and previous.role in ("message", "removal"):
+                entry.number = previous.number
+        elif entry.role == "report" and not consumer:
+            config = event.data.get("config")
+            # A replicated message is stamped before it is committed, and a mirror keeps the original's stamp.
+            exact = isinstance(config, dict) and config.get("num_replicas") == 1 and not config.get("mirror")
+            (self._exact_streams.add if exact else self._exact_streams.discard)(stream)
+        elif entry.role == "deletion":
+            if not consumer and event.source == "streams":
+                self._exact_streams.discard(stream)  # a restore brings back old stamps
+            for earlier in entries if event.source == "streams" else ():
+                is_about_it = earlier.asset[0] == stream and consumer in ("", earlier.asset[1])
+                if is_about_it and earlier.event.source == event.source:
+                    earlier.time = min(earlier.time, entry.time)
+
+
+def _find_role(event: Event) -> tuple[str, _Asset, float]:
+    """Return an event's role ("" for none), its stream or consumer, and its number there."""
+    match event:
+        case Store(duplicate=False, code=0) if event.seq and not event.client:
+            return "message", (event.stream, ""), event.seq
+        case Store(duplicate=False, code=0, count=1) if event.seq:
+            return "pub ack", (event.stream, ""), event.seq + _PUB_ACK
+        case Drop() if event.stream:
+            return "restart" if event.why == LOST else "removal", (event.stream, ""), event.by
+        case Deliver():
+            return "delivery", (event.stream, event.consumer), event.cseq
+        case Ack(verb="expired") | Ack(verb="nak", client=""):  # the others have the time of their sending
+            return "retry", (event.stream, event.consumer), 0
+        case Server(state="starting"):
+            return "restart", ("", ""), 0
+        case Snap(what="stream" | "consumer", data=data):
+            name = str(data["name"])
+            asset = (name, "") if event.what == "stream" else (str(data["stream"]), name)
+            if data.get("gone"):
+                return "deletion", asset, math.inf
+            last = data["delivered"]["consumer_seq"] if asset[1] else data["state"]["last_seq"]
+            return "report", asset, last + _REPORT
+        case Snap(what="pending", data=data):
+            return "state file", (str(data["stream"]), str(data["consumer"])), data["delivered"][0] + _REPORT
+        case Snap(what="reset", data=data):
+            return "restart", (str(data["stream"]), str(data["consumer"])), 0
+        case Snap(what="advisory", data={"action": "delete"} as data):
+            return "deletion", (str(data["stream"]), str(data.get("consumer", ""))), math.inf
+    return "", ("", ""), 0
+
+
+class _Sequence:
+    """The entries of a stream or consumer, for as long as none of its sequence numbers is used again."""
+
+    def __init__(self, since: float) -> None:
+        self.since = since
+        self.waiting: list[tuple[float, int, Entry]] = []  # a heap, by number and then by time
+        self.top, self.top_time = 0.0, 0.0  # the highest number, and when it was reached
+        self.seen: set[float] = set()  # the numbers of stored messages, or of observed deliveries
+        self.deliveries: dict[int, list[Entry]] = {}  # by stream sequence
+        self.displaced: dict[float, list[Entry]] = {}  # removals, by the message that caused them
+        self.retries: dict[tuple[int, int], Entry] = {}  # by stream sequence and attempt
+
+    def ends_before(self, entry: Entry) -> bool:
+        """Return whether the entry shows that the numbering has started again."""
+        if entry.role == "delivery":
+            is_first = self.top == math.inf and entry.number == 1 and self.waiting[0][0] > 1
+            return entry.event.how == "observed" and (is_first or entry.number in self.seen)
+        if self.top == math.inf:
+            return entry.role in ("message", "pub ack", "report")
+        is_behind = entry.role == "report" and entry.number < self.top
+        return is_behind and entry.time - self.top_time > REPORT_LAG
+
+
+class _Sorter:
+    """One run of `sort_entries`."""
+
+    def __init__(self, entries: Iterable[Entry]) -> None:
+        self.result: list[Entry] = []
+        self.placed: set[Entry] = set()
+        self._current: dict[_Asset, _Sequence] = {}
+        #: entry -> its sequence, that of its stream, and its key in the former
+        self._places: dict[Entry, tuple[_Sequence, _Sequence, tuple[float, int]]] = {}
+        for entry in entries:
+            self._register(entry)
+
+    def _get_sequence(self, asset: _Asset) -> _Sequence:
+        if asset not in self._current:
+            self._current[asset] = _Sequence(-math.inf)
+        return self._current[asset]
+
+    def _register(self, entry: Entry) -> None:
+        """Add an entry to the sequence that its stream or consumer had at that time."""
+        event, role, own = entry.event, entry.role, self._get_sequence(entry.asset)
+        if type(event) is Server:
+            self._current.clear()
+        elif role == "restart" or own.ends_before(entry):
+            if own.top == math.inf and not entry.asset[1]:  # its consumers went with the stream
+                self._current = {key: each for key, each in self._current.items() if key[0] != entry.asset[0]}
+            own = self._current[entry.asset] = _Sequence(entry.time)
+        stream, number = self._get_sequence((entry.asset[0], "")), entry.number
+        if role == "removal":
+            own.displaced.setdefault(number, []).append(entry)
+            number = 0
+        elif role == "retry":
+            own.retries.setdefault((event.seq, event.attempt), entry)
+        elif role == "delivery":
+            stream.deliveries.setdefault(event.seq, []).append(entry)
+        elif role == "state file" and entry.time - own.since < REPORT_LAG:
+            number = 0  # it may still have the previous numbering
+        if role in ("message", "delivery") and event.how == "observed":
+            own.seen.add(number)
+        key = number, len(self._places)
+        self._places[entry] = own, stream, key
+        # A state file does not move back: one that looks outdated may be the first sign of a reset.
+        if number and role != "state file":
+            heapq.heappush(own.waiting, (*key, entry))
+            if number > own.top:
+                own.top, own.top_time = number, entry.time
+
+    def place(self, entry: Entry | None, time: float, *, joined: bool = False) -> None:
+        """Append an entry that had happened by `time` to the result, after all that it implies."""
+        if entry is None or entry in self.placed:
+            return
+        self.placed.add(entry)
+        own, stream, key = self._places[entry]
+        event, removals = entry.event, []
+        self._place_until(own, key, time)
+        if entry.role == "delivery":
+            self._place_until(stream, (event.seq + _REPORT, -1), time)
+            self.place(own.retries.get((event.seq, event.attempt - 1)), time)
+            if entry.receipt is not None and entry.time > time:
+                self.placed.add(entry.receipt)
+                self._append(entry.receipt, time)
+        elif entry.role in ("message", "pub ack"):
+            removals = stream.displaced.get(event.seq, [])
+        elif entry.role == "removal":
+            self._place_until(stream, (max(event.seq, event.last, entry.number) + _REPORT, -1), time)
+        elif entry.role == "deletion" and own is stream:
+            self._place_deliveries(stream, list(stream.deliveries), time)
+        for removal in [entry] if entry.role == "removal" else removals:
+            first, last = removal.event.seq, max(removal.event.seq, removal.event.last)
+            self._place_deliveries(stream, range(max(first, last - MAX_RANGE), last + 1), time)
+        entry.joined = joined
+        self._append(entry, time)
+        for removal in removals:
+            self.place(removal, time, joined=True)
+
+    def _place_until(self, sequence: _Sequence, key: tuple[float, int], time: float) -> None:
+        """Place the entries of a sequence that precede `key`."""
+        while sequence.waiting and sequence.waiting[0][:2] < key:
+            entry = heapq.heappop(sequence.waiting)[2]
+            # A PubAck can arrive at any time, so it moves only if nothing else tells of its message.
+            if entry.role != "pub ack" or entry.event.seq not in sequence.seen:
+                self.place(entry, time)
+
+    def _place_deliveries(self, stream: _Sequence, seqs: Iterable[int], time: float) -> None:
+        """Place the deliveries of messages that are about to leave their stream."""
+        for seq in seqs:
+            for delivery in stream.deliveries.get(seq, ()):
+                self.place(delivery, time)
+
+    def _append(self, entry: Entry, time: float) -> None:
+        entry.latest = time if time < entry.time else math.inf
+        self.result.append(entry)
+
+
+def sort_entries(entries: list[Entry]) -> list[Entry]:
+    """Return entries, given in the order of arrival, in causal order; set their `latest` and `joined`."""
+    by_time = sorted(entries, key=attrgetter("time"))
+    sorter = _Sorter([entry for entry in by_time if entry.role])
+    for entry in by_time:
+        if entry.role:
+            sorter.place(entry, entry.time)
+        elif entry not in sorter.placed:
+            entry.latest = math.inf
+            sorter.result.append(entry)
+    return sorter.result
