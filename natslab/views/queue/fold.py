@@ -6,6 +6,8 @@ import math
 from collections import Counter
 from itertools import pairwise
 
+from msgspec.structs import replace
+
 from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
@@ -77,6 +79,7 @@ def _on_sub(state: State, event: Sub) -> None:
         for group, lane in iter_lanes(state):
             if lane.client == event.client and event.sid in lane.subs:
                 del lane.subs[event.sid]
+                lane.ended = [*lane.ended[-9:], event.sid]
                 if group is not None:
                     group.shrunk = True
                 if not lane.subs and not lane.gone:
@@ -321,7 +324,7 @@ def _on_hop(state: State, event: Hop) -> None:
     """Record a trace's delivery to a queue member, adding or reviving a lane if the member is external.
 
     The message is marked as lost if the hop failed or the member is gone. Ignore other hops, unknown groups
-    and messages, and clients with several live lanes in the group.
+    and messages, and deliveries that the client has reported already.
     """
     if event.step != "egress" or event.via != "client" or not event.queue:
         return
@@ -337,11 +340,15 @@ def _on_hop(state: State, event: Hop) -> None:
         lane.patterns = [event.sub or event.subject]
         lanes = [lane]
         _mark_mixed(group)
-    # A trace cannot distinguish one client's subscriptions; its Recv event will.
-    alive = [lane for lane in lanes if lane.alive]
-    if len(alive) > 1:
+    due = message.due.get(group.name)
+    if any((due and due.to == lane.label) or event.t <= lane.batch_t for lane in lanes):
         return
-    lane = alive[0] if alive else lanes[-1]
+    # A trace cannot distinguish one client's identical subscriptions; its Recv event corrects the choice.
+    lanes = [lane for lane in lanes if event.sub in lane.patterns] or lanes
+    alive = [lane for lane in lanes if lane.alive]
+    if len(alive) > 1 and alive[0].foreign:
+        return
+    lane = min(alive, key=lambda lane: lane.count) if alive else lanes[-1]
     if lane.foreign and lane.gone:
         lane.gone, lane.opened, lane.closed = "", event.t, math.inf
     status = "here" if lane.foreign and not event.error else "way"
@@ -366,6 +373,13 @@ def _record_delivery(
         message = Message(id, "", subject, t, {})
         _remember(state, message)
     due = message.due.get(group.name) if message else None
+    assumed = group.lanes.get(due.to, lane) if due else lane
+    if due is not None and assumed is not lane and assumed.client == lane.client:
+        _take_back(assumed, id)
+        due.to = lane.label
+        lane.count += 1
+        _insert_brick(state, lane, Brick(id, due.n, status, message.t if message else t, t))
+        return
     brick = next((b for b in reversed(lane.bricks) if id and b.id == id), None)
     if brick is not None:
         if status == "here" and brick.state != "here":
@@ -402,9 +416,31 @@ def _record_delivery(
         group.total += 1
         lane.count += 1
     named = due.n and group.total == 1 and len(state.groups) == 1
-    state.change.record("chosen" if named else "shared", lane.label, t, due.n)
+    state.change.record("chosen" if named else "shared", lane.client, t, due.n)
     key = id or f"{group.name}#{group.total}"
     _insert_brick(state, lane, Brick(key, due.n, status, message.t if message else t, t))
+
+
+def _take_back(lane: Lane, id: str) -> None:
+    """Remove a message that only a trace has credited to a lane from its count, bricks and losses."""
+    lane.count -= 1
+    for brick in [brick for brick in lane.bricks if brick.id == id]:
+        lane.bricks.remove(brick)
+        if brick.state == "lost":
+            lane.lost -= 1
+            lane.numbers = [n for n in lane.numbers if n != brick.n]
+
+
+def _absorb_in_flight(state: State, group: Group, event: Many) -> int:
+    """Take back the traced messages in flight that a client's batch may include, and return their number."""
+    lanes = [lane for lane in group.lanes.values() if lane.client == event.client]
+    in_flight = [(lane, b.id) for lane in lanes for b in lane.bricks if b.state == "way"][: event.count]
+    for lane, id in in_flight:
+        _take_back(lane, id)
+        group.total -= 1
+        if id in state.messages and (due := state.messages[id].due.get(group.name)):
+            due.to = ""
+    return len(in_flight)
 
 
 def _insert_brick(state: State, lane: Lane, brick: Brick) -> None:
@@ -435,8 +471,10 @@ def _on_many(state: State, event: Many) -> None:
         target = find_group(state, event.client, event.queue, event.subject)
         lane = _find_lane(target.lanes, event.client, event.sid) if target else None
         if target and lane:
+            new = event.count - _absorb_in_flight(state, target, event)
             if not target.mixed and not target.apart:
-                _add_expected(state, target, lane, event)
+                _add_expected(state, target, lane, replace(event, count=new))
+            lane.batch_t = event.t
             lane.count += event.count
             lane.bulk += event.count
             target.total += event.count
@@ -539,14 +577,9 @@ def _on_drop(state: State, event: Drop) -> None:
 
 
 def _find_lane(lanes: dict[str, Lane], client: str, sid: int) -> Lane | None:
-    """Return the client's lane that has subscription `sid`, else its newest lane, else None."""
-    newest = None
-    for lane in lanes.values():
-        if lane.client == client:
-            if sid in lane.subs:
-                return lane
-            newest = lane
-    return newest
+    """Return the client's lane that has or had subscription `sid`, else its newest lane, else None."""
+    own = (lane for lane in reversed(lanes.values()) if lane.client == client)
+    return max(own, key=lambda lane: (sid in lane.subs, sid in lane.ended), default=None)
 
 
 def _is_internal(subject: str) -> bool:

@@ -59,6 +59,8 @@ class Lane(msgspec.Struct, omit_defaults=True):
     served: dict[int, int] = {}  # external: sid -> messages that the server counted
     past: int = 0  # external: the server's counts of closed subscriptions
     slow: bool = False  # it dropped messages because its handler was too slow
+    ended: list[int] = []  # sids of its last closed subscriptions, which may still be draining
+    batch_t: float = 0.0  # tape seconds of its latest batch
 
     @property
     def alive(self) -> bool:

@@ -43,6 +43,7 @@ from natslab.views.routing.state import (
 
 MAX_PENDING = 200  # messages with an incomplete trace; also limits publishers and mapping counts
 TRACE_TIMEOUT = 2.0  # seconds after which an incomplete trace is given up
+MAX_IN_FLIGHT = 1_000  # per subscription; older messages count when their client reports them
 MAX_ENDED = 100  # closed subscriptions kept because a retained message may have matched them
 
 
@@ -93,7 +94,7 @@ def _on_sub(state: State, event: Sub) -> None:
         _note_change(state, key, existing.subject if existing and existing.open else event.subject)
     if event.state == "closed":
         if existing is not None:
-            _close(existing, event.n)
+            _close(state, existing, event.n)
             if len(state.subs) > 2 * MAX_ENDED:
                 _prune_subs(state)
         return
@@ -148,8 +149,9 @@ def _remove_sub(state: State, sub: Subscription) -> None:
         del state.asked[index_key]
 
 
-def _close(sub: Subscription, n: int) -> None:
-    """Mark a subscription as closed at event number `n`, if it is open."""
+def _close(state: State, sub: Subscription, n: int) -> None:
+    """Mark an open subscription as closed at event number `n`, and stop counting its messages in flight."""
+    _set_in_flight(state, sub, [])
     if sub.open:
         sub.spans[-1] = (sub.spans[-1][0], n)
 
@@ -174,10 +176,10 @@ def _on_conn(state: State, event: Conn) -> None:
             sub.spans, sub.since = [*sub.spans[-3:], (event.n, 0)], event.t
         elif event.state == "lost" and sub.open:
             # A negative limit marks a subscription that is restored when the client reconnects.
-            _close(sub, event.n)
+            _close(state, sub, event.n)
             sub.limit = -sub.limit - 1
         elif event.state == "closed":
-            _close(sub, event.n)
+            _close(state, sub, event.n)
             sub.limit, sub.account = max(0, sub.limit), state.account_of(sub)
         if sub.open != was_open:
             _note_change(state, sub.key, sub.subject)
@@ -219,13 +221,16 @@ def _on_pub(state: State, event: Pub) -> None:
             _add_to_burst(state.burst, event.client, event.subject, 1)
             _claim_arrival(state, event)
         return
-    message = state.pending.get(event.id)
-    if message is None:
-        message = next((m for m in state.messages if m.id == event.id), None)
+    message = _find_message(state, event.id)
     if message is None:
         message = _add_pending(state, Message(id=event.id, n=event.n, t=event.t))
     message.publisher, message.published_as = event.client, event.subject
     message.reply, message.size, message.dry = event.reply, event.size, event.dry
+
+
+def _find_message(state: State, id: str) -> Message | None:
+    """Return the pending or retained traced message with this id, or None."""
+    return state.pending.get(id) or next((m for m in reversed(state.messages) if m.id == id), None)
 
 
 def _add_pending(state: State, message: Message) -> Message:
@@ -243,9 +248,7 @@ def _on_hop(state: State, event: Hop) -> None:
     delivery to an unknown subscription adds a placeholder subscription. Steps after a client has forwarded
     the trace header are ignored.
     """
-    message = state.pending.get(event.id)
-    if message is None:
-        message = next((m for m in state.messages if m.id == event.id), None)
+    message = _find_message(state, event.id)
     if message is None:
         if state.hides(event.subject):
             return
@@ -289,6 +292,38 @@ def _on_hop(state: State, event: Hop) -> None:
         if len(active) == 1 and not message.dry:
             # The trace cannot distinguish identical subscriptions, so count only a unique match.
             _count_received(state, event.client, state.subs[active[0]], traced=1)
+        if not message.dry:
+            _count_in_flight(state, message, event, [state.subs[key] for key in active])
+
+
+def _count_in_flight(state: State, message: Message, hop: Hop, subs: list[Subscription]) -> None:
+    """Count a traced delivery for one of a lab client's identical `subs`, unless the client reported it."""
+    waiting = [sub for sub in subs if sub.key not in message.receipts and hop.id not in sub.in_flight]
+    if hop.queue and len(waiting) < len(subs):
+        return
+    for sub in waiting:
+        is_counted = sub.foreign or hop.t <= sub.run_t  # a later batch may include it
+        if sub.open and not is_counted and not state.hides(sub.subject):
+            _set_in_flight(state, sub, [*sub.in_flight[-MAX_IN_FLIGHT:], hop.id])
+            return
+
+
+def _set_in_flight(state: State, sub: Subscription, ids: list[str]) -> None:
+    """Replace a subscription's messages in flight, and adjust its client's total."""
+    if change := len(ids) - len(sub.in_flight):
+        state.received[sub.client] = state.received.get(sub.client, 0) + change
+    sub.in_flight = ids
+
+
+def _land(state: State, sub: Subscription, id: str = "", count: int = 1) -> None:
+    """End the flight of the message `id` that a subscription has reported, or of its oldest `count`."""
+    # A trace does not say which of a client's identical queue members was chosen.
+    twins = state.asked[f"{sub.client} {sub.subject} {sub.queue}"] if sub.queue else [sub.key]
+    for twin in (state.subs[key] for key in twins):
+        if not id:
+            _set_in_flight(state, twin, twin.in_flight[count:])
+        elif id in twin.in_flight:
+            _set_in_flight(state, twin, [other for other in twin.in_flight if other != id])
 
 
 def _as_subscribed(state: State, message: Message, hop: Hop) -> Hop:
@@ -407,7 +442,11 @@ def _on_recv(state: State, event: Recv) -> None:
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
+    if sub is not None:
+        _land(state, sub, event.id)
     if event.id:
+        if sub is not None and (message := _find_message(state, event.id)):
+            message.receipts.append(sub.key)
         _count_received(state, event.client, sub, got=1)
     else:
         _count_received(state, event.client, sub, bulk=1, t=event.t)
@@ -488,6 +527,8 @@ def _on_many(state: State, event: Many) -> None:
         if event.t - state.burst.t > GAP:
             _extend_burst(state, event)
         state.rush = event.t
+        if sub is not None:
+            _land(state, sub, count=event.count)
         if sub is not None and sub.key in state.arrival.copies and event.t - state.arrival.t <= GAP:
             _add_to_arrival(state.arrival, sub, event, event.count)
         _count_received(state, event.client, sub, bulk=event.count, t=event.t)
@@ -566,7 +607,7 @@ def _on_traffic(state: State, event: Snap) -> None:
     for sub in state.subs.values():
         client = state.traffic.clients.get(sub.client)
         if sub.sid < 0:
-            _close(sub, event.n)
+            _close(state, sub, event.n)
         elif client and client.place == event.place and sub.open and (meter := client.meters.get(sub.sid)):
             _count_received(state, sub.client, sub, got=meter.total - sub.got)
     _prune_subs(state)

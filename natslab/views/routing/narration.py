@@ -13,9 +13,16 @@ MAX_SINGLE = 4  # messages in quick succession that are steps of their own
 
 def step(state: State) -> str:
     """Return a few words for the latest visible change, such as "publish orders.new"; "" if there is none."""
-    if _find_changed(state) is not None:
+    # In a cluster, counts rise before the trace is complete. They belong to that message's step.
+    arriving = [
+        m
+        for m in state.pending.values()
+        if (m.deliveries or m.receipts) and state.wants_from(m.publisher, m.published_as, m.subject)
+    ]
+    if not arriving and _find_changed(state) is not None:
         return "subscriptions change"
-    last = state.last
+    messages = [*state.messages, *arriving][-MAX_SINGLE - 1 :]
+    last = messages[-1] if messages else None
     if state.arrival.n > max(state.burst.n, last.n if last else 0):
         return f"{short_name(state.arrival.subject, 24)} arrives"
     if state.burst.count and (last is None or state.burst.n > last.n):
@@ -25,7 +32,7 @@ def step(state: State) -> str:
     else:
         changed = state.subs.get(state.changed)
         since = max(changed.spans[-1]) if changed else 0
-        recent = [m for m in state.messages[-MAX_SINGLE - 1 :] if last.t - m.t < GAP and m.n >= since]
+        recent = [m for m in messages if last.t - m.t < GAP and m.n >= since]
         subjects = {m.published_as for m in (recent if len(recent) > MAX_SINGLE else [last])}
     return f"publish {short_name(subjects.pop(), 24)}" if len(subjects) == 1 else "more messages"
 

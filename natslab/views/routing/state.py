@@ -47,13 +47,14 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     since: float = 0.0  # when it was opened or restored
     was: int = 0  # event number at which it closed, if its (client, sid) was reused since
     account: str = ""  # of its client, once that has closed
+    in_flight: list[str] = []  # ids that the server has sent it, and that its client has not reported yet
 
     @property
     def received(self) -> int:
-        """The number of messages that it received; for an external client, as counted by the server."""
-        # The server's count may be older than the newest trace. Traces are not added for lab clients: a
-        # traced message may be one of many that its receiver only counted.
-        return max(self.told, self.got) if self.foreign else self.got + self.bulk
+        """The number of messages that reached it; one in flight counts only while it is subscribed."""
+        if self.foreign:
+            return max(self.told, self.got)  # the server's count may be older than the newest trace
+        return self.got + self.bulk + len(self.in_flight)
 
     @property
     def key(self) -> str:
@@ -87,6 +88,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     took: float = 0.0
     torn: bool = False  # a part of its trace is missing
     passed_on: bool = False  # the rest of its trace belongs to another message
+    receipts: list[str] = []  # keys of the subscriptions whose clients have reported it
 
     @property
     def subject(self) -> str:

@@ -225,13 +225,13 @@ def _mark_other_account(v: Verdict, account: str) -> None:
 
 def build_verdicts(state: State, message: Message, subs: list[Subscription]) -> list[Verdict]:
     """Return a Verdict on the traced message for each subscription that existed then or is open now."""
-    trace = _Trace(state, message)
+    trace, receipts = _Trace(state, message), set(message.receipts)
     deliveries: dict[tuple[str, str, str], list[Hop]] = {}
     for step in message.hops:
         if step.step == "egress" and step.via not in LINKS:
             deliveries.setdefault((step.client, step.sub, step.queue), []).append(step)
     verdicts: list[Verdict] = []
-    for sub in sorted(subs, key=lambda s: (not s.there(message.n), s.was, s.sid)):
+    for sub in sorted(subs, key=lambda s: (s.key not in receipts, not s.there(message.n), s.was, s.sid)):
         hops = deliveries.get((sub.client, sub.subject, sub.queue))
         if hops or sub.open or sub.there(message.n):
             verdicts.append(trace.judge(sub, hops.pop(0) if hops else None))
