@@ -66,6 +66,7 @@ class _TrackedConsumer:
         self.state_source = ("", math.inf)  # (leader, leader_since) of the last emitted state
         self.report: dict[str, Any] = {}  # the leader's latest JSZ report
         self.ack_all = False  # ack policy "all": an ack covers all earlier messages
+        self.is_sampled = False  # the server measures the latency of its acks
         self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
         self.window_start = 0.0
         self.ack_count = 0  # in this window
@@ -80,6 +81,11 @@ class _TrackedConsumer:
         self.reported_cseq = 0  # in the present leader's latest report since a reset
         self.delivered_at = math.inf  # of that leader's first observed delivery since a reset, tape seconds
         self.reset_at = -math.inf  # tape seconds
+
+    def configure(self, config: dict[str, Any]) -> None:
+        """Apply the consumer's configuration."""
+        self.ack_all, self.is_sampled = config.get("ack_policy") == "all", bool(config.get("sample_freq"))
+        self.attempts.configure(config)
 
     def starts_over(self, attempt: Attempt, client: str) -> bool:
         """Return whether a delivery to `client` has consumer seq 1, which another delivery has had before."""
@@ -294,6 +300,12 @@ class AckSource:
             self._registry.flush()
             self._emit_until(time.time())
 
+    def flush_unsampled(self) -> None:
+        """Like `flush`, unless a buffered ack may still get a latency sample."""
+        self._read_tape()
+        if not any(self._track(*attempt[:2]).is_sampled for _, _, attempt, _ in self._buffer):
+            self.flush()
+
     def record_latency(self, stream: str, consumer: str, cseq: int, seconds: float) -> None:
         """Store the ack latency that the server sampled for a delivery; it becomes that Ack's `took`.
 
@@ -413,6 +425,10 @@ class AckSource:
         sent = self._registry.ack_times.get(reply, at) - self._tape.started
         if max(t - ACK_TRANSIT, self._up_since.get(tracked.leader, 0.0)) < sent < t:
             t = sent
+            self._read_tape()
+            current = tracked.attempts.open.get(attempt.seq)
+            if current and current.cseq == attempt.cseq and not current.expired and current.due < t:
+                self._emit_expiry(attempt.stream, attempt.consumer, tracked, attempt.seq, current.due)
         stream, consumer, tries, seq, cseq = attempt[:5]
         if not tracked.attempts.has_seen(cseq):
             self._infer_delivery(stream, consumer, tracked, seq, cseq, tries, t)
@@ -512,6 +528,8 @@ class AckSource:
                 tracked = self._track(event.stream, event.consumer)
                 tracked.attempts.apply_ack(event.seq, event.verb, event.t, below=tracked.ack_all)
                 tracked.last_ack_at = max(tracked.last_ack_at, event.t)
+            elif isinstance(event, Snap) and event.what == "consumer" and "config" in event.data:
+                self._track(event.data["stream"], event.data["name"]).configure(event.data["config"])
 
     def _on_report(self, report: MergedReport) -> None:
         """Update the tracked consumers from a monitor report; drop those deleted or never reported.
@@ -539,9 +557,7 @@ class AckSource:
         tracked = self._consumers.get(key)
         if tracked is None or tracked.created not in ("", asset.created):
             tracked = self._consumers[key] = _TrackedConsumer(self._tape.now())
-        config = info.get("config") or {}
-        tracked.ack_all = config.get("ack_policy") == "all"
-        tracked.attempts.configure(config)
+        tracked.configure(info.get("config") or {})
         tracked.report = info
         floor = _sequences(info, "ack_floor")
         # A report can be older than the newest acks; after a reset the consumer counts from 1 again.

@@ -47,6 +47,8 @@ class ClientSource:
         self._tape = tape
         #: Callbacks run before a delivery is appended, so that they can append its causes first.
         self.delivery_hooks: tuple[Callable[[Attempt, records.Delivered], None], ...] = ()
+        #: Callbacks run after deliveries or PubAcks were appended, and before a live view can draw them.
+        self.before_frame: tuple[Callable[[], None], ...] = ()
         self._deferred: list[records.Report] = []
         self._servers: dict[str, str] = {}
         self._accounts: dict[str, str] = {}
@@ -142,6 +144,9 @@ class ClientSource:
         reports = [*deferred, *self._registry.drain_reports(force=force)]
         if reports:  # a fast client only counts its messages, and records no activity itself
             self._registry.activity.record()
+        if self._task is not None and any(map(_is_jetstream_result, reports)):
+            for callback in self.before_frame:  # now, because the first append schedules the frame
+                self._task.get_loop().call_soon(callback)
         for report in (drained := iter(reports)):
             if isinstance(report, records.Connection) and report.server:
                 self._servers[report.client] = report.server
@@ -284,6 +289,9 @@ class ClientSource:
                 frame = parse_frame(report.data)._replace(size=report.size)
                 fields = {"connection": report.connection, "sent": report.sent, "last": report.last}
                 return _make_snap(common, "frame", fields | frame._asdict())
+            case records.Note(kind="empty fetch" | "api error"):
+                stream = self._stream_label(report, report.data["stream"])
+                return _make_snap(common, report.kind, report.data | {"stream": stream})
             case records.Note():
                 return _make_snap(common, report.kind, report.data)
             case records.Stored():
@@ -309,6 +317,13 @@ def _make_snap(common: _Common, kind: str, data: Mapping[str, object]) -> event.
     """Return a Snap of this `kind` whose data is `data` and the client's label."""
     fields = {"client": common["client"], **data}
     return event.Snap(t=common["t"], source=common["source"], place=common["place"], what=kind, data=fields)
+
+
+def _is_jetstream_result(report: records.Report) -> bool:
+    """Return whether a report is of a single PubAck or of a consumer's delivery."""
+    if isinstance(report, records.Stored):
+        return report.count == 1
+    return isinstance(report, records.Delivered) and report.reply.startswith("$JS.ACK.")
 
 
 def _parse_attempt(report: records.Report) -> Attempt | None:

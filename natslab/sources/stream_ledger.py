@@ -7,6 +7,7 @@ is tracked individually, it returns the removal at once, before the counters sho
 
 from __future__ import annotations
 
+import math
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Iterator
@@ -71,6 +72,16 @@ class Purge:
     unknown_scope: bool = False  # the request's body is unknown
 
 
+@dataclass(slots=True)
+class Interest:
+    """A consumer's filters, and the unix times between which it had them."""
+
+    name: str
+    filters: list[str]
+    since: float
+    until: float = math.inf
+
+
 class StreamLedger:
     """The messages that one stream holds, and the evidence for why messages are removed.
 
@@ -102,7 +113,16 @@ class StreamLedger:
         ] = {}  # consumers that were deleted: name -> when, unix seconds
         self._lowered: dict[str, float] = {}  # limits that were lowered: name -> when that was noticed
         self._erased: dict[int, float] = {}  # removed, reason still pending: seq -> when noticed
+        self._published: dict[
+            int, MessageInfo
+        ] = {}  # from PubAcks, for messages that go before they are read
+        self._interests: list[Interest] = []  # only with interest retention
         self._causes: dict[int, Cause] = {}  # of the latest removals, by sequence
+
+    @property
+    def has_limit(self) -> bool:
+        """Whether the stream limits its messages or bytes."""
+        return any(int(self.config.get(name) or 0) > 0 for name in _LIMITS)
 
     # --- evidence ----------------------------------------------------------------------------
 
@@ -114,6 +134,12 @@ class StreamLedger:
         self._deleted[seq] = at
         while len(self._deleted) > 1_000:
             del self._deleted[next(iter(self._deleted))]
+
+    def note_pub_ack(self, seq: int, info: MessageInfo) -> None:
+        """Record what a publisher knows of a message, in case it is removed before it is read."""
+        self._published[seq] = info
+        if len(self._published) > MAX_TRACKED:
+            self._published = dict(list(self._published.items())[-MAX_SPLIT:])
 
     def note_purge(self, purge: Purge) -> None:
         """Record a purge request, as evidence for later removals."""
@@ -127,11 +153,22 @@ class StreamLedger:
                 self._lowered[name] = time.time()
         self.config = config
 
+    def note_consumer(self, name: str, config: dict[str, Any], since: float) -> None:
+        """Record a consumer that has existed since this unix time; its earlier filters still count."""
+        filters = config.get("filter_subjects") or [config.get("filter_subject") or ">"]
+        is_known = any((i.name, i.filters, i.until) == (name, filters, math.inf) for i in self._interests)
+        if self.config.get("retention") == "interest" and not is_known:
+            self._interests.append(Interest(name, filters, since))
+
     def note_consumer_deleted(self, consumer: str, at: float) -> None:
         """Record that a consumer was deleted at unix time `at`, as evidence for later removals.
 
         A repeated notice within RECENT seconds is ignored.
         """
+        for each in self._interests:
+            if each.name == consumer and each.since < at:
+                each.until = min(each.until, at)
+        self._interests = [each for each in self._interests if each.until > at - 10 * RECENT]
         if at - self._deleted_consumers.get(consumer, 0.0) > RECENT:  # otherwise it is a duplicate notice
             self._deleted_consumers[consumer] = at
         while len(self._deleted_consumers) > 100:
@@ -167,8 +204,9 @@ class StreamLedger:
         self.tracked[seq] = info
         self.bytes += info.length
         self._subjects.setdefault(info.subject, deque()).append(seq)
-        removals = self._enforce_limits(info)
-        self._causes |= {removal.seq: Cause(by=seq) for removal in removals if removal.why in _LIMITS}
+        removals, displaced = self._remove_gone_before(info), self._enforce_limits(info)
+        self._causes |= {each.seq: Cause(by=seq) for each in displaced if not each.why.startswith("new ")}
+        removals += displaced
         if len(self.tracked) > MAX_TRACKED:
             self._untrack(next(iter(self.tracked)))
         return removals
@@ -332,7 +370,9 @@ class StreamLedger:
     def _find_cause(self, seq: int, why: str) -> Cause:
         """Return what dates the removal of a message for this reason."""
         if why == "purged":
-            return Cause(next((purge.at for purge in self._purges if self._purge_covers(purge, seq)), 0.0))
+            covering = (purge.at for purge in self._purges if self._purge_covers(purge, seq))
+            is_dated = seq in self.tracked or seq in self._published  # otherwise it may be newer than a purge
+            return Cause(next(covering, 0.0) if is_dated else 0.0)
         times = {
             "deleted": self._deleted.get(seq, 0.0),
             "consumer deleted": max(self._deleted_consumers.values(), default=0.0),
@@ -372,6 +412,35 @@ class StreamLedger:
                 if not seqs:
                     del self._subjects[info.subject]
 
+    def _remove_gone_before(self, new: MessageInfo) -> list[Removal]:
+        """Remove what had left before `new` arrived, so that no limit is blamed; return those removals."""
+        usage = self.messages, self.bytes, len(self._subjects[new.subject])
+        if not any(0 < int(self.config.get(k) or 0) < used for k, used in zip(_LIMITS, usage, strict=True)):
+            return []
+        is_purged = any(purge.remaining and new.at - purge.at < RECENT for purge in self._purges)
+        is_open = is_purged or self.config.get("retention") == "interest"
+        suspects = self.tracked if is_open and self.messages <= MAX_SPLIT else [*self._deleted]
+        if self.config.get("retention") == "workqueue":
+            suspects = [*suspects, *self.acked]
+        removals = []
+        for seq in sorted(self.tracked.keys() & suspects):
+            why, how = self._find_evidence(seq) or ("", "inferred")
+            is_needed = self._find_interested(self.tracked[seq], new.at) - self.acked.get(seq, AckInfo()).by
+            is_gone = how == "observed" or (seq in self.acked and not is_needed)
+            if why == "no interest" or (is_gone and 0 < self._find_cause(seq, why).at < new.at):
+                self._erased.pop(seq, None)
+                self._remove(seq, why)
+                removals.append(Removal(seq, seq, 1, why, how))
+        return removals
+
+    def _find_interested(self, info: MessageInfo, at: float) -> set[str]:
+        """Return the consumers whose filters matched a message at unix time `at`."""
+        return {
+            each.name
+            for each in self._interests
+            if each.since <= at < each.until and any(matches(f, info.subject) for f in each.filters)
+        }
+
     def _enforce_limits(self, new: MessageInfo) -> list[Removal]:
         """Remove the oldest messages that exceed a limit after `new`, and return those removals.
 
@@ -383,12 +452,9 @@ class StreamLedger:
         removals = []
         # Measured: with discard new, too, a subject at its own limit replaces its oldest.
         per_subject = int(self.config.get("max_msgs_per_subject") or 0)
-        seqs = self._subjects[new.subject]
+        seqs = self._subjects.get(new.subject, deque())
         while 0 < per_subject < len(seqs):
-            seq = seqs[0]
-            self._erased.pop(seq, None)
-            self._remove(seq)
-            removals.append(Removal(seq, seq, 1, self._limit_reason("max_msgs_per_subject", new), "inferred"))
+            removals.append(self._displace(seqs[0], "max_msgs_per_subject", new))
         if self.config.get("discard") != "old":
             return removals
         max_msgs, max_bytes = int(self.config.get("max_msgs") or 0), int(self.config.get("max_bytes") or 0)
@@ -399,11 +465,17 @@ class StreamLedger:
                 why = "max_bytes"
             else:
                 break
-            seq = next(iter(self.tracked))
-            self._erased.pop(seq, None)
-            self._remove(seq)
-            removals.append(Removal(seq, seq, 1, self._limit_reason(why, new), "inferred"))
+            removals.append(self._displace(next(iter(self.tracked)), why, new))
         return removals
+
+    def _displace(self, seq: int, limit: str, new: MessageInfo) -> Removal:
+        """Remove a message that `new` leaves no room for. If deleting it has succeeded, that came first."""
+        is_deleted = seq in self._deleted
+        self._erased.pop(seq, None)
+        self._remove(seq)
+        if is_deleted:
+            return Removal(seq, seq, 1, "deleted", "observed")
+        return Removal(seq, seq, 1, self._limit_reason(limit, new), "inferred")
 
     def _limit_reason(self, limit: str, new: MessageInfo) -> str:
         """Return "new <limit>" if the limit was just lowered after `new` was stored, else `limit`."""
@@ -459,7 +531,7 @@ class StreamLedger:
 
     def _purge_covers(self, purge: Purge, seq: int) -> bool:
         """Return whether a recent purge may have removed message `seq`."""
-        info = self.tracked.get(seq)
+        info = self.tracked.get(seq) or self._published.get(seq)
         return (
             purge.remaining > 0
             and time.time() - purge.at < RECENT
@@ -477,6 +549,10 @@ class StreamLedger:
             return "purged", "observed"
         if seq in self.acked:
             return "consumer deleted" if self._lost_its_consumer(seq) else self.acked[seq].why, "inferred"
+        is_recent = info is not None and time.time() - info.at < 5 * RECENT
+        is_inferable = self.counters_only and self._interests and is_recent
+        if info is not None and is_inferable and not self._find_interested(info, info.at):
+            return "no interest", "inferred"
         return (
             self._find_automatic_cause(seq, info) if info is not None else None
         ) or self._find_weak_evidence(seq)

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import heapq
+import itertools
 import math
+import operator
 import re
 import time
 from collections import deque
@@ -40,6 +43,7 @@ REMOVAL_GRACE = 0.3  # seconds that a removal waits for the request that explain
 LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old one had
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
 
+_time = operator.attrgetter("t")
 _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
 
 
@@ -166,6 +170,13 @@ class StreamSource:
                 )
                 self._emit_drops(attempt.stream, tracked, removals)
 
+    def apply_limits(self) -> None:
+        """Append the Drops that limits have caused, so that no frame shows a stream above its limit."""
+        self._read_tape()
+        for name, tracked in () if self.pause_count else tuple(self._streams.items()):
+            if tracked.ledger.has_limit and tracked.blocks is not None and tracked.blocks.has_unread():
+                self._read_files(name, tracked)
+
     def catch_up(self, grace: float = REMOVAL_GRACE) -> None:
         """Read new tape events and block file records, and append the resulting Store and Drop events.
 
@@ -279,6 +290,9 @@ class StreamSource:
         if tracked.blocks is not None and tracked.blocks.encrypted:
             tracked.stop_reading_files()
         tracked.ledger.configure(data["config"])
+        for key, each in present.items() if data["config"].get("retention") == "interest" else ():
+            if key[0] == name and len(key) > 1:
+                tracked.ledger.note_consumer(key[1], each.info.get("config") or {}, unix_time(each.created))
         data["kept"] = "events" if tracked.blocks is None else "file"
         if "cluster" in asset.info:
             tracked.raft_group = str(asset.info["cluster"].get("raft_group", ""))
@@ -326,7 +340,7 @@ class StreamSource:
             self._emit_snap(place, "stream", data, at)
         else:
             if key[0] in self._streams:
-                self._streams[key[0]].ledger.note_consumer_deleted(key[1], time.time())
+                self._streams[key[0]].ledger.note_consumer_deleted(key[1], self._tape.started + at)
             self._emit_snap(place, "consumer", {"stream": key[0], "name": key[1], "gone": True}, at)
 
     def _emit_snap(self, server: str, kind: str, data: dict[str, Any], at: float | None = None) -> None:
@@ -349,8 +363,7 @@ class StreamSource:
             tracked.base = tracked.start_seq
         early, self._early = self._early, deque(maxlen=self._early.maxlen)
         since = self._tape_time(created)
-        for event in early:
-            self._apply_event(event, since)
+        self._apply_events(list(early), since)
         return tracked
 
     def _open_blocks(self, asset: AssetReport) -> BlockReader | None:
@@ -499,15 +512,14 @@ class StreamSource:
             if tracked.leader == event.name and tracked.blocks is not None:
                 tracked.blocks.seek(tracked.ledger.last)
 
-    def _apply_events(self, events: list[Event]) -> None:
-        """Apply clients' Stores in sequence order, then acks and removal advisories, to the ledgers.
+    def _apply_events(self, events: list[Event], since: float = -math.inf) -> None:
+        """Apply clients' Stores, acks, new consumers and removal advisories to the ledgers, by their time.
 
         This may append Drops. Events of streams that are not tracked yet are kept for later.
         """
         # PubAcks to different clients may arrive out of order.
         stores = [e for e in events if isinstance(e, Store) and e.client and e.seq and not e.duplicate]
-        for store in sorted(stores, key=lambda e: e.seq):
-            self._apply_event(store)
+        evidence = []
         for event in events:
             acked = (
                 isinstance(event, Ack)
@@ -515,8 +527,18 @@ class StreamSource:
                 and not (event.removed or event.ignored)
             )
             advisory = isinstance(event, Snap) and event.what == "advisory"
-            if acked or (advisory and (_removal_stream(event) or _deleted_consumer_stream(event))):
-                self._apply_event(event)
+            is_removal = advisory and (_removal_stream(event) or _deleted_consumer_stream(event))
+            if acked or is_removal or _new_consumer_stream(event):
+                evidence.append(event)
+            if isinstance(event, Snap) and is_removal and ".MSG.DELETE." in event.data.get("subject", ""):
+                # Its audit can be dated after the next message, so the ledger must know of it in advance.
+                tracked, request = self._streams.get(_removal_stream(event)), event.data["request"]
+                if tracked and isinstance(request, dict) and request.get("seq") and event.t >= since:
+                    tracked.ledger.note_delete(int(request["seq"]), self._tape.started + event.t)
+        by_stream = itertools.groupby(sorted(stores, key=lambda e: (e.stream, e.seq)), lambda e: e.stream)
+        runs = [list(run) for _, run in by_stream]
+        for event in heapq.merge(sorted(evidence, key=_time), *runs, key=_time):
+            self._apply_event(event, since)
 
     def _apply_event(self, event: Event, since: float = -math.inf) -> None:
         """Apply an event to its stream's ledger, or keep it for later if that stream is not tracked yet.
@@ -525,7 +547,8 @@ class StreamSource:
         the stream's files are not read, and may append Drops. A consumer deletion also records its time for
         the "gone" Snap.
         """
-        name = _removal_stream(event) or _deleted_consumer_stream(event) or getattr(event, "stream", "")
+        name = _removal_stream(event) or _deleted_consumer_stream(event) or _new_consumer_stream(event)
+        name = name or getattr(event, "stream", "")
         tracked = self._streams.get(name)
         if tracked is None:
             self._early.append(event)
@@ -534,6 +557,10 @@ class StreamSource:
         elif isinstance(event, Store):
             if tracked.blocks is None:
                 self._apply_pub_ack(tracked, event)
+            elif event.count == 1:
+                tracked.ledger.note_pub_ack(
+                    event.seq, MessageInfo(event.subject, self._tape.started + event.t)
+                )
         elif isinstance(event, Ack):
             config = self._emitted.get((name, event.consumer), {}).get("config") or {}
             term = event.verb == "term"
@@ -546,6 +573,10 @@ class StreamSource:
             if key in self._emitted and event.t > self._tape_time(self._created[key]):
                 self._deleted_at[key] = event.t
             tracked.ledger.note_consumer_deleted(str(event.data["consumer"]), self._tape.started + event.t)
+        elif isinstance(event, Snap) and event.what == "consumer":
+            tracked.ledger.note_consumer(
+                event.data["name"], event.data["config"], self._tape.started + event.t
+            )
         elif isinstance(event, Snap):
             self._apply_removal_audit(tracked, event)
 
@@ -745,6 +776,13 @@ def _deleted_consumer_stream(event: Event) -> str:
     data = event.data if isinstance(event, Snap) else {}
     deleted = str(data.get("type", "")).endswith("consumer_action") and data.get("action") == "delete"
     return str(data.get("stream", "")) if deleted and data.get("consumer") else ""
+
+
+def _new_consumer_stream(event: Event) -> str:
+    """Return the stream name if the event is the API's description of a new or changed consumer, else ""."""
+    if isinstance(event, Snap) and (event.source, event.what) == ("advisories", "consumer"):
+        return "" if event.data.get("gone") else str(event.data["stream"])
+    return ""
 
 
 def _message_info(subject: str, at: float, length: int, headers: dict[str, str]) -> MessageInfo:

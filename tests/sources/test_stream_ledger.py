@@ -200,3 +200,39 @@ def test_a_message_that_was_gone_before_it_was_read_waits_for_its_ack():
     assert book.settle(HOUR) == []
     book.note_ack(1, "billing", time.time())
     assert reasons(book.settle()) == {1: "acked", 2: "no interest"}
+
+
+def add(book, seq, subject="a"):
+    """Store a message now, and return {removed sequence: (reason, cause)}."""
+    removals = book.add_message(seq, MessageInfo(subject, time.time(), 10))
+    return {removal.seq: (removal.why, cause) for removal, cause in book.split_by_cause(removals)}
+
+
+def test_limit_is_not_blamed_when_there_was_room():
+    book, earlier = ledger(max_msgs=3, retention="workqueue"), time.time() - 1
+    book.note_delete(2, earlier)
+    assert add(book, 4) == {2: ("deleted", (earlier, 0))}
+    book.note_ack(3, "c", earlier)
+    assert add(book, 5) == {3: ("acked", (earlier, 0))}
+    book.note_ack(4, "c", earlier + HOUR)
+    assert add(book, 6) == {1: ("max_msgs", (0, 6))}
+    book.note_delete(4, earlier + HOUR)  # a late audit
+    assert add(book, 7) == {4: ("deleted", (0, 7))}
+
+
+def test_interest_stream_keeps_only_what_a_consumer_needs():
+    book = ledger("aa", blind=True, max_msgs=2, retention="interest")
+    for name in "cd":
+        book.note_consumer(name, {"filter_subject": "a"}, 0)
+    book.note_ack(2, "c", time.time() - 1)
+    assert add(book, 3, "b") == {3: ("no interest", (0, 3))}
+    assert add(book, 4) == {1: ("max_msgs", (0, 4))}
+
+
+def test_unread_message_is_dated_by_the_purge_after_it():
+    book, now = ledger("a"), time.time()
+    for at in (now - 3, now - 1):
+        book.note_purge(Purge(at, "", 0, 1))
+    book.note_pub_ack(2, MessageInfo("a", now - 2))
+    book.note_missed(3)
+    assert [cause.at for _, cause in book.split_by_cause(book.settle())] == [now - 1, 0]

@@ -20,6 +20,7 @@ from natslab.views.acks.state import (
 
 _END = {"ack": "acked", "nak": "nak", "term": "terminated", "expired": "expired"}
 _MAX_CLIENTS = 50
+_CROSSING = 0.25  # seconds
 
 
 def ensure_consumer(state: State, stream: str, name: str) -> Consumer:
@@ -83,6 +84,7 @@ def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
             return
         set_state(consumer, cell, "acked" if stale else "flight")
         cell.guessed = stale
+    crossed = _crosses_late_ack(cell, event)
     attempt = next((a for a in cell.attempts if a.n == event.attempt), None)
     if attempt is None:
         previous = cell.attempts[-1] if cell.attempts else None
@@ -102,7 +104,9 @@ def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
     cell.t = max(cell.t, event.t)
     if event.attempt > cell.attempt:
         raise_attempt(consumer, cell, event.attempt)
-        if cell.waits or not stale:
+        if crossed:
+            attempt.end, attempt.ended = cell.state, event.t
+        elif cell.waits or not stale:
             set_state(consumer, cell, "flight")
     if cell.waits:
         cell.guessed = False
@@ -110,6 +114,14 @@ def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
         set_state(consumer, cell, "acked")
         consumer.floor = consumer.delivered
     consumer.doubts.pop(event.seq, None)
+
+
+def _crosses_late_ack(cell: Cell, event: Deliver) -> bool:
+    """Return whether a redelivery left while a late ack or term was on its way, which still settles it."""
+    last = cell.last
+    if last is None or cell.state not in ("acked", "terminated") or cell.guessed:
+        return False
+    return bool(last.silent) and event.t - last.ended < _CROSSING
 
 
 def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
