@@ -7,6 +7,7 @@ from typing import Literal
 
 _DOMAIN = re.compile(r"\$JS\.(?!(?:ACK|API|FC)\.)[^.]+\.API\.(.+)")
 # An account imports the API under any prefix, so only unmistakable operations are recognised after one.
+_READ_ONLY = re.compile(r"(?:(?:STREAM|CONSUMER)\.(?:INFO|LIST|NAMES|MSG\.(?:GET|NEXT))|INFO|DIRECT\.GET)\b")
 _IMPORTED = re.compile(
     r"(?!\$(?:KV|O|JS\.API)\.).+?\.("
     r"\$KV\.[^.]+\..+|CONSUMER\.MSG\.NEXT\.[^.]+\.[^.]+|(?:DIRECT\.GET|STREAM\.MSG\.GET|CONSUMER\.CREATE)\.KV_.+)"
@@ -25,6 +26,11 @@ def ack_verb(body: bytes) -> Literal["ack", "nak", "wpi", "term"] | None:
     if body == b"+WPI":
         return "wpi"
     return "term" if body.startswith(b"+TERM") else None
+
+
+def is_read_only(subject: str) -> bool:
+    """Return whether a JetStream API request only reads or pulls, whatever its stream is called."""
+    return _READ_ONLY.match(subject.partition(".API.")[2]) is not None
 
 
 def strip_domain(subject: str) -> str:

@@ -11,6 +11,7 @@ from typing import Any
 from nats.aio.msg import Msg
 
 from natslab._util.files import load_json
+from natslab._util.jetstream_protocol import is_read_only
 from natslab.clients.registry import ClientRegistry
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched
@@ -25,7 +26,6 @@ BATCH_DELAY = 0.01  # seconds for which advisories are batched before they are e
 MAX_PER_SECOND = 200  # advisories of one type
 MAX_REQUEST_LENGTH = 2_000  # characters
 
-_READ_ONLY = ("INFO", "LIST", "NAMES", "MSG.GET", "MSG.NEXT", "DIRECT.GET")  # API requests
 _TYPE_PREFIX = "io.nats.jetstream."
 
 
@@ -201,7 +201,7 @@ class AdvisorySource:
         from the registry's recorded API requests. `request` is a dict, truncated text, or None if unknown.
         """
         subject = str(data["subject"])
-        if any(f".{verb}." in f"{subject}." for verb in _READ_ONLY):
+        if is_read_only(subject):
             return None
         client = data.get("client") or {}
         server = str(client.get("server") or data.get("server", ""))

@@ -113,6 +113,7 @@ class StreamSource:
         self._streams: dict[str, _TrackedStream] = {}
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
         self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
+        self._stream_deletions: dict[str, float] = {}  # their times, also of streams that no report listed
         self._deleted_at: dict[Key, float] = {}  # known consumers -> time of their deletion advisory
         self._tape_position = 0  # tape position processed so far
         self._cleanups: list[Callable[[], None]] = []
@@ -270,7 +271,11 @@ class StreamSource:
 
     def _was_deleted(self, asset: AssetReport) -> bool:
         """Return whether the reported asset is a stream that was deleted while the report was being made."""
-        return len(asset.key) == 1 and self._deleted.get(asset.key[0]) == asset.created
+        if len(asset.key) > 1:
+            return False
+        deleted_at = self._stream_deletions.get(asset.key[0], -math.inf)
+        is_outdated = max(asset.requested, self._tape_time(asset.created)) < deleted_at
+        return is_outdated or self._deleted.get(asset.key[0]) == asset.created
 
     def _was_recreated(self, asset: AssetReport | None) -> bool:
         """Return whether the asset's creation time differs from the recorded one; False for None."""
@@ -477,7 +482,8 @@ class StreamSource:
             return
         events: list[Event] = []
         for event in self._tape.between(self._tape_position, head):
-            name = _deleted_stream(event)
+            if name := _deleted_stream(event):
+                self._stream_deletions[name] = event.t
             if (name,) in self._emitted and event.t > self._tape_time(self._created[(name,)]):
                 # Later events with this name concern a new stream.
                 self._apply_events(events)

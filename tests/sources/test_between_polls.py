@@ -41,6 +41,37 @@ def test_stored_messages_and_a_deleted_stream_need_no_poll():
     run(go())
 
 
+@pytest.mark.parametrize("name", ["S", "LIST"])
+def test_short_lived_stream_and_consumer_need_no_poll(name):
+    async def go():
+        async with watching() as w, another_program(w) as js:
+            await stop_polling(w)
+            await js.add_stream(name=name)
+            await js.add_consumer(name, durable_name="c", max_ack_pending=2)
+            await js.delete_stream(name)
+            await until(lambda: w.all(Snap, what="stream", data={"name": name, "gone": True}))
+            created, deleted = w.all(Snap, what="consumer")
+            assert created.data["config"]["max_ack_pending"] == 2 and deleted.data["gone"]
+
+    run(go())
+
+
+def test_ack_is_dated_when_it_leaves_the_client(monkeypatch):
+    monkeypatch.setattr(acks, "ACK_TRANSIT", TIMEOUT)
+
+    async def go():
+        async with watching() as w:
+            (message,) = await (await start(w, 1)).fetch(1, TIMEOUT)
+            await message.ack()
+            buffered = w.tape.now()
+            w.hub.push()
+            written = w.tape.now()
+            await until(lambda: w.all(Ack))
+            assert buffered <= w.all(Ack)[0].t <= written
+
+    run(go())
+
+
 def test_message_is_read_from_file_before_its_delivery_event():
     async def go():
         async with watching() as w, another_program(w) as js:
