@@ -148,7 +148,8 @@ class TestStored:
         with raises(CommandError, snapshot, "-J"):
             go("pub nowhere x -J --reply here")
 
-    def test_thousands_are_counted_exactly(self, go: Bench, lab: Lab, stream: Callable[..., str]) -> None:
+    def test_thousands_are_counted_exactly(self, go, lab, stream, monkeypatch) -> None:
+        monkeypatch.setattr("natslab.clients.meter.MAX_REPORTED_RATE", 50)  # which a busy machine exceeds too
         stream("MANY")
 
         async def both() -> None:
