@@ -92,6 +92,8 @@ class ClientRegistry:
         self.ackers: dict[str, str] = {}
         #: When that acknowledgement left the client's buffer: ack subject -> time.time().
         self.ack_times: dict[str, float] = {}
+        #: The latest of these as (time, ack subject), until a source has seen the server pass them on.
+        self.written_acks: deque[tuple[float, str]] = deque(maxlen=200)
         self._buffered_acks: dict[str, list[str]] = {}  # by label
         #: Requests to JetStream's API that may change something: subject, client, body, time.time().
         self._api_requests: deque[tuple[str, str, bytes, float]] = deque(maxlen=MAX_API_REQUESTS)
@@ -267,6 +269,7 @@ class ClientRegistry:
         """Record that the client's acknowledgements so far go to the server at the unix time `at`."""
         for reply in self._buffered_acks.pop(client, ()):
             self.ack_times[reply] = at
+            self.written_acks.append((at, reply))
 
     def record_api_request(self, subject: str, client: str, body: bytes) -> None:
         """Remember a JetStream API request by the client with label `client`, for `pop_api_request`."""

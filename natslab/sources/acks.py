@@ -175,6 +175,7 @@ class AckSource:
         """
         self._stopped = False
         self._tape_position = self._tape.head
+        self._tape.order.find_awaited = self._find_awaited
         self._wildcard_sub = await self._subscriber.subscribe(_ALL_ACKS, self._on_ack)
         for server in self._fleet.servers.values():
             if server.state in ("up", "lame duck"):
@@ -300,6 +301,12 @@ class AckSource:
             self._registry.flush()
             self._emit_until(time.time())
 
+    def _find_awaited(self) -> float:
+        """Return the tape time of the oldest ack that a client has just sent and the tape lacks, or inf."""
+        oldest = time.time() - INFER_AFTER
+        written = (at for at, _ in tuple(self._registry.written_acks) if at > oldest)
+        return min(written, default=math.inf) - self._tape.started
+
     def flush_unsampled(self) -> None:
         """Like `flush`, unless a buffered ack may still get a latency sample."""
         self._read_tape()
@@ -421,6 +428,8 @@ class AckSource:
             return
         t = at - self._tape.started
         tracked = self._track(attempt.stream, attempt.consumer)
+        with contextlib.suppress(ValueError, IndexError):  # a client's thread may append meanwhile
+            self._registry.written_acks.remove((self._registry.ack_times.get(reply, at), reply))
         # Our copy can arrive after the deliveries that the ack has allowed.
         sent = self._registry.ack_times.get(reply, at) - self._tape.started
         if max(t - ACK_TRANSIT, self._up_since.get(tracked.leader, 0.0)) < sent < t:

@@ -8,7 +8,6 @@ import heapq
 import itertools
 import math
 import operator
-import re
 import time
 from collections import deque
 from collections.abc import Callable
@@ -22,6 +21,13 @@ from natslab.sources.ack_subject import Attempt
 from natslab.sources.asset_data import consumer_data, stream_data
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import Monitor
+from natslab.sources.stream_events import (
+    deleted_consumer_stream,
+    deleted_stream,
+    find_stream,
+    new_consumer_stream,
+    removal_stream,
+)
 from natslab.sources.stream_files import (
     ERASED,
     MESSAGE,
@@ -44,7 +50,6 @@ LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
 
 _time = operator.attrgetter("t")
-_REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
 
 
 class _TrackedStream:
@@ -114,6 +119,8 @@ class StreamSource:
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
         self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
         self._stream_deletions: dict[str, float] = {}  # their times, also of streams that no report listed
+        self._unlisted: dict[str, Snap] = {}  # streams that only the API's response has described so far
+        self._dropped_early: dict[str, set[int]] = {}  # the sequences of their Drops
         self._deleted_at: dict[Key, float] = {}  # known consumers -> time of their deletion advisory
         self._tape_position = 0  # tape position processed so far
         self._cleanups: list[Callable[[], None]] = []
@@ -340,6 +347,7 @@ class StreamSource:
         self._reset_at.pop(key, None)
         if len(key) == 1:
             data = {"name": key[0], "gone": True}
+            self._dropped_early.pop(key[0], None)
             if (tracked := self._streams.pop(key[0], None)) and self._fleet.topology.meta_members:
                 data["raft_group"] = tracked.raft_group
             self._emit_snap(place, "stream", data, at)
@@ -366,6 +374,7 @@ class StreamSource:
             # The stream is older than the tape: do not emit its earlier removals.
             tracked.start_seq = int(state["first_seq"]) - 1
             tracked.base = tracked.start_seq
+        self._unlisted.pop(asset.key[0], None)
         early, self._early = self._early, deque(maxlen=self._early.maxlen)
         since = self._tape_time(created)
         self._apply_events(list(early), since)
@@ -482,8 +491,13 @@ class StreamSource:
             return
         events: list[Event] = []
         for event in self._tape.between(self._tape_position, head):
-            if name := _deleted_stream(event):
+            if name := deleted_stream(event):
                 self._stream_deletions[name] = event.t
+                if name in self._unlisted:
+                    self._apply_events(events)
+                    self._apply_early_limits(self._unlisted.pop(name), event.t)
+                    events = []
+                    self._dropped_early.pop(name, None)
             if (name,) in self._emitted and event.t > self._tape_time(self._created[(name,)]):
                 # Later events with this name concern a new stream.
                 self._apply_events(events)
@@ -505,11 +519,26 @@ class StreamSource:
                 key = tuple(event.data[part] for part in ("stream", "name") if part in event.data)
                 if key in self._emitted:
                     self._emitted_at[key] = -math.inf  # repeat its report, which may be newer
+                elif event.what == "stream" and "config" in event.data:
+                    self._unlisted[key[0]] = event
+                elif event.what == "stream":
+                    self._unlisted.pop(key[0], None)
             elif isinstance(event, Server) and event.state == "starting":
                 self._on_server_start(event)
             events.append(event)
         self._tape_position = head
         self._apply_events(events)
+        for response in self._unlisted.values():
+            self._apply_early_limits(response)
+
+    def _apply_early_limits(self, response: Snap, until: float = math.inf) -> None:
+        """Append the Drops that PubAcks imply for a stream that no poll has listed, and perhaps none will."""
+        name, config = response.data["name"], response.data["config"]
+        tracked = _TrackedStream(response.place, "", config, None)
+        if tracked.ledger.has_limit and not config.get("subject_transform"):
+            self._streams[name] = tracked
+            self._apply_events([e for e in self._early if find_stream(e) == name and e.t < until], response.t)
+            del self._streams[name]
 
     def _on_server_start(self, event: Server) -> None:
         """Record when a server starts, and read its streams' last blocks again: their ends may be lost."""
@@ -533,12 +562,12 @@ class StreamSource:
                 and not (event.removed or event.ignored)
             )
             advisory = isinstance(event, Snap) and event.what == "advisory"
-            is_removal = advisory and (_removal_stream(event) or _deleted_consumer_stream(event))
-            if acked or is_removal or _new_consumer_stream(event):
+            is_removal = advisory and (removal_stream(event) or deleted_consumer_stream(event))
+            if acked or is_removal or new_consumer_stream(event):
                 evidence.append(event)
             if isinstance(event, Snap) and is_removal and ".MSG.DELETE." in event.data.get("subject", ""):
                 # Its audit can be dated after the next message, so the ledger must know of it in advance.
-                tracked, request = self._streams.get(_removal_stream(event)), event.data["request"]
+                tracked, request = self._streams.get(removal_stream(event)), event.data["request"]
                 if tracked and isinstance(request, dict) and request.get("seq") and event.t >= since:
                     tracked.ledger.note_delete(int(request["seq"]), self._tape.started + event.t)
         by_stream = itertools.groupby(sorted(stores, key=lambda e: (e.stream, e.seq)), lambda e: e.stream)
@@ -553,8 +582,7 @@ class StreamSource:
         the stream's files are not read, and may append Drops. A consumer deletion also records its time for
         the "gone" Snap.
         """
-        name = _removal_stream(event) or _deleted_consumer_stream(event) or _new_consumer_stream(event)
-        name = name or getattr(event, "stream", "")
+        name = find_stream(event)
         tracked = self._streams.get(name)
         if tracked is None:
             self._early.append(event)
@@ -574,7 +602,7 @@ class StreamSource:
             tracked.ledger.note_ack(
                 event.seq, event.consumer, self._tape.started + event.t, term=term, below=below
             )
-        elif isinstance(event, Snap) and _deleted_consumer_stream(event):
+        elif isinstance(event, Snap) and deleted_consumer_stream(event):
             key = name, str(event.data["consumer"])
             if key in self._emitted and event.t > self._tape_time(self._created[key]):
                 self._deleted_at[key] = event.t
@@ -673,19 +701,19 @@ class StreamSource:
         message = decode_message(raw)
         headers = dict(message.headers)
         at = raw.at / 1e9
-        self._tape.append(
-            Store(
-                t=max(0.0, at - self._tape.started),
-                source="streams",
-                place=tracked.leader,
-                stream=name,
-                subject=message.subject,
-                seq=raw.seq,
-                size=raw.size,
-                payload=message.payload,
-                headers=message.headers,
-            )
+        store = Store(
+            t=max(0.0, at - self._tape.started),
+            source="streams",
+            place=tracked.leader,
+            stream=name,
+            subject=message.subject,
+            seq=raw.seq,
+            size=raw.size,
+            payload=message.payload,
+            headers=message.headers,
         )
+        if raw.seq not in self._dropped_early.get(name, ()):  # otherwise the tape has its PubAck and Drop
+            self._tape.append(store)
         removals = tracked.ledger.add_message(
             raw.seq, _message_info(message.subject, at, raw.length, headers)
         )
@@ -727,6 +755,10 @@ class StreamSource:
 
     def _emit_drops(self, name: str, tracked: _TrackedStream, removals: list[Removal]) -> None:
         """Append a Drop for each removal; above MAX_DROPS, one for each reason with only the count."""
+        early = self._dropped_early.get(name, set())
+        removals = [each for each in removals if not {each.seq, each.last} <= early]
+        if not tracked.created:
+            self._dropped_early.setdefault(name, early).update(each.seq for each in removals)
         if len(removals) > MAX_DROPS:
             # Emit only a count for each reason.
             sums: dict[tuple[Any, ...], int] = {}
@@ -757,38 +789,6 @@ def _find_reused_seq(ledger: StreamLedger, records: list[RawRecord]) -> int:
         if known is not None and raw.at / 1e9 > known.at:
             return raw.seq
     return 0
-
-
-def _removal_stream(event: Event) -> str:
-    """Return the stream name if the event audits a purge or message delete request, else ""."""
-    data = event.data if isinstance(event, Snap) else {}
-    match = _REMOVAL.fullmatch(str(data.get("subject", "")))
-    if match is None or "request" not in data:
-        return ""
-    return f"{match[1]}@{data['account']}" if "account" in data else match[1]
-
-
-def _deleted_stream(event: Event) -> str:
-    """Return the stream name if the event is a stream deletion advisory, else ""."""
-    if not (isinstance(event, Snap) and event.what == "advisory"):
-        return ""
-    data = event.data
-    deleted = str(data.get("type", "")).endswith("stream_action") and data.get("action") == "delete"
-    return str(data.get("stream", "")) if deleted else ""
-
-
-def _deleted_consumer_stream(event: Event) -> str:
-    """Return the stream name if the event is a consumer deletion advisory, else ""."""
-    data = event.data if isinstance(event, Snap) else {}
-    deleted = str(data.get("type", "")).endswith("consumer_action") and data.get("action") == "delete"
-    return str(data.get("stream", "")) if deleted and data.get("consumer") else ""
-
-
-def _new_consumer_stream(event: Event) -> str:
-    """Return the stream name if the event is the API's description of a new or changed consumer, else ""."""
-    if isinstance(event, Snap) and (event.source, event.what) == ("advisories", "consumer"):
-        return "" if event.data.get("gone") else str(event.data["stream"])
-    return ""
 
 
 def _message_info(subject: str, at: float, length: int, headers: dict[str, str]) -> MessageInfo:

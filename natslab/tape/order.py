@@ -14,6 +14,7 @@ import operator
 import threading
 import weakref
 import zlib
+from collections.abc import Callable
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec
@@ -66,6 +67,8 @@ class CausalOrder:
     def __init__(self, tape: Tape) -> None:
         self.lock = threading.RLock()
         self.readers: weakref.WeakSet[Reader] = weakref.WeakSet()
+        #: Returns the tape time of the oldest event that is known to be on its way. Set by a source.
+        self.find_awaited: Callable[[], float] = lambda: math.inf
         self._tape = tape
         self._head = 0
         self._is_fixed = False  # the tape begins with a report that refers to the numbers of its events
@@ -178,6 +181,16 @@ class CausalOrder:
         for row in itertools.takewhile(lambda row: row.joined, following):
             position = row.position
         return position
+
+    def find_complete(self) -> int:
+        """Return the newest position before which no event is known to be missing."""
+        with self.lock:
+            awaited = self.find_awaited()
+            if awaited == math.inf:
+                return self._tape.head
+            head = self.update()
+            index = bisect.bisect(self._sorted, awaited, key=lambda entry: min(entry.time, entry.latest))
+            return self._positions[index] - 1 if index < len(self._sorted) else head
 
     def locate(self, n: int) -> Position:
         """Return the position of event `n`, or `n` itself if both orders have the same events up to there."""

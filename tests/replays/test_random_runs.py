@@ -139,7 +139,7 @@ async def work_on_jobs(connect, r):
     for client in workers * 2:
         await client.flush(TIMEOUT)
     if r.random() < 0.3:
-        await js.delete_consumer("S", "c")
+        await (js.delete_consumer("S", "c") if r.random() < 0.5 else js.delete_stream("S"))
     for client in [shop, *workers]:
         await client.close()
 
@@ -175,7 +175,9 @@ def test_jetstream_workers(traced, seed):
             assert not {cell.seq for cell in cells if cell.waits} & (past[-1][3] if past else set()), n
             assert {cell.seq for cell in cells if cell.state == "acked"} <= replies, n
             assert consumer.pending <= consumer.limit, n
-    consumers = traced.run("consumer ls S --names").json()
+    streams = traced.run("stream ls --names").json()
+    assert [each.name for each in stream.at().shown] == list(acks.at().streams) == streams
+    consumers = streams and traced.run("consumer ls S --names").json()
     assert (
         list(stream.at().streams["S"].readers) == [c.name for c in acks.at().consumers.values()] == consumers
     )

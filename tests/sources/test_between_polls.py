@@ -56,6 +56,22 @@ def test_short_lived_stream_and_consumer_need_no_poll(name):
     run(go())
 
 
+def test_limit_of_a_new_stream_needs_no_poll_and_is_reported_once():
+    async def go():
+        async with watching() as w:
+            js = (await w.hub.connect("a", w.fleet.login())).jetstream()
+            await stop_polling(w)
+            await js.add_stream(name="S", subjects=["s.*"], max_msgs=1)
+            for _ in range(3):
+                await put(js, "s.1")
+            await until(lambda: w.all(Drop, seq=2))
+            await w.monitor.poll()
+            assert await w.jetstream()
+            assert [(drop.seq, drop.by) for drop in w.all(Drop)] == [(1, 2), (2, 3)]
+
+    run(go())
+
+
 def test_ack_is_dated_when_it_leaves_the_client(monkeypatch):
     monkeypatch.setattr(acks, "ACK_TRANSIT", TIMEOUT)
 

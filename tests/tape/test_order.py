@@ -188,3 +188,10 @@ def test_late_ack_settles_the_redelivery_that_it_crosses(redelivered, state):
     tape = record(deliver(1, 1), deliver(1, 2), ack(2, 2, "expired"), ack(3, 2))
     tape.append(deliver(redelivered, 3, seq=2, attempt=2))
     assert Player(tape, "acks").at().consumer("S", "c").cells[2].state == state
+
+
+def test_live_frame_stops_before_an_awaited_ack():
+    tape = record(deliver(1, 1), deliver(3, 2))
+    for awaited, position in [(2, 1), (4, 2), (float("inf"), 2)]:
+        tape.order.find_awaited = lambda: awaited  # noqa: B023
+        assert tape.order.find_complete() == position

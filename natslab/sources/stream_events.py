@@ -1,0 +1,47 @@
+"""Recognise the events that concern a stream's ledger."""
+
+from __future__ import annotations
+
+import re
+
+from natslab.tape.event import Event, Snap
+
+_REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([^.]+)")
+
+
+def find_stream(event: Event) -> str:
+    """Return the name of the stream to whose ledger an event matters, else ""."""
+    name = removal_stream(event) or deleted_consumer_stream(event) or new_consumer_stream(event)
+    return name or getattr(event, "stream", "")
+
+
+def removal_stream(event: Event) -> str:
+    """Return the stream name if the event audits a purge or message delete request, else ""."""
+    data = event.data if isinstance(event, Snap) else {}
+    match = _REMOVAL.fullmatch(str(data.get("subject", "")))
+    if match is None or "request" not in data:
+        return ""
+    return f"{match[1]}@{data['account']}" if "account" in data else match[1]
+
+
+def deleted_stream(event: Event) -> str:
+    """Return the stream name if the event is a stream deletion advisory, else ""."""
+    if not (isinstance(event, Snap) and event.what == "advisory"):
+        return ""
+    data = event.data
+    deleted = str(data.get("type", "")).endswith("stream_action") and data.get("action") == "delete"
+    return str(data.get("stream", "")) if deleted else ""
+
+
+def deleted_consumer_stream(event: Event) -> str:
+    """Return the stream name if the event is a consumer deletion advisory, else ""."""
+    data = event.data if isinstance(event, Snap) else {}
+    deleted = str(data.get("type", "")).endswith("consumer_action") and data.get("action") == "delete"
+    return str(data.get("stream", "")) if deleted and data.get("consumer") else ""
+
+
+def new_consumer_stream(event: Event) -> str:
+    """Return the stream name if the event is the API's description of a new or changed consumer, else ""."""
+    if isinstance(event, Snap) and (event.source, event.what) == ("advisories", "consumer"):
+        return "" if event.data.get("gone") else str(event.data["stream"])
+    return ""
