@@ -25,7 +25,7 @@ from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription as NatsSubscription
 
 from natslab._util.files import load_json
-from natslab._util.jetstream_protocol import ack_verb, strip_domain
+from natslab._util.jetstream_protocol import ack_verb, is_read_only, strip_domain
 from natslab._util.subjects import matches
 from natslab.clients import js_publish, records
 from natslab.clients.batch import encode_chunks
@@ -46,6 +46,7 @@ from natslab.clients.headers import (
 )
 from natslab.clients.in_flight import PendingRequest, current_request, is_untraced, untraced
 from natslab.clients.js_publish import PubAck
+from natslab.clients.js_responses import ResponseReporter
 from natslab.clients.meter import Meter, StoreMeter
 from natslab.clients.subject import check_subject
 from natslab.errors import ClientError, NoResponders, Timeout
@@ -65,7 +66,6 @@ STALL_TIMEOUT = 5.0  # seconds without progress after which publish_many gives u
 
 # An ack subject as the server generates it, which needs no further validation.
 _ACK = re.compile(r"\$JS\.ACK\.[!-~]+")
-_READ_ONLY_API = re.compile(r"\.(?:INFO|LIST|NAMES|MSG\.GET|MSG\.NEXT|DIRECT\.GET)(?:\.|$)")
 _STREAM_CHANGE = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:CREATE|UPDATE|RESTORE)\.[^.]+")
 
 
@@ -116,6 +116,7 @@ class Client(LabConnection):
         # The reply subjects of JetStream requests, newest last.
         self._muted: dict[bytes, None] = {}
         self._pull_inboxes: dict[str, str] = {}  # the reply subject of the last pull from each consumer
+        self._js_responses = ResponseReporter(label, hub.add_report)
         # The two lookups of the hot path.
         self._fast_pub = self._pub_meter.fast
         self._fast_recv = self._recv_meter.fast
@@ -297,7 +298,9 @@ class Client(LabConnection):
             status = headers[9:12].decode("ascii", "replace") if headers[8:9] == b" " else ""
             headers, message_id = strip_trace(headers)
         sub = self._subs.get(sid)
-        if sub is not None and subject not in self._muted:
+        if subject in self._muted:
+            self._js_responses.check_response(subject, headers, data)
+        elif sub is not None:
             now = time.time()
             if not sub._pending_queue.empty():
                 self.hub.backlogs.track(self, sub)
@@ -409,7 +412,9 @@ class Client(LabConnection):
                 self._record_ack(subject, bytes(payload))
             if reply:
                 self._mute(reply)
-            if ".API." in subject and not _READ_ONLY_API.search(subject):
+                if ".API." in subject:
+                    self._js_responses.record_request(subject, reply.encode(), payload)
+            if ".API." in subject and not is_read_only(subject):
                 self.hub.record_api_request(subject, self.label, bytes(payload[:MAX_API_BODY]))
             # Acks and API requests are not reported: a source observes the acks, and the rest is clutter.
             await super()._send_publish(subject, reply, payload, payload_size, headers)

@@ -22,10 +22,11 @@ import msgspec
 
 from natslab import frontend
 from natslab._util.files import rewriting, write_atomic
+from natslab._util.text import join_names
 from natslab.drawing.scene import NARROW
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import LabError
-from natslab.playback.player import Player
+from natslab.playback.player import READ_BATCH, Player
 from natslab.playback.scene_diff import SceneEncoder
 from natslab.playback.steps import find_steps
 from natslab.playback.timeline import Timeline
@@ -80,9 +81,9 @@ def build_steps(player: Player, to: int) -> dict[str, Any]:
 
     def draw(detail: bool) -> dict[str, Any]:
         deltas, frames = SceneEncoder(controls=False, bounded=False), []
-        for n in sorted({to, *(int(step.n) for step in steps)}):
+        for n in sorted({*(step.n for step in steps), to}):
             scene = player.scene(n, mode="paused", width=NARROW, detail=detail)
-            frames.append(_Frame(n, scene.now, deltas.frame(scene)))
+            frames.append(_Frame(int(n), scene.now, deltas.frame(scene)))
         return _with_tables(player, frames)
 
     return {"steps": [step.json() for step in steps], "simple": draw(False)} | (
@@ -228,6 +229,11 @@ class PageData:
         #: The last event of each live view, in the order shown; None while it is still running.
         self.ends: list[int | None] = []
 
+    @property
+    def tapes(self) -> set[Tape]:
+        """The tapes of the registered views."""
+        return {player.tape for _, player in self._reels.values()}
+
     def add(self, player: Player, to: int | None = None) -> dict[str, Any]:
         """Register a view shown up to event `to` (None: the end); return `placeholder`'s arguments."""
         ids = self._register(player)
@@ -285,9 +291,18 @@ class PageData:
                     elements[track] = Timeline(tape).update(group, to)
                 if to is not None and os.environ.get(STEPS_VARIABLE):
                     elements[f"{name}-{to}"] = recorded = build_steps(player, to)
-                    ends += [int(step.n) for step in recorded["steps"]]
+                    ends += [step["n"] for step in recorded["steps"]]
             elements[name] = build_reel(player, ends)
         return elements
+
+
+def describe_versions(tapes: Iterable[Tape]) -> str:
+    """Return a sentence with the versions of the servers on these tapes; "" if none is known."""
+    events = (
+        e for tape in tapes for n in range(0, tape.head, READ_BATCH) for e in tape.between(n, n + READ_BATCH)
+    )
+    versions = sorted({event.version for event in events if isinstance(event, Server) and event.version})
+    return f"Recorded with nats-server {join_names(versions)}." if versions else ""
 
 
 def placeholder(reel: str, tape: str, to: int | None = None) -> str:
@@ -332,7 +347,11 @@ def write() -> None:
     """
     if _collector is not None:
         _collector.end_live()
-        content = {"carried": _collector.build(), "ends": _collector.ends}
+        content = {
+            "carried": _collector.build(),
+            "ends": _collector.ends,
+            "versions": describe_versions(_collector.tapes),
+        }
         write_atomic(Path(os.environ[SCENES_VARIABLE]), msgspec.json.encode(content))
 
 
@@ -420,8 +439,8 @@ def export(
                 )
             lead = (
                 "This is a recording, not a live system. Press Space to play or pause, and ← or → to "
-                "step through the events."
-            )
+                f"step through the events. {describe_versions([tape])}"
+            ).rstrip()
             out.write(
                 render_page(f"NATS: {tape.lab}", lead, figures, page_data.build()).encode(errors="replace")
             )

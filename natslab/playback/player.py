@@ -18,8 +18,10 @@ import msgspec
 
 from natslab._util import plugins
 from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
+from natslab.playback.narration import Captioned, lay_out, to_sentences
 from natslab.tape.cursor import BURST_GAP
 from natslab.tape.event import Event
+from natslab.tape.observations import Story, observe
 from natslab.tape.order import Reader
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
@@ -69,7 +71,7 @@ class Player(Reader):
     def __init__(self, tape: Tape, name: str, filters: tuple[str, ...] = ()) -> None:
         self.tape = tape
         self.name = name
-        self.filters = filters
+        self.filters = tuple(map(tape.mask_name, filters))
         self._lock = threading.RLock()
         self._encoder = msgspec.msgpack.Encoder()
         self.restart(CounterView(name) if tape.foreign and name in SHEETS else views.load_view(name))
@@ -104,6 +106,8 @@ class Player(Reader):
             )
             self._state: ViewState = view.start(self.filters)
             self._state.lab, self._state.foreign = self.tape.lab, self.tape.foreign
+            if hasattr(view, "concerns") and not self.tape.foreign:
+                self._state.observed = Story()
             self._n = 0
             self._cut = 0
             # The event numbers of the keyframes in order, and the encoded state at each.
@@ -153,17 +157,54 @@ class Player(Reader):
         """
         with self._displayed_state(n, now, mode, selection, width, detail) as state:
             scene: Scene = self.view.draw(state)
+            self._write_caption(scene, state, n)
             scene.view, scene.mode, scene.now = self.name, mode, state.now
             if self.tape.foreign:
                 scene.marks = read_only(scene.marks)
                 scene.controls = [control for control in scene.controls if control.reads]
             return scene
 
+    def _write_caption(self, scene: Scene, state: ViewState, n: int | None) -> None:
+        """Replace a scene's headline and note by the text of a replay's step, or by the story's headline."""
+        if isinstance(n, Captioned) and (n.is_opening or n.sentences) and not hasattr(self.view, "NARRATED"):
+            state.mode = "live"  # when paused, a view may describe its own latest step instead of its state
+            present: Scene = self.view.draw(state)
+            scene.sentence, scene.note = present.sentence, present.note
+        if sentences := self._find_sentences(state, n):
+            own = "".join(text for text, _ in scene.sentence)
+            is_redundant = not getattr(self.view, "DESCRIBES_STATE", True)
+            headline, note = lay_out(sentences, "" if is_redundant else own, scene.width)
+            scene.sentence, scene.note = [(headline, "")], [(note, "")] * bool(note)
+        if isinstance(n, Captioned) and n.remark:
+            scene.note = [(n.remark, "")]
+
+    def _find_sentences(self, state: ViewState, n: int | None) -> tuple[str, ...]:
+        """Return the sentences that precede the view's own headline at position `n`, if any."""
+        if isinstance(n, Captioned):
+            return n.sentences
+        story, keeps_headline = state.observed, getattr(self.view, "keeps_headline", views.describe_outage)
+        if story is None or keeps_headline(state):
+            return ()
+        observation = story.find_headline()
+        is_scrubbed = state.mode != "live" and not state.detail and n not in (None, *self.tape.pictures)
+        if is_scrubbed and story.observations and story.observations[-1].n == self._n:
+            observation = story.observations[-1]
+        return to_sentences(observation) if observation else ()
+
     def describe(self, n: int | None = None) -> tuple[str, str]:
         """Return the view's headline and note right after event `n` (by default the newest)."""
         with self._lock:
-            summary: tuple[str, str] = self.view.describe(self._seek(n))
+            state = self._seek(n)
+            summary: tuple[str, str] = self.view.describe(state)
+            if sentences := self._find_sentences(state, n):
+                return sentences[0], " ".join(filter(None, (*sentences[1:], *summary)))
             return summary
+
+    def story(self, n: int) -> Story | None:
+        """Return a copy of the observations that concern the view as of event `n`; None if it takes none."""
+        with self._lock:
+            story = self._seek(n).observed
+            return story and msgspec.msgpack.decode(self._encoder.encode(story), type=Story)
 
     def headline(self, n: int) -> str:
         """Return the headline that a lesson's pane shows at first, right after event `n`."""
@@ -175,7 +216,7 @@ class Player(Reader):
         """Return the view's words for its latest visible change as of event `n`, or else its headline."""
         step = getattr(self.view, "step", None)
         with self._lock:
-            return self.describe(n)[0] if step is None else str(step(self._seek(n)))
+            return self.describe(Captioned(n))[0] if step is None else str(step(self._seek(n)))
 
     def table(self, n: int | None = None, *, selection: str = "", width: int = WIDTH) -> views.Table:
         """Return the view's table right after event `n`, with the rows that a scene of this `width` shows."""
@@ -256,11 +297,12 @@ class Player(Reader):
         """
         with self._lock:
             state = self._seek(n)
-            now, state.now = state.now, 0.0
+            now, story = state.now, state.observed
+            state.now, state.observed = 0.0, story and Story(observations=story.observations[-1:])
             try:
                 return self._encode(state)
             finally:
-                state.now = now
+                state.now, state.observed = now, story
 
     def _encoded_scene(self, n: int) -> bytes:
         """Return the visible parts of the scene after event `n`, encoded for comparisons."""
@@ -377,8 +419,13 @@ class Player(Reader):
         """
         fold, state = self.view.fold, self._state
         started = time.perf_counter()
+        story, pictures = state.observed, [0, *self.tape.pictures] if state.observed else []
         for event in events:
             fold(state, event)
+            if story is not None:
+                for observation in observe(story.context, event):
+                    if observation.kind == "actor" or self.view.concerns(state, observation):
+                        story.add(observation, pictures[max(0, bisect.bisect_left(pictures, event.n) - 1)])
         self._n = events[-1].n
         self._spent += time.perf_counter() - started
         if self._spent >= self._due:

@@ -111,6 +111,7 @@ class FrameSender:
         self._off_screen: set[str] = set()  # ids of the renderers that are scrolled away or hidden
         self._detail = True
         self._replay: asyncio.Task[None] | None = None  # finds the steps; kept while they are shown
+        self._steps: dict[int, int] = {}  # their positions, each with its caption
         self._over = False  # the end of the tape has been sent
         self._encoder = SceneEncoder(controls=act is not None)
         # Only these parts of the last scene are kept. Its thousands of marks would reach the garbage
@@ -241,6 +242,7 @@ class FrameSender:
     async def _start_replay(self, last: int) -> None:
         """Pause before the steps that led to event `last`, and send them; the renderer seeks to each."""
         steps = await asyncio.to_thread(find_steps, self._player.fork(), last)
+        self._steps = {int(step.n): step.n for step in steps}
         if steps:
             self._cursor.seek(int(steps[0].n))
         self._send({"op": "steps", "steps": [step.json() for step in steps]})
@@ -437,8 +439,12 @@ class FrameSender:
         cursor = self._cursor
         n = cursor.n
         live = cursor.mode == "live"
+        shown = min(n, self._player.tape.order.find_complete()) if live else n
+        if shown < n:  # draw again, even if the awaited event never comes
+            self._drawn_state = None
+            self._awake.set()
         scene = self._player.scene(
-            n,
+            self._steps.get(n, n) if self._replay is not None and not live else shown,
             now=self._player.tape.now() if live else cursor.t if cursor.mode == "replay" else None,
             mode=cursor.mode,
             selection=cursor.selection,

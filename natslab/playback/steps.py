@@ -9,13 +9,19 @@ from collections.abc import Iterator
 
 import msgspec
 
+from natslab._util.text import pluralize
+from natslab.playback.narration import Beat, Captioned, narrate
 from natslab.playback.player import Player
 from natslab.tape.event import Link, Server
+from natslab.tape.observations import Significance, Story
 from natslab.tape.order import Position
 from natslab.tape.tape import Tape
 
 MAX_STEPS = 8
 MAX_POSITIONS = 3_000  # of the tape that are examined; a longer experiment is sampled evenly
+MAX_HEADLINES = 200  # the same, if a longer experiment's view has no `step`
+MAX_FOLDED = 6_000  # events that are examined; of more, the latest stretches that changed the view
+MAX_COMPARISONS = 40  # of the two ends of a stretch, to skip it
 
 _Run = tuple[str, range]  # the words for similar changes, and the positions at which they apply
 _NUMBER = re.compile(r"\d[\d,.\s]*")
@@ -40,22 +46,106 @@ def find_steps(player: Player, last: int) -> list[Step]:
     """
     tape = player.tape
     last = min(last, tape.head)
+    story = player.story(last) or Story()
+    if story.observations and hasattr(player.view, "NARRATED"):
+        return _build_steps(player, story, [], last)
     starts = sorted({tape.first, *(n for n in tuple(tape.pictures) if tape.first < n < last)}, reverse=True)
+    search = _Search(player)
     for first in starts:
-        if runs := list(_find_runs(player, first, last)):
-            opening, (*earlier, final) = _condense(tape, runs)
-            if not hasattr(player.view, "step"):  # a headline is about the event that brought it
-                earlier = [(words, positions[:1]) for words, positions in earlier]
-            steps = [_to_step(player, words, positions) for words, positions in (*earlier, final)]
-            before = Position(max(first, opening[0] - opening.step))
-            return [Step(before, "before", player.time_of(opening[0])), *steps]
+        own = search.find_beats(first, last)
+        is_observed = story.observations and story.observations[-1].n > first
+        if own or is_observed:
+            return _build_steps(player, story if is_observed else Story(), own, last, search.is_incomplete)
         last = first
     return []
 
 
-def _find_runs(player: Player, first: int, last: int) -> Iterator[_Run]:
+def _build_steps(
+    player: Player, story: Story, own: list[Beat], last: int, is_cut: bool = False
+) -> list[Step]:
+    """Return the steps for a story and the view's `own` beats. `is_cut`: they lack the beginning."""
+    tape = player.tape
+
+    def find_end(n: int) -> int:
+        with tape.order.lock:
+            return min(last, tape.order.find_step_end(n))
+
+    observations = [each for each in story.observations if each.n > tape.first]
+    beats, omitted = narrate(observations, own, MAX_STEPS, find_end)
+    if not beats:
+        return []
+    first = max(tape.first + 1, min(beat.first for beat in beats))
+    start = next((n for n in range(first - 1, tape.first, -1) if find_end(n) < first), tape.first)
+    before = Captioned(start)
+    before.is_opening = True
+    if is_cut or len(observations) < len(story.observations):
+        before.remark = "This run is long, so the replay leaves out its beginning."
+    elif omitted := omitted + story.forgotten:
+        before.remark = f"The replay leaves out {pluralize(omitted, 'less significant step')}."
+    steps = [Step(before, "before", player.time_of(first))]
+    for beat in beats:
+        # Counters and reports may complete the picture after the last observation.
+        is_late = beat is beats[-1] and not own and _content(player, beat.n) != _content(player, last)
+        n = Captioned(last if is_late else beat.n)
+        n.sentences = beat.sentences
+        steps.append(Step(n, beat.summary, player.time_of(beat.n)))
+    return steps
+
+
+class _Search:
+    """Finds a view's own steps, from the newest events backwards, with a bounded amount of work."""
+
+    def __init__(self, player: Player) -> None:
+        self.player = player
+        self.is_incomplete = False
+        self._events_left = MAX_FOLDED
+        self._contents: dict[int, object] = {}
+
+    def find_beats(self, first: int, last: int) -> list[Beat]:
+        """Return at most MAX_STEPS beats for the changes with first < n <= last."""
+        player, has_words = self.player, hasattr(self.player.view, "step")
+        is_short = last - first + MAX_FOLDED - self._events_left <= MAX_POSITIONS
+        stretches: list[tuple[int, int]] = []
+        for a, b in reversed([*self._find_stretches(first, last, is_short)]):
+            stretches.append((stretches.pop()[0] if stretches and stretches[-1][1] == a else a, b))
+        samples = MAX_POSITIONS if has_words or is_short else MAX_HEADLINES
+        stride = sum(b - a for a, b in stretches) // samples + 1
+        if not (runs := [run for a, b in stretches for run in _find_runs(player, a, b, stride)]):
+            return []
+        opening, runs = _condense(player.tape, runs)
+        beats = []
+        for i, (words, positions) in enumerate(runs):
+            # A headline is about the event that brought it.
+            n = _find_last_change(player, positions) if has_words or i == len(runs) - 1 else positions[0]
+            beats.append(Beat(max(first, opening[0] - stride) + 1, n, words, Significance.NOTABLE))
+        return beats
+
+    def _find_stretches(self, first: int, last: int, is_short: bool = False) -> Iterator[tuple[int, int]]:
+        """Yield the stretches to examine, newest first: all if it `is_short`, else those that differ."""
+        inner = [n for n in self.player.keyframes if first < n < last]
+        if not is_short:
+            if self.is_incomplete or len(self._contents) > MAX_COMPARISONS:
+                self.is_incomplete = True
+                return
+            if self._look_at(first) == self._look_at(last):
+                return
+        if inner and last - first > MAX_FOLDED // 4 and not is_short and self._events_left > 0:
+            yield from self._find_stretches(middle := inner[len(inner) // 2], last)
+            yield from self._find_stretches(first, middle)
+        elif self._events_left > 0:
+            self._events_left -= last - first
+            yield first, last
+        else:
+            self.is_incomplete = True
+
+    def _look_at(self, n: int) -> object:
+        if n not in self._contents:
+            self._contents[n] = self.player.step_words(n), _content(self.player, n)
+        return self._contents[n]
+
+
+def _find_runs(player: Player, first: int, last: int, stride: int) -> Iterator[_Run]:
     """Yield the words and the positions of each run of similar changes with first < n <= last."""
-    stride = (last - first) // MAX_POSITIONS + 1
     unchanged = player.step_words(first), _content(player, first)
     for words, group in itertools.groupby(range(last, first, -stride)[::-1], player.step_words):
         members = list(group)
@@ -91,13 +181,12 @@ def _condense(tape: Tape, runs: list[_Run]) -> tuple[range, list[_Run]]:
     return last[start][1], last[start:]
 
 
-def _to_step(player: Player, words: str, positions: range) -> Step:
-    """Return the step at a run's last visible change, which polls and heartbeats may follow for minutes."""
+def _find_last_change(player: Player, positions: range) -> int:
+    """Return the position of a run's last visible change, which polls may follow for minutes."""
     final = _content(player, positions[-1])
-    n = positions[bisect.bisect(positions, False, key=lambda n: _content(player, n) == final)]
-    return Step(Position(n), words, player.time_of(n))
+    return positions[bisect.bisect(positions, False, key=lambda n: _content(player, n) == final)]
 
 
 def _content(player: Player, n: int) -> object:
     """Return what the view shows after event `n`, for comparisons."""
-    return player.headline(n), player.table(n).rows
+    return player.headline(Captioned(n)), player.table(n).rows

@@ -486,6 +486,12 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
     reply ignored: a message of `client` to the ack subject `reply` that is no acknowledgement: its `size`,
         and the beginning of its `payload`.
+    empty fetch: a pull of `client` from a `consumer` of `stream` ended with the status `code` and its text
+        `error`, `waited` seconds after the latest request; also its min_pending and min_ack_pending.
+    api error: the `error` of a request of `client` to change a `stream` or `consumer`, and its `operation`,
+        such as STREAM.UPDATE. Of a long run of these or of empty fetches, ever fewer are reported.
+    kv read: `client` got the `revision` (0 for none) of the key `subject` in `stream` after `waited` seconds.
+        A client reports 50 of these three kinds a second; the 50th has last=True.
     fault: what `explore` did to `client`: `action`, `seconds`, and the `kind`, `subject` and `count` of the
         frame. wait skipped: the `stream` and `seq` of a message whose ack wait it has cut short.
     comparison: the `steps` of the run called `name`, and this run's `verdict`.

@@ -12,6 +12,10 @@
     def moments(state), frame(state)           optional: a filmstrip, see _filmstrip.py
     def stops(state) -> list[tuple[int, bool]] optional: the events at which the arrow keys stop
     def step(state) -> str                     optional: a few words for the latest visible change
+    def concerns(state, observation) -> bool   optional: whether it belongs to this view's story
+    NARRATED = True                            optional: a replay has only those observations as steps
+    DESCRIBES_STATE = False                    optional: its headline would only repeat such a step
+    def keeps_headline(state) -> bool          optional: whether no observation may replace the headline now
     SIMPLE = True                              optional: `draw` leaves details out unless `state.detail`
 
 None of them may use a clock, randomness or I/O: `state.now` is the only time. Every number in the
@@ -27,6 +31,8 @@ turning point). A long step ends only at a turning point. In a run of similar ev
 
 A replay shows the events of an experiment in a few steps. Consecutive events after which `step` returns the
 same words, such as "n2 votes", are one step, and "" is none. Without `step`, the headline decides.
+The observations (natslab/tape/observations) that a view's `concerns` accepts are steps too. The player
+derives them, and puts the most significant since the previous picture above the view's own headline.
 
 A live view is redrawn when an event changes its state, and otherwise with a later `now`: about twice a
 second, and more often while that moves something.
@@ -53,6 +59,7 @@ from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import sanitize_text, short_name, shorten
 from natslab.errors import CommandError
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
+from natslab.tape.observations import Story
 
 REPORT_SOURCES = "from the servers' monitoring data"  # SOURCES of a view of an attached NATS
 _MAX_TENANTS = 2_000  # clients whose account is remembered
@@ -81,6 +88,7 @@ class ViewState(msgspec.Struct, kw_only=True):
     stream_imports: dict[str, list[tuple[str, str, str]]] = {}
     raft_of: dict[str, str] = {}  # "ORDERS" or "ORDERS/billing" -> its RAFT group
     led_by: dict[str, str] = {}  # RAFT group -> its leader, "" if it has none
+    observed: Story | None = None  # kept by the player, if the view has `concerns`
 
 
 def fold_common(state: ViewState, event: Event) -> None:

@@ -23,6 +23,12 @@ def tape():
     tape.close()
 
 
+@pytest.fixture(autouse=True)
+def own_steps_only(monkeypatch):
+    """These tests are about a view's own steps; test_stories.py has the observations."""
+    monkeypatch.delattr("natslab.views.requests.concerns", raising=False)
+
+
 def add(tape, event):
     """Append an event followed by reports that change nothing, and return its number."""
     event.t = tape.head
@@ -136,3 +142,28 @@ def test_headline_is_shown_at_the_event_that_brought_it(tape, monkeypatch):
     add(tape, Recv(id="c/1/1", client="shop", sid=1, subject="a"))
     add(tape, End(id="c/1/1", client="web", of="request", outcome="timeout"))
     assert positions(tape)[1] == asked
+
+
+@pytest.fixture
+def small_budget(monkeypatch):
+    monkeypatch.setattr(steps_module, "MAX_POSITIONS", 200)
+    monkeypatch.setattr(steps_module, "MAX_FOLDED", 200)
+    monkeypatch.setattr("natslab.playback.player.KEYFRAME_INTERVAL", 0)
+    monkeypatch.setattr("natslab.playback.player.MAX_INTERVAL", 0)
+
+
+def test_long_silence_is_skipped(tape, small_budget):
+    early = time_out(tape)
+    for _ in range(200):
+        add(tape, Snap(what="varz", data={}))
+    late = time_out(tape)
+    before, *steps = find_steps(Player(tape, "requests"), tape.head)
+    assert [step.n for step in steps] == early + late and not before.n.remark
+
+
+def test_replay_says_that_it_leaves_out_the_beginning(tape, small_budget):
+    rounds = [time_out(tape) for _ in range(60)]
+    player = Player(tape, "requests")
+    before, *_, last = find_steps(player, tape.head)
+    assert before.n > rounds[30][0] and last.n >= rounds[-1][1]
+    assert player.scene(before.n).note == [(before.n.remark, "")]

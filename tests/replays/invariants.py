@@ -98,11 +98,11 @@ CHECKS = {
 }
 #: Where a sentence names a count or a sequence: the view, the pattern, and whether the state agrees.
 CLAIMS = [
-    ("acks", r"delivers messages? (\d+)", lambda s, n: any(c.delivered >= n for c in s.consumers.values())),
+    ("acks", r"delivered messages? (\d+)", lambda s, n: any(c.delivered >= n for c in s.consumers.values())),
     ("acks", r"acks of (\d+) deliv", lambda s, n: any(c.pending == n for c in s.consumers.values())),
-    ("acks", r"stores messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
-    ("stream", r"stores messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
-    ("stream", r"removes message (\d+)\.", lambda s, n: any(n not in x.kept for x in s.streams.values())),
+    ("acks", r"stored messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
+    ("stream", r"stored messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
+    ("stream", r"removed message (\d+)\.", lambda s, n: any(n not in x.kept for x in s.streams.values())),
     ("queue", r"shared (\d+) messages", lambda s, n: any(g.total == n for g in s.groups.values())),
 ]
 

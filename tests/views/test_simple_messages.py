@@ -39,7 +39,7 @@ def test_ack_floor_stands_before_the_message_that_holds_it_back():
     captions = [text(scene, f"captions/ORDERS/billing/state/{seq}/") for seq in (1, 3, 4, 6)]
     assert captions == ["acked", "ack pending", "terminated", "pending"]
     replayed = draw(acks, story.state, mode="paused")
-    assert mentions(replayed.sentence[0][0], 4) and "reply/ack" not in keyed(replayed)
+    assert mentions(replayed.sentence[0][0], 2, 3) and "reply/ack" not in keyed(replayed)
 
 
 def test_buttons_skip_a_message_that_was_given_back_with_a_nak():
@@ -177,12 +177,12 @@ def test_views_follow_a_consumer_reset(lab, storage, seq, looks_between):
     assert_position(seq, [seq])
 
 
-def test_many_changes_of_client_share_one_caption():
-    story = acks_story.Story(9)
-    for seq in range(1, 10):
+def test_counts_of_workers_include_the_messages_that_are_not_shown():
+    story = acks_story.Story(30)
+    for seq in range(1, 31):
         story.deliver(seq, client="bob" if seq % 3 else "ann")
-    captions = text(draw(acks, story.state), "captions/ORDERS/billing/to/")
-    assert captions.count("ann") == captions.count("bob") == 1 and mentions(captions, 3, 6)
+    marks = keyed(draw(acks, story.state))
+    assert [marks[f"worker/ORDERS/billing/{name}"].state["deliveries"] for name in ("ann", "bob")] == [10, 20]
 
 
 @pytest.mark.parametrize("outcome", [{"duplicate": True}, {"code": 10071, "error": "wrong last sequence"}])

@@ -18,6 +18,7 @@ from natslab.clients.header_block import (
     parse_header_lines,
     strip_trace,
 )
+from natslab.clients.js_responses import ResponseReporter
 from natslab.clients.meter import Meter, StoreMeter, Tally
 from natslab.servers.programs.conversation import Awaited, Meaning, load_object, parse_pub_ack, text
 from natslab.servers.programs.frames import Frame, FrameSplitter
@@ -76,6 +77,7 @@ class Observer:
         self._captured = {True: 0, False: 0}
         self._published, self._received = Meter(label, "pub"), Meter(label, "recv")
         self._stored = StoreMeter(label)
+        self._js_responses = ResponseReporter(label, self._send)
 
     def _common(self) -> dict[str, Any]:
         """Return the fields that every report has."""
@@ -172,6 +174,8 @@ class Observer:
         """Report or count a message from the program, and return the frame to pass on to the server."""
         if meaning.kind in ("publish", "reply"):
             return self._report_publish(frame, meaning.awaited)
+        if meaning.kind in ("pull", "api") and meaning.awaited:
+            self._js_responses.record_request(meaning.awaited.subject, frame.reply, frame.payload)
         if meaning.kind == "pull":
             self._endpoint.mark_listening(again=False)
         elif meaning.kind == "ignored":
@@ -247,6 +251,7 @@ class Observer:
             if not self._report_pub_ack(frame, awaited) and subscription is not None:
                 self._report_delivery(frame, subscription, message_id)  # a subscriber has replied too
         elif awaited is not None and awaited.kind != "request":
+            self._js_responses.check_response(frame.subject, frame.headers, frame.payload)
             self._report_jetstream_response(frame, awaited)
         elif subscription is not None:
             self._report_delivery(frame, subscription, message_id)

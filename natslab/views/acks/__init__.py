@@ -21,10 +21,11 @@ from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
 from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.acks.state import Attempt, Cell, Consumer, State, Stream, Totals, start
-from natslab.views.acks.steps import step
+from natslab.views.acks.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.acks.summary import describe, table
 
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
@@ -34,10 +35,12 @@ __all__ = [
     "State",
     "Stream",
     "Totals",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

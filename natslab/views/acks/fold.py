@@ -82,7 +82,8 @@ def _on_store(state: State, event: Store) -> None:
     if event.seq > stream.last:  # several sources report each message
         record_change(state, "stored", stream.name, event.t, event.seq, event.count)
     stream.last = max(stream.last, event.seq)
-    if event.subject and (event.count == 1 or event.client):
+    # A publisher does not know whether its subject was mapped.
+    if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
         stream.subjects[event.seq] = event.subject
         if len(stream.subjects) > MAX_TRACKED:
             del stream.subjects[next(iter(stream.subjects))]

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
-from collections import Counter
-from itertools import groupby
-
 from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, short_name, text_width
+from natslab.tape.observations.observation import is_user
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._contract import describe_outage, describe_staleness
 from natslab.views.acks import analysis
@@ -18,12 +16,11 @@ from natslab.views.acks.controls import REPLIES, fetch_actions, find_target, rep
 from natslab.views.acks.lanes import Lanes, ack_actions
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import Consumer, State, Stream, compute_totals
-from natslab.views.acks.steps import describe_step
 from natslab.views.acks.summary import describe, describe_reset, format_counts, format_messages
+from natslab.views.acks.workers import draw_workers
 
 LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
 MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
-MAX_RECEIVERS = 5  # captions that name a client; more would be a jumble
 MAX_HEIGHT = 500
 
 _CAPTIONS = {
@@ -63,7 +60,7 @@ def draw_simple(state: State, scene: Scene) -> bool:
 
 
 def _summarize(state: State, stream: Stream | None, plan: Plan | None) -> tuple[str, str]:
-    """Return the headline and the note. In a replay, the headline is the sentence for the step."""
+    """Return the headline and the note."""
     if stream is None:
         note = "Its messages will appear here, and below them what a consumer has done with each."
         name = f" {short_name(state.of[0], 30)}" if state.of else ""
@@ -77,8 +74,6 @@ def _summarize(state: State, stream: Stream | None, plan: Plan | None) -> tuple[
         sentence = f"Stream {short_name(stream.name)} has {pluralize(stream.messages, 'message')}."
         name = f"Consumer {short_name(state.of[1])}" if len(state.of) > 1 else "A consumer"
         note = f"{name} will appear below it, once it is created."
-    if state.mode != "live" and state.change.kind:
-        sentence, note = describe_step(state), sentence
     names = [stream.name, *(c.key for c in consumers)]
     return sentence, describe_staleness(state, [c.place for c in consumers], names) or note
 
@@ -116,14 +111,6 @@ def _format_timer(seconds: float) -> str:
     return format_elapsed(seconds, hours=True).replace(" min", "m").replace(" ", "")
 
 
-def _merge_receivers(captions: list[Caption]) -> list[Caption]:
-    """Return the captions with one text for all clients, such as "12 to quick, 3 to slow"."""
-    counts = Counter(caption.text.replace("\n", " ") for caption in captions if caption.text)
-    shares = [f"{n} {receiver}" for receiver, n in sorted(counts.items())]
-    text = ",\n".join(shares) if len(shares) < 3 else f"shared by\n{len(shares)} clients"
-    return [c._replace(text=text) if c.text and len(shares) > 1 else c for c in captions]
-
-
 class _Canvas:
     """Draws a window of a stream's messages, and a row for each consumer; the first has the focus."""
 
@@ -146,6 +133,7 @@ class _Canvas:
         self.pitch = (RIGHT - LEFT) / max(len(self.seqs), min(size, (RIGHT - LEFT) / MAX_PITCH))
         self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
         self.r = self.box / 2 - (2 if self.box > 40 else 0)
+        self.is_roomy = len(consumers) == 1 and all(map(is_user, consumers[0].clients))  # no workers to draw
         self.held = [(c, seq) for c in consumers for seq in self.seqs if ack_actions(c, c.cells.get(seq))]
         self.target = find_target(state, self.held) if state.mode == "live" else None
 
@@ -166,7 +154,7 @@ class _Canvas:
         everyone, drawn = self.state.of_stream(self.stream.name), {c.name for c in self.consumers}
         for consumer in everyone:  # in a fixed order, so that rows stay put when the focus moves
             if consumer.name in drawn:
-                y = self.draw_consumer(consumer, y + (36 if len(drawn) == 1 else 18))
+                y = self.draw_consumer(consumer, y + (36 if self.is_roomy else 18))
         if self.target:
             y = self.draw_buttons(*self.target, y + 16)
         hidden = {
@@ -205,7 +193,7 @@ class _Canvas:
         self.draw_heading(consumer, y)
         cells = [consumer.cells.get(seq) for seq in self.seqs]
         top = y + (22 if any(cell and cell.attempt > 1 for cell in cells) else 13)
-        states, receivers = [], []
+        states = []
         for seq, cell in zip(self.seqs, cells, strict=True):
             status = consumer.shown(cell, self.state.now) if cell else self.state.status(consumer, seq)
             if status:
@@ -214,19 +202,19 @@ class _Canvas:
             skipped = "before\nits start" if seq < consumer.first else ""
             text = "delivered" if done else _CAPTIONS[status] or skipped
             states.append(Caption(f"state/{seq}", self.x(seq), text))
-            client = cell.last.client if cell and cell.last else ""
-            named = client not in ("", "you", "hold")
-            receivers.append(Caption(f"to/{seq}", self.x(seq), f"to\n{short_name(client, 12)}" * named))
         pen = Pen(f"captions/{consumer.key}")
         visible = self.seqs.start - 1 <= consumer.floor < self.seqs.stop
         line = self.x(consumer.floor + 0.5) if visible else 0
         low = draw_captions(pen, states, self.pitch, top + 2 * self.r + 5, line)
+        start = low
         if len(self.consumers) == 1:
-            if sum(bool(text) for text, _ in groupby(c.text for c in receivers)) > MAX_RECEIVERS:
-                receivers = _merge_receivers(receivers)
-            low = draw_captions(pen, receivers, self.pitch, low + 2, line)
             low = max(low + 6, top + 2 * self.r + 49)  # the buttons stay put when a caption wraps
+        index = len(self.pen.marks)
         low = self.draw_floor(consumer, line, top - 4, low)
+        if consumer is self.consumers[0] and (len(self.consumers) == 1 or consumer.pending):
+            workers, columns = Pen(), {seq: self.x(seq) for seq in self.seqs}
+            low = draw_workers(workers, self.state, consumer, columns, start, low + 28) or low
+            self.pen.marks[index:index] = workers.marks  # their lines pass behind the ack floor's label
         self.pen.add(*pen.marks)
         return low
 
@@ -295,13 +283,17 @@ class _Canvas:
         """Draw the ack floor's line at `x` (0 if outside the window) and its label; return the y below."""
         pen = Pen(f"floor/{consumer.key}")
         lines = [(f"ack floor: {format_int(consumer.floor)}", "t14 w6")]
-        if x and len(self.consumers) == 1:
+        if x and self.is_roomy:
             blocked = "message 1 is not done yet" if self.state.status(consumer, 1) else ""
             lines.append(("all done up to here" if consumer.floor else blocked, "t12 ink2"))
         left = x - 9 - max(text_width(*line) for line in lines) >= 4
         for i, (text, font) in enumerate(lines):
             pen.label(
-                str(i), x - 9 if left else x + 9 if x else LEFT, y + 12 + 17 * i, text, font + " end" * left
+                str(i),
+                x - 9 if left else x + 9 if x else LEFT,
+                y + 12 + 17 * i,
+                text,
+                font + " halo" + " end" * left,
             )
         low = y + 17 * len(lines)
         if x:

@@ -1,29 +1,33 @@
-"""The steps of a replay of the acks view: what changed last, in a few words and as a sentence."""
+"""The story of the acks view: the observations that concern it, and its latest visible change."""
 
 from __future__ import annotations
 
 from natslab._util.text import format_int
-from natslab.drawing.text import short_name
-from natslab.views.acks.state import State
+from natslab.tape.observations import Observation
+from natslab.views._contract import describe_staleness
+from natslab.views._stories import concerns_streams
+from natslab.views.acks.state import State, is_wanted
 
 MAX_NAMED = 4  # replies in one burst that are a step each
 
-#: kind of change -> (its step, its sentence)
+NARRATED = True
+
+#: kind of change -> its words
 _TEXTS = {
-    "created": ("consumer created", "Consumer {owner} is created."),
-    "deleted": ("consumer deleted", "Consumer {owner} is deleted."),
-    "reset": ("consumer reset", "Consumer {owner} is reset, and resumes at {messages}."),
-    "stored": ("messages stored", "{owner} stores {messages}."),
-    "removed": ("messages removed", "{owner} removes {messages}."),
-    "delivered": ("messages delivered", "{owner} delivers {messages}."),
-    "redelivered": ("messages redelivered", "{owner} delivers {messages} again."),
-    "working": ("delivered and acked", "Messages are delivered and acked in turn."),
-    "ack": ("more acks", "A worker acks {messages}."),
-    "nak": ("more naks", "A worker naks {messages}, to ask for a redelivery."),
-    "term": ("more terms", "A worker terminates {messages}."),
-    "wpi": ("still in progress", "A worker restarts the ack wait of {messages}."),
-    "expired": ("ack wait expires", "The ack wait of {messages} expires."),
-    "exhausted": ("max_deliver reached", "{owner} stops delivering {messages}: max_deliver is reached."),
+    "created": "consumer created",
+    "deleted": "consumer deleted",
+    "reset": "consumer reset",
+    "stored": "messages stored",
+    "removed": "messages removed",
+    "delivered": "messages delivered",
+    "redelivered": "messages redelivered",
+    "working": "delivered and acked",
+    "ack": "more acks",
+    "nak": "more naks",
+    "term": "more terms",
+    "wpi": "still in progress",
+    "expired": "ack wait expires",
+    "exhausted": "max_deliver reached",
 }
 
 
@@ -53,11 +57,14 @@ def step(state: State) -> str:
     change = state.change
     if _is_named(state):
         return f"{change.kind} {format_int(change.last)}"
-    return _TEXTS[change.kind][0] if change.kind else ""
+    return _TEXTS[change.kind] if change.kind else ""
 
 
-def describe_step(state: State) -> str:
-    """Return the sentence for the latest visible change; "" before the first."""
-    change = state.change
-    template = _TEXTS[change.kind][1] if change.kind else ""
-    return template.format(owner=short_name(change.owner), messages=change.messages)
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is about the view's streams and consumers, or a fault."""
+    return concerns_streams(observation, lambda name: is_wanted(state, name, observation.consumer))
+
+
+def keeps_headline(state: State) -> bool:
+    """Return whether the view must say that its state is outdated."""
+    return bool(describe_staleness(state, [c.place for c in state.consumers.values()], state.consumers))

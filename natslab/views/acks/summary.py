@@ -140,8 +140,8 @@ def _describe_stuck(state: State, consumer: Consumer) -> tuple[str, str] | None:
         return sentence, "" if sentence.endswith(outcome) else outcome
     timed_out = any(consumer.shown(c, state.now) == "expired" for c in cells)
     return (
-        f"{format_messages(seqs)} {'is' if single else 'are'} due for redelivery, but no client is pulling "
-        f"from {name}.",
+        f"{format_messages(seqs)} {'is' if single else 'are'} due for redelivery, but {name} last reported "
+        "no waiting pull.",
         "ack_wait expired without an ack. Redelivery happens at the next pull request."
         if timed_out
         else "Redelivery happens at the next pull request.",

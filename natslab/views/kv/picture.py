@@ -335,7 +335,7 @@ class _Section:
                 {"del": "deleted", "purge": "purged", "marker": "expired"}.get(entry.op) if entry else None
             )
             gone = next((e for e in reversed(key.entries) if not e.kept), None)
-            reason = reason or (REASON_LABELS[gone.why] if gone else "never written")
+            reason = reason or (REASON_LABELS[gone.why] if gone else "no write seen")
             self.pen.label(f"{mark_key}/why", x, y + 16, reason, "t11 ink3")
             return
         assert entry is not None
@@ -462,7 +462,7 @@ class _Section:
             pen.circle("done", done_x, y, 6.5, "edge ink2 base-ground", 1.25)
             pen.add(icons.draw_tick(f"{pen.key}/done/tick", done_x, y, "edge ink2", 1.5, 2.8))
         pen.add(*icons.draw_eye(pen.key, x, y, not gone))
-        rev = format_int(watcher.rev) if watcher.rev else "nothing yet"
+        rev = format_int(watcher.rev) if watcher.rev else "none seen"
         rev += ", behind" if is_behind(bucket, watcher) and watcher.rev and not gone else ""
         free = x + 22
         if x + 14 + text_width(rev, "t11 w6") <= min(plan.end + 8, text_x - 8):

@@ -112,12 +112,14 @@ def _headline(bucket: Bucket) -> str:
                 f"Key {key_name} is at revision {entry.rev}: {detail}",
                 f"Key {key_name} is at revision {entry.rev}{suffix}.",
             )
-        value = short_name(format_value(entry), 24) if len(format_value(entry)) <= 24 else ""
+        value = short_name(format_value(entry), 48) if len(format_value(entry)) <= 48 else ""
         status = (
             f"is “{value}” at revision {entry.rev}" if entry.size and value else f"is at revision {entry.rev}"
         )
         return first_short(
-            f"Key {key_name} {status}{suffix}.", f"Key {key_name} is at revision {entry.rev}{suffix}."
+            f"Key {key_name} {status}{suffix}.",
+            f"Key {key_name} {status}.",
+            f"Key {key_name} is at revision {entry.rev}{suffix}.",
         )
     if entry.op == "del":
         if bucket.history == 1 or key.kept == 1:
@@ -223,7 +225,7 @@ def is_behind(bucket: Bucket, watcher: Watcher) -> bool:
 def _progress_clause(bucket: Bucket, watcher: Watcher) -> str:
     """Return a sentence ending about the last revision that a watcher received, or that it got none."""
     if not watcher.rev:
-        return " but has not received anything yet"
+        return " and no delivery to it has been observed"
     return f" and last received revision {watcher.rev}"
 
 

@@ -9,6 +9,7 @@ from natslab.drawing.text import fit, sanitize_text, short_name, text_width, wra
 from natslab.views._contract import blank_scene
 from natslab.views.sequence import summary
 from natslab.views.sequence.labels import format_around, format_step, is_cut
+from natslab.views.sequence.observed import keeps_headline
 from natslab.views.sequence.rows import OTHERS, Row, select_lanes, select_rows, server_name
 from natslab.views.sequence.state import State, Step
 
@@ -18,6 +19,7 @@ SIMPLE = True  # fewer steps are drawn, closer together
 
 HEAD, ROW, GAP, EDGE = 122, 26, 22, 24
 SIMPLE_ROW = 23
+MAX_UNFOLDED = 3
 _LINE = 15  # the height of a further line of a label
 _LEGEND = {"flight": "message", "done": "acknowledgement", "retry": "redelivery or nak", "dead": "refusal"}
 _CONDITIONS = {"up": "edge line", "down": "edge dead dots", "frozen": "edge dead"}
@@ -28,6 +30,11 @@ class _Lanes:
 
     def __init__(self, state: State, rows: list[Row]) -> None:
         self.width = state.width
+        #: The keys of the newest rows with different payloads, which are shown whole.
+        keys = {
+            row.step.detail: row.key for row in rows if row.step and row.step.detail and not row.step.lost
+        }
+        self.unfolded = [] if keeps_headline(state) else [*keys.values()][-MAX_UNFOLDED:]
         left, right = select_lanes(state, rows, 3 if state.width == WIDTH else 2)
         self.box = 124 if state.width == WIDTH else 88  # the width of a heading
         first, last = EDGE + self.box / 2, state.width - EDGE - self.box / 2
@@ -56,7 +63,7 @@ def draw(state: State) -> Scene:
             y += _LINE * (len(_wrap_label(row, lanes)) - 1)  # they go above the arrow
             placed.append((row, y))
             y += (ROW if state.detail else SIMPLE_ROW) if row.step else GAP
-        scene.marks += [_draw_band(row, top, lanes) for row, top in placed if row.difference]
+        scene.marks += [_draw_band(row, top, lanes) for row, top in placed if row.difference or row.is_marked]
         scene.marks += _draw_lanes(state, lanes, placed, y + 4)
         scene.marks += [_draw_row(row, top, lanes) for row, top in placed]
         scene.legend = _build_legend(rows) if state.detail else []
@@ -99,13 +106,16 @@ def _draw_lanes(state: State, lanes: _Lanes, placed: list[tuple[Row, float]], bo
 
 
 def _draw_band(row: Row, top: float, lanes: _Lanes) -> Mark:
-    """Return the band behind the first difference, labelled on the side that its arrow leaves free."""
+    """Return the band behind a marked row, or behind the first difference, with a label beside its arrow."""
     pen, text = Pen("difference"), "first difference" + (": missing" if row.difference == "missing" else "")
     lines = _wrap_label(row, lanes)
     above = _LINE * (len(lines) - 1)
     pen.rect(
         "band", EDGE - 8, top - 1 - above, lanes.width - 2 * EDGE + 16, ROW + 2 + above, "fill panel2", 4
     )
+    if row.is_marked:
+        pen.rect("stripe", EDGE - 8, top - 1 - above, 4, ROW + 2 + above, "fill dead")
+        return pen.group("This is the most significant step.")
     on_right = row.step is not None and lanes.x(row.step.client) > lanes.server
     room = (lanes.server if on_right else lanes.width - lanes.server) - EDGE - 4
     if text_width(text, "t12 w6") > room:  # no lanes on that side
@@ -171,23 +181,24 @@ def _measure_label(row: Row, step: Step, lanes: _Lanes) -> tuple[float, float, s
 
 
 def _wrap_label(row: Row, lanes: _Lanes) -> list[str]:
-    """Return the lines of a row's label: one, unless an ID that the verdict names needs a second."""
+    """Return a row's label as one line, or as two for an ID of the verdict or a recent payload."""
     if (step := row.step) is None:
         return [row.text]
     text = format_step(step)
     _, room, classes = _measure_label(row, step, lanes)
     if not is_cut(step, row.ids, fit(text, room, classes)):
-        return [text]
+        is_long = row.key in lanes.unfolded and text_width(text, classes) > room
+        return [step.label, f'"{step.detail}"'] if is_long else [text]
     parts = format_around(step, row.ids)
     return [" ".join(parts)] if text_width(" ".join(parts), classes) <= room else [*parts]
 
 
 def _draw_label(pen: Pen, row: Row, step: Step, lanes: _Lanes) -> None:
-    """Draw an arrow's label. A line with an ID crosses the server's lane rather than be cut."""
+    """Draw an arrow's label. An ID or a whole payload crosses the server's lane rather than be cut."""
     x, room, classes = _measure_label(row, step, lanes)
     lines = _wrap_label(row, lanes)
     for number, line in enumerate(lines):
-        has_id = len(lines) > 1 and any(word in line for word in row.ids)
+        has_id = len(lines) > 1 and (row.key in lanes.unfolded or any(word in line for word in row.ids))
         width = max(room, min(text_width(line, classes), lanes.width - 16)) if has_id else room
         shift = (width - room) * (1 if x < lanes.server else -1)
         y = 15 - _LINE * (len(lines) - 1 - number)

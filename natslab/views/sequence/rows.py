@@ -7,6 +7,7 @@ from typing import NamedTuple
 
 from natslab._util.text import format_elapsed, natural_key, pluralize
 from natslab.views.sequence.comparison import find_difference
+from natslab.views.sequence.observed import add_notes, keeps_headline
 from natslab.views.sequence.state import State, Step
 from natslab.views.sequence.story import Story, find_ids, find_story
 
@@ -30,6 +31,7 @@ class Row(NamedTuple):
     text: str = ""
     difference: str = ""
     ids: tuple[str, ...] = ()
+    is_marked: bool = False  # the headline is about it
 
 
 def select_rows(state: State, *, idle: bool = True) -> list[Row]:
@@ -39,7 +41,7 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     they are all steps of a short run, else those around the faults and the first difference, else the latest.
     `idle` adds a gap wherever nothing happened for a while.
     """
-    steps, difference, story = state.steps, find_difference(state), find_story(state)
+    (steps, marked), difference, story = add_notes(state), find_difference(state), find_story(state)
     faults = [index for index, step in enumerate(steps) if step.fault][:_MAX_FAULT_STEPS]
     evidence = [difference.position] if difference else []
     if story:
@@ -49,6 +51,12 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
     else:
         limit = MAX_ROWS if state.detail else _count_fitting_steps(steps)
         shown = _select_steps(steps, faults if state.other_name else [], evidence, limit)
+        if marked and marked[0] not in shown:
+            shown = _select_steps(
+                steps, [], [*marked, len(steps) - 1], min(limit - 2, 10) if not state.detail else limit
+            )
+        if state.observed and not state.detail and not keeps_headline(state):
+            shown = {index for index in shown if steps[index].n > state.observed.since} or shown
     rows: list[Row] = []
     omitted = 0
     for index in range(len(steps) + 1):
@@ -67,7 +75,16 @@ def select_rows(state: State, *, idle: bool = True) -> list[Row]:
             )
         if is_shown:
             ids = story.ids.get(index, ()) if story else ()
-            rows.append(Row(steps[index].key, steps[index], "", "" if kind == "missing" else kind, ids))
+            rows.append(
+                Row(
+                    steps[index].key,
+                    steps[index],
+                    "",
+                    "" if kind == "missing" else kind,
+                    ids,
+                    index in marked,
+                )
+            )
         else:
             omitted += 1
     return rows

@@ -113,7 +113,7 @@ def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> Non
         steps = _make_steps(state, event)
     _mark_muted(state, event, steps)
     for step in steps:
-        if _is_wanted(state, step):
+        if is_wanted(state, step):
             step.n, step.t = event.n, event.t
             bisect.insort(state.steps, step, key=lambda step: step.t)
     while len(state.steps) > max_steps:
@@ -146,7 +146,7 @@ def _forget_step(state: State) -> None:
     state.forgotten += 1
 
 
-def _is_wanted(state: State, step: Step) -> bool:
+def is_wanted(state: State, step: Step) -> bool:
     """Return whether a step passes the filters. Notes on the server's lane always do."""
     names = (step.client, program_name(step.client))
     subjects = [step.subject] if state.of and step.subject else []
@@ -358,7 +358,7 @@ def _on_snap(state: State, kind: str, data: dict[str, Any]) -> list[Step]:
         state.pinned = set(msgspec.convert(data["events"], list[int]))
     if kind == "comparison":
         state.other_name, state.verdict = str(data["name"]), str(data["verdict"])
-        state.other_steps = [s for s in msgspec.convert(data["steps"], list[Step]) if _is_wanted(state, s)]
+        state.other_steps = [s for s in msgspec.convert(data["steps"], list[Step]) if is_wanted(state, s)]
     return []
 
 

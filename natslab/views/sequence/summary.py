@@ -26,7 +26,7 @@ def describe(state: State) -> tuple[str, str]:
     if story := find_story(state):  # the latest step may not be shown
         return f"These are the messages about {_list_names(story)}.", ""
     if not state.steps:
-        empty = describe_outage(state) or "No client in this lab has sent or received a message yet."
+        empty = describe_outage(state) or f"No {'matching ' * bool(state.of)}message has been observed yet."
         return empty, _DIRECT if state.direct else ""
     recent = state.steps[-20:] if state.detail else []  # the simple level may no longer show the fault
     step = next((step for step in reversed(recent) if step.fault), state.steps[-1])

@@ -23,10 +23,11 @@ from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
 from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, draw, table
 from natslab.views.stream.state import Answer, Gone, Hand, Limits, Range, Reader, Slot, State, Stream, start
-from natslab.views.stream.steps import step
+from natslab.views.stream.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.stream.summary import describe
 
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
@@ -39,10 +40,12 @@ __all__ = [
     "Slot",
     "State",
     "Stream",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

@@ -103,7 +103,7 @@ class Cards:
             total = f"{format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "empty"
             pen.label("total", x + w - 20, y + 29.5, total, "t13 num w6 end")
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
-        details = {"messages": stream.messages, "bytes": stream.bytes}
+        details = {"messages": stream.messages, "bytes": stream.bytes if stream.is_size_current else "?"}
         if not stream.exists:
             return [pen.group(title, state=details)]
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]

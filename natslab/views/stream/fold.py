@@ -209,6 +209,8 @@ def _store_one(state: State, stream: Stream, event: Store) -> None:
                 answer.subject = event.subject
                 stream.answers[event.subject] = stream.answers.pop(slot.subject)
             slot.subject = event.subject
+    elif event.subject != slot.subject and (answer := stream.answers.pop(event.subject, None)):
+        answer.subject, stream.answers[slot.subject] = slot.subject, answer
     slot.client = event.client or slot.client
     slot.id = headers.get("nats-msg-id", slot.id)[:100]
     slot.marker = headers.get("nats-marker-reason", slot.marker)[:40]
@@ -563,6 +565,7 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     stream.told = int(counts.get("messages", 0))
     stream.first_seq, last = int(counts.get("first_seq", 0)), int(counts.get("last_seq", 0))
     stream.reported = event.t
+    stream.sized = stream.last_seq if LOST in stream.reasons and last < stream.last_seq else last
     if stream.again:
         stream.again = False
         # The report may predate messages that were stored since the restart.

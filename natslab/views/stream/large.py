@@ -29,6 +29,7 @@ from natslab.views.stream.summary import (
     format_duration,
     format_limits,
     format_storage,
+    format_used,
     next_to_expire,
     refusal_reason,
 )
@@ -121,7 +122,11 @@ class Large:
             pen.label("discard", self.discard_end(), 142, runs)
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
         actions = [Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")]
-        return pen.group(title, actions=actions, state={"messages": stream.messages, "bytes": stream.bytes})
+        return pen.group(
+            title,
+            actions=actions,
+            state={"messages": stream.messages, "bytes": stream.bytes if stream.is_size_current else "?"},
+        )
 
     def discard_runs(self) -> list[tuple[str, str]]:
         """Return the discard policy as text runs, e.g. "discard old"; [] without a count or size limit."""
@@ -476,13 +481,19 @@ class Large:
         else:
             rows.append(("messages", format_int(n), "", -1, "max-msgs"))
         if limits.bytes:
-            used, max_bytes = format_bytes(stream.bytes).split(), format_bytes(limits.bytes).split()
+            used, max_bytes = format_used(stream).split(), format_bytes(limits.bytes).split()
             size = used[0] if used[1] == max_bytes[1] else " ".join(used)
             rows.append(
-                ("bytes", size, f" of {' '.join(max_bytes)}", stream.bytes / limits.bytes, "max-bytes")
+                (
+                    "bytes",
+                    size,
+                    f" of {' '.join(max_bytes)}",
+                    stream.bytes / limits.bytes if stream.is_size_current else -1,
+                    "max-bytes",
+                )
             )
         else:
-            rows.append(("bytes", format_bytes(stream.bytes), "", -1, "max-bytes"))
+            rows.append(("bytes", format_used(stream), "", -1, "max-bytes"))
         if limits.consumers:
             k, max_consumers = len(stream.readers), limits.consumers
             rows.append(

@@ -14,11 +14,9 @@ from natslab.views.stream.belt import Row
 from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
 from natslab.views.stream.reasons import LIMITS, SHORT_REASONS
 from natslab.views.stream.state import Reader, Slot, State, Stream
-from natslab.views.stream.steps import describe_step
 from natslab.views.stream.summary import (
     awaits_ack,
     describe_end,
-    describe_stale,
     format_bytes,
     format_duration,
     format_limits,
@@ -45,8 +43,6 @@ def draw_simple(state: State, scene: Scene) -> None:
         name = f" {short_name(state.of[0], 30)}" if state.of else ""
         scene.sentence = [(f"There is no stream{name} yet.", "")]
         scene.note = [("Once it is created, the messages that it stores will appear here.", "")]
-    elif state.mode != "live" and describe_step(state) and not describe_stale(state, shown):
-        scene.sentence, scene.note = [(describe_step(state), "")], scene.sentence
     for height, by_subject in _LAYOUTS if len(shown) == 1 else _LAYOUTS[-1:]:
         pen, y, scene.flights = Pen(), TOP, []
         for stream in shown[:MAX_STREAMS]:
@@ -65,6 +61,8 @@ def draw_simple(state: State, scene: Scene) -> None:
 
 def describe_rule(stream: Stream) -> str:
     """Return the rule that applies: the limit that is reached or last acted, or else the retention policy."""
+    if stream.reported < 0:
+        return "its limits have not been reported yet"
     limits = stream.limits
     discard = "new messages are rejected" if limits.discard == "new" else "the oldest message is removed"
     each = "further messages are rejected" if limits.per_subject_too else "each subject keeps its newest"

@@ -163,6 +163,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     left: list[str] = []  # recently deleted consumers
     bytes: int = 0  # as the server counts them, headers and subjects included
     told: int = 0  # messages in the server's newest report
+    sized: int = 0  # the last sequence in that report
     missing: int = 0  # that count minus the messages tracked here; may be negative
     reported: float = -1.0  # tape seconds of that report
     changed: float = -1.0  # tape seconds of the latest store or removal
@@ -188,6 +189,11 @@ class Stream(msgspec.Struct, omit_defaults=True):
     def messages(self) -> int:
         """The number of stored messages: the server's last count, adjusted by the events since."""
         return max(0, self.counted + self.missing)
+
+    @property
+    def is_size_current(self) -> bool:
+        """Whether `bytes` still applies, because nothing was stored or removed since its report."""
+        return self.told == self.messages and (self.sized >= self.last_seq or not self.messages)
 
     @property
     def first(self) -> int:
@@ -237,8 +243,8 @@ class Stream(msgspec.Struct, omit_defaults=True):
             return "max_msgs"
         if (
             self.limits.bytes
-            and self.messages
-            and self.bytes + self.bytes / self.messages > self.limits.bytes
+            and self.messages >= self.told > 0
+            and self.bytes + self.bytes / self.told > self.limits.bytes
         ):
             return "max_bytes"
         return ""

@@ -1,27 +1,31 @@
-"""The steps of a replay of the stream view: what changed last, in a few words and as a sentence."""
+"""The story of the stream view: the observations that concern it, and its latest visible change."""
 
 from __future__ import annotations
 
-from natslab.drawing.text import short_name
+from natslab.tape.observations import Observation
+from natslab.views._contract import describe_staleness
+from natslab.views._stories import concerns_streams
 from natslab.views.stream.state import State
 
-#: kind of change -> (its step, its sentence); without a sentence, the usual headline describes it
+NARRATED = True
+
+#: kind of change -> its words
 _TEXTS = {
-    "created": ("stream created", "Stream {owner} is created."),
-    "edited": ("configuration changed", "The configuration of {owner} changes."),
-    "ended": ("stream is gone", ""),
-    "stored": ("messages stored", "{owner} stores {messages}."),
-    "removed": ("messages removed", "{owner} removes {messages}."),
-    "turnover": ("stored and removed", ""),
-    "refused": ("message rejected", "{owner} rejects a message."),
-    "duplicate": ("duplicate not stored", "{owner} does not store a duplicate of {messages}."),
-    "consumer": ("consumer created", "Consumer {owner} is created."),
-    "consumer deleted": ("consumer deleted", "Consumer {owner} is deleted."),
-    "delivered": ("messages delivered", "Consumer {owner} delivers {messages}."),
-    "ack": ("messages acked", "A worker of {owner} acks {messages}."),
-    "term": ("messages terminated", "A worker of {owner} terminates {messages}."),
-    "exhausted": ("max_deliver reached", "{owner} stops delivering {messages}: max_deliver is reached."),
-    "working": ("delivered and acked", "Messages are delivered and acked in turn."),
+    "created": "stream created",
+    "edited": "configuration changed",
+    "ended": "stream is gone",
+    "stored": "messages stored",
+    "removed": "messages removed",
+    "turnover": "stored and removed",
+    "refused": "message rejected",
+    "duplicate": "duplicate not stored",
+    "consumer": "consumer created",
+    "consumer deleted": "consumer deleted",
+    "delivered": "messages delivered",
+    "ack": "messages acked",
+    "term": "messages terminated",
+    "exhausted": "max_deliver reached",
+    "working": "delivered and acked",
 }
 #: Changes that would alternate are one change: (earlier kind, new kind) -> their common kind
 _LOOPS = {
@@ -42,14 +46,15 @@ def record_change(state: State, kind: str, owner: str, seq: int = 0, messages: i
 
 def step(state: State) -> str:
     """Return a few words for the latest visible change, such as "messages stored"; "" before the first."""
-    return _TEXTS[state.change.kind][0] if state.change.kind else ""
+    return _TEXTS[state.change.kind] if state.change.kind else ""
 
 
-def describe_step(state: State) -> str:
-    """Return the sentence for the latest visible change, or "" if the usual headline describes it."""
-    change = state.change
-    if change.kind in ("stored", "removed") and change.count > 1 and len(state.shown) > 1:
-        return f"Messages are {change.kind}."  # perhaps in several streams
-    template = _TEXTS[change.kind][1] if change.kind else ""
-    messages = change.messages if change.last else "messages"
-    return template.format(owner=short_name(change.owner), messages=messages)
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is about the view's streams or their consumers, or a fault."""
+    return concerns_streams(observation, lambda name: not state.of or name in state.of)
+
+
+def keeps_headline(state: State) -> bool:
+    """Return whether the view must say that its state is outdated."""
+    streams = [stream for stream in state.shown if stream.exists]
+    return bool(describe_staleness(state, [s.place for s in streams], [s.name for s in streams]))

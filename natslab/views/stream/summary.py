@@ -43,6 +43,11 @@ def format_bytes(n: float) -> str:
     return f"{n:.1f} {unit}" if n < 99.95 and round(n, 1) % 1 and unit != "B" else f"{n:.0f} {unit}"
 
 
+def format_used(stream: Stream) -> str:
+    """Return a stream's size, or "? B" if it has changed since the server reported it."""
+    return format_bytes(stream.bytes) if stream.is_size_current else "? B"
+
+
 def refusal_reason(answer: Answer) -> str:
     """Return a short reason for a refused publish: the limit that it hit, or else the error text."""
     error = answer.error.lower()
@@ -139,16 +144,10 @@ def _describe_stream(stream: Stream) -> str:
         )
     if not gone:
         if stream.limits.retention == "workqueue":
-            return f"{name} stores {pluralize(n, 'message')}; none has been acked yet."
+            return f"{name} keeps {_format_all(n)} until a worker acks {'it' if n == 1 else 'them'}."
         if stream.limits.retention == "interest":
-            if any(r.settled(seq) for r in stream.readers.values() for seq in stream.slots):
-                return (
-                    f"{name} keeps {_format_all(n)} until every consumer has acked "
-                    f"{'it' if n == 1 else 'them'}."
-                )
             return (
-                f"{name} keeps {_format_all(n)} because no consumer has acked "
-                f"{'it' if n == 1 else 'any'} yet."
+                f"{name} keeps {_format_all(n)} until every consumer has acked {'it' if n == 1 else 'them'}."
             )
         if stream.refused:
             return f"{name} stores {pluralize(n, 'message')}, and rejected {format_int(stream.refused)}."
@@ -156,9 +155,9 @@ def _describe_stream(stream: Stream) -> str:
             ignored = pluralize(stream.duplicates, "duplicate")
             return f"{name} stores {pluralize(n, 'message')}, and ignored {ignored}."
         return (
-            f"{name} stores {_format_all(n)} that it received."
+            f"{name} keeps {_format_all(n)} that it has stored."
             if n > 1
-            else f"{name} stores the one message that it received."
+            else f"{name} keeps the one message that it has stored."
         )
     start = f"{name} keeps {format_int(n)} of {pluralize(total, 'message')}"
     return first_short(
@@ -197,7 +196,7 @@ def _describe_full(stream: Stream) -> str:
     name = display_name(stream)
     size = f"{format_int(stream.messages)} of {format_int(stream.limits.msgs)}"
     if stream.full == "max_bytes":
-        size = f"{format_bytes(stream.bytes)} of {format_bytes(stream.limits.bytes)}"
+        size = f"{format_used(stream)} of {format_bytes(stream.limits.bytes)}"
     shut = [a.subject for a in reversed(stream.answers.values()) if a.what == "refused"]
     shut = [s for s in (shut or stream.per_subject) if not stream.lets_in(s)]
     refusal = f"rejects {short_name(shut[0], 24)}" if shut else "rejects new subjects"
@@ -424,7 +423,7 @@ def format_storage(stream: Stream) -> str:
     messages = pluralize(stream.messages, "message")
     if limits.msgs:
         messages = f"{format_int(stream.messages)} of {pluralize(limits.msgs, 'message')}"
-    size = format_bytes(stream.bytes)
+    size = format_used(stream)
     return f"{messages}, {size} of {format_bytes(limits.bytes)}" if limits.bytes else f"{messages}, {size}"
 
 

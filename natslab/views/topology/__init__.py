@@ -19,10 +19,12 @@ from natslab.views.topology.graph import dot
 from natslab.views.topology.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.topology.sides import sides
 from natslab.views.topology.state import Client, Node, State, Wire, leader_of, start
+from natslab.views.topology.steps import NARRATED, concerns, keeps_headline
 from natslab.views.topology.summary import describe
 from natslab.views.topology.table import table
 
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
@@ -30,10 +32,12 @@ __all__ = [
     "Node",
     "State",
     "Wire",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "leader_of",
     "sides",
     "start",

@@ -405,7 +405,7 @@ def _describe_healthy(topo: Seen) -> Summary:
         )
     if not count:
         return (
-            f"One server, {name}, is running with no clients yet.",
+            f"One server, {name}, is running with no clients.",
             "To connect one: %nats sub 'orders.>' --as billing",
         )
     note = "Clients never connect to each other; all messages go through the server."
@@ -439,7 +439,7 @@ def _clients_clause(topo: Seen) -> str:
     return (
         f"; {pluralize(count, 'client is', 'clients are')} connected"
         if count
-        else "; no clients are connected yet"
+        else "; no clients are connected"
     )
 
 

@@ -1,0 +1,127 @@
+"""Recognise the JetStream responses that leave no other trace: empty fetches, errors and reads of keys."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import Any
+
+from natslab._util.files import load_json
+from natslab.clients import records
+
+MAX_REQUESTS = 256  # whose responses can still be recognised
+MAX_REPEATS = 8  # failures in a row that are all reported; then only the 16th, the 32nd, and so on
+MAX_PER_SECOND = 50
+MAX_BODY = 1_000  # bytes of a pull request that are remembered
+
+_PULL = re.compile(r"\.API\.CONSUMER\.MSG\.NEXT\.([^.]+)\.([^.]+)")
+# Lookups are left out, because clients use their failure to test whether something exists.
+_CHANGE = re.compile(
+    r"\.API\.((?:STREAM|CONSUMER)\.(?:DURABLE\.|MSG\.)?(?:CREATE|UPDATE|DELETE|PURGE|RESTORE|PAUSE|RESET))"
+    r"\.([^.]+)(?:\.([^.]+))?"
+)
+_READ = re.compile(r"\.API\.(?:DIRECT\.GET|STREAM\.MSG\.GET)\.(KV_[^.]+)(?:\.(.+))?")
+_REVISION = re.compile(rb'(?:\nNats-Sequence: |"seq": ?)(\d{1,18})')
+_STATUS = re.compile(rb"NATS/1\.0 ([45]\d\d) ?([^\r]{0,200})")
+_UNDELIVERED = re.compile(rb"Nats-Pending-Messages: (\d{1,18})")
+
+
+@dataclass(slots=True)
+class _Streak:
+    """The requests to one subject since one of them last succeeded."""
+
+    failed: int = 0
+    others: int = 0  # those that have succeeded, or are still open
+
+
+class ResponseReporter:
+    """Passes the Notes "empty fetch", "api error" and "kv read" of the connection `client` to `send`."""
+
+    def __init__(self, client: str, send: Callable[[records.Note], object]) -> None:
+        self._client, self._send = client, send
+        self._requests: dict[bytes, tuple[str, bytes, float, _Streak]] = {}  # by reply subject
+        self._streaks: dict[str, _Streak] = {}
+        self._second = self._reported = 0
+
+    def record_request(self, subject: str, reply: bytes, body: bytes) -> None:
+        """Remember a request to the JetStream API."""
+        streak = self._streaks.setdefault(subject, _Streak())
+        streak.others += 1
+        self._requests.pop(reply, None)
+        self._requests[reply] = subject, bytes(body[:MAX_BODY]), time.time(), streak
+        if len(self._requests) > MAX_REQUESTS:
+            del self._requests[next(iter(self._requests))]
+        if len(self._streaks) > MAX_REQUESTS:
+            del self._streaks[next(iter(self._streaks))]
+
+    def check_response(self, reply: bytes, headers: bytes | None, body: bytes) -> None:
+        """Report a message to the subject `reply` if it is one of those responses."""
+        if (request := self._requests.get(reply)) is None:
+            return
+        if (second := int(time.monotonic())) != self._second:
+            self._second, self._reported = second, 0
+        if self._reported == MAX_PER_SECOND:
+            return
+        subject, options, sent, streak = request
+        if pull := _PULL.search(subject):
+            kind, data = "empty fetch", _parse_empty_fetch(options, headers or b"")
+            names = {"stream": pull[1], "consumer": pull[2], "waited": time.time() - sent}
+        elif change := _CHANGE.search(subject):
+            kind, data = "api error", _parse_error(headers or b"", body)
+            names = {"operation": change[1], "stream": change[2], "consumer": change[3] or ""}
+        elif read := _READ.search(subject):
+            kind, data = "kv read", _parse_read(read[2], options, headers or body)
+            names = {"stream": read[1], "waited": time.time() - sent}
+        else:
+            return
+        if data and (kind == "kv read" or self._count_failure(streak)):
+            self._reported += 1
+            data |= {"last": True} if self._reported == MAX_PER_SECOND else {}
+            self._send(records.Note(at=time.time(), client=self._client, kind=kind, data=names | data))
+
+    def _count_failure(self, streak: _Streak) -> bool:
+        """Count a failure, and return whether to report it. An idle worker must not fill the tape."""
+        if streak.others > 2:  # a client may send its next pull just before this one expires
+            streak.failed = streak.others = 0
+        streak.failed, streak.others = streak.failed + 1, max(0, streak.others - 1)
+        return streak.failed <= MAX_REPEATS or streak.failed.bit_count() == 1
+
+
+def _load_object(body: bytes) -> dict[str, Any]:
+    """Return the JSON object in `body`; {} if it is anything else."""
+    try:
+        value = load_json(body)
+    except ValueError:
+        return {}
+    return value if isinstance(value, dict) else {}
+
+
+def _parse_empty_fetch(request: bytes, headers: bytes) -> dict[str, Any]:
+    """Return the status that ends a pull, and the pull's thresholds; {} if it goes on or got messages."""
+    if not (status := _STATUS.match(headers)):
+        return {}
+    options, undelivered = _load_object(request), _UNDELIVERED.search(headers)
+    batch = int(request) if request.isdigit() else options.get("batch") or 1
+    if undelivered and int(undelivered[1]) != batch:
+        return {}
+    thresholds = {key: str(options[key]) for key in ("min_pending", "min_ack_pending") if options.get(key)}
+    return {"code": int(status[1]), "error": status[2].decode(errors="replace"), **thresholds}
+
+
+def _parse_read(subject: str | None, request: bytes, response: bytes) -> dict[str, Any]:
+    """Return the subject and revision (0: none) from a request for a key's newest value; else {}."""
+    subject, revision = subject or _load_object(request).get("last_by_subj"), _REVISION.search(response)
+    is_missing = response.startswith(b"NATS/1.0 404") or b'"err_code":10037' in response
+    if not subject or not (revision or is_missing):
+        return {}
+    return {"subject": str(subject), "revision": int(revision[1]) if revision else 0}
+
+
+def _parse_error(headers: bytes, body: bytes) -> dict[str, Any]:
+    """Return the text of an API response's error; {} if it has none."""
+    if headers.startswith(b"NATS/1.0 503"):
+        return {"error": "no responders"}
+    error = _load_object(body).get("error") if b'"error"' in body else None
+    return {"error": str(error.get("description", ""))[:200]} if isinstance(error, dict) else {}

@@ -1,0 +1,230 @@
+"""Put observations into the four lines above a picture: as the captions of a replay, or as a headline."""
+
+from __future__ import annotations
+
+import functools
+import itertools
+import re
+from collections.abc import Callable, Iterator
+from operator import attrgetter
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from natslab.drawing.scene import NARROW, WIDTH
+from natslab.drawing.text import sanitize_text, shorten, wrap_runs
+from natslab.tape.observations import Observation, Significance, merge_similar
+from natslab.tape.observations.story import is_turning_point
+from natslab.tape.order import Position
+
+LONG_PAYLOAD = 20  # characters above which a message gets its own step, if there is room
+
+_HEADLINE, _NOTE = "t15 w5", "t12"
+_COMMON_WORD = re.compile(r"^(?:A|The|You|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
+#: The kind of an observation -> the kinds whose text repeats it
+_IMPLIED = {
+    "ack wait expired": ("redelivered",),
+    "closed": ("killed", "exited"),
+    "disconnected": ("server down",),  # a client may notice before the lab does
+    "published": ("not delivered",),
+}
+
+
+class Captioned(Position):
+    """The position of a replay's step. There a player shows its `sentences`, or else the view's own text."""
+
+    sentences: tuple[str, ...] = ()
+    is_opening = False  # it shows the state before the first step
+    remark = ""  # replaces the note
+
+
+class Beat(NamedTuple):
+    """A candidate for a replay's step, which covers the positions from `first` to `n`."""
+
+    first: int
+    n: int
+    summary: str
+    significance: int
+    sentences: tuple[str, ...] = ()  # none if the view's own headline describes it
+
+
+@functools.lru_cache(1024)
+def _fits(text: str, font: str) -> bool:
+    return len(wrap_runs([(text, font)], NARROW - 48, 3)) <= 2
+
+
+def _split(sentences: tuple[str, ...]) -> tuple[str, str] | None:
+    """Return sentences as a narrow scene's headline and note; None if they do not fit."""
+    for count in range(1, len(sentences) + 1):
+        headline, note = " ".join(sentences[:count]), " ".join(sentences[count:])
+        if _fits(headline, _HEADLINE) and _fits(note, _NOTE):
+            return headline, note
+    return None
+
+
+def lay_out(sentences: tuple[str, ...], state: str, width: int) -> tuple[str, str]:
+    """Return a headline and a note with the sentences, and with the view's own `state` if there is room."""
+    headline, note = _split((*sentences, state)) or _split(sentences) or _flow(sentences)
+    if width == WIDTH:
+        if shorten(note, 852, "t13") != note:
+            note = note.removesuffix(state)
+        return shorten(headline, 852, "t16"), shorten(note.strip(), 852, "t13")
+    return headline, note.strip()
+
+
+def _flow(sentences: tuple[str, ...]) -> tuple[str, str]:
+    """Divide a text that is too long so that the note has as much of its end, the cause, as it can."""
+    words = " ".join(sentences).split(" ")[:120]
+    count = next((i for i in range(1, len(words)) if _fits(" ".join(words[i:]), _NOTE)), len(words))
+    return " ".join(words[:count]), " ".join(words[count:])
+
+
+def to_sentences(observation: Observation) -> tuple[str, ...]:
+    """Return an observation's sentence and its cause, if any. Payloads and subjects give way to the cause."""
+    variants = [observation, replace(observation, payloads=())]
+    if len(observation.subjects) > 1:
+        variants.append(replace(observation, payloads=(), subjects=observation.subjects * 2))
+    for variant in variants:
+        sentences = tuple(sanitize_text(text) for text in (variant.sentence, variant.cause) if text)
+        if _split(sentences):
+            break
+    return sentences
+
+
+def narrate(
+    observations: list[Observation], own: list[Beat], limit: int, find_end: Callable[[int], int]
+) -> tuple[list[Beat], int]:
+    """Return at most `limit` steps for the observations and a view's `own`, and how many were left out.
+
+    Similar observations are merged no further than necessary, and neighbours share a step before the least
+    significant is dropped. `find_end` extends a position over the events that happened together with it.
+    """
+    beats: list[Beat] = []
+    versions = list(_summarize(observations, limit))
+    # A short version reads better than crowded steps, unless it blurs the order. The last has no chapters.
+    *chaptered, merged = versions
+    brief = [each for each in chaptered if len(each) <= limit + 1 and _count_overlaps(each) < 2]
+    crowded = [each for each in chaptered if len(each) <= 2 * limit]
+    for version in [*brief, *crowded, chaptered[-1] if len(chaptered[-1]) <= 4 * limit else merged]:
+        beats = [*_to_beats(version, find_end)]
+        moments = {beat.n for beat in beats}
+        beats = sorted([*beats, *(beat for beat in own if beat.n not in moments)], key=lambda beat: beat.n)
+        if len(steps := _pack(beats, limit)) <= limit:
+            return steps, 0
+    total = len(beats)
+    while len(beats) > 3 * limit or len(steps := _pack(beats, limit)) > limit:
+        kinds = [beat.summary for beat in beats]
+        # The first and the last of a kind say more than those between them.
+        ranks = [
+            beats[i].significance + 1.5 * (kind not in kinds[:i] or kind not in kinds[i + 1 :])
+            for i, kind in enumerate(kinds[:-1])
+        ]
+        del beats[ranks.index(min(ranks))]
+    return steps, total - len(beats)
+
+
+def _count_overlaps(story: list[Observation]) -> int:
+    return sum(b.first < a.n for a, b in itertools.pairwise(story))
+
+
+def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> Iterator[Beat]:
+    """Yield a beat for each observation. One that began before its predecessor ended says so."""
+    previous = 0
+    for each in story:
+        sentences = to_sentences(each)
+        if each.first < previous:
+            lead = _COMMON_WORD.sub(lambda match: match[0].lower(), sentences[0])
+            sentences = longer if _split(longer := (f"Meanwhile, {lead}", *sentences[1:])) else sentences
+        previous = each.n
+        yield Beat(each.first, find_end(each.n), each.kind, each.significance, sentences)
+
+
+def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Observation]]:
+    """Yield ever shorter versions of a story."""
+    consumers = {(each.stream, each.consumer) for each in observations if each.consumer}
+    qualified = 2 if len({stream for stream, _ in consumers}) > 1 else int(len(consumers) > 1)
+    story = [
+        replace(each, qualified=qualified)
+        for i, each in enumerate(observations)
+        if each.significance and not _is_implied(each, observations[i + 1 :])
+    ]
+
+    def by_actor(each: Observation) -> object:
+        is_watcher = each.consumer and each.stream.startswith("KV_")
+        is_message = (each.consumer or each.subjects) and not is_watcher and each.kind != "received"
+        return each.key, is_message and tuple(each.actors), not each.consumer and each.subjects
+
+    def by_message(each: Observation) -> object:
+        return by_actor(each), each.attempt, each.kind == "written" and each.n
+
+    def is_notable(each: Observation) -> bool:
+        return each.significance >= Significance.NOTABLE
+
+    def by_payload(each: Observation) -> object:
+        return by_message(each), len("".join(each.payloads)) > LONG_PAYLOAD and each.payloads
+
+    if len(detailed := merge_similar(story, lambda _: True, by_payload)) <= limit:
+        yield detailed
+    yield merge_similar(story, lambda _: True, by_message)
+    story = [each for each in story if each.kind not in ("left", "linked")] or story
+    yield _join_acks(merge_similar(story, lambda _: True, by_actor))
+    yield _join_acks(merge_similar(story, is_notable, by_actor))
+    story = [each for each in story if each.kind != "connected"] or story
+    yield _join_acks(merge_similar(story, is_notable))
+    yield _join_acks(merge_similar(story, is_turning_point, by_actor))
+    yield _join_acks(merge_similar(story, is_turning_point))
+    yield _join_acks(merge_similar(story))
+
+
+def _is_implied(observation: Observation, later: list[Observation]) -> bool:
+    """Return whether a later observation of the same messages says the same."""
+    kinds, about = _IMPLIED.get(observation.kind, ()), attrgetter("consumer", "seqs", "subjects", "payloads")
+    near = later if observation.seqs else [each for each in later[:3] if each.t - observation.t < 0.2]
+    if observation.kind == "published":
+        near = near[:1]
+    return bool(kinds) and any(each.kind in kinds and about(each) == about(observation) for each in near)
+
+
+def _join_acks(story: list[Observation]) -> list[Observation]:
+    """Return a story in which deliveries and the acks of just those are one, unless much lies between."""
+    result: list[Observation] = []
+    for each in story:
+        for i in reversed(range(len(result))) if each.kind == "acked" and not each.reason else ():
+            other = result[i]
+            is_same = (other.stream, other.consumer, other.seqs) == (each.stream, each.consumer, each.seqs)
+            if other.kind == "delivered" and is_same and each.seqs and other.actors == each.actors:
+                each = replace(each, kind="handled", first=result.pop(i).first)
+                break
+            if other.significance >= Significance.CHANGE:
+                break
+        result.append(each)
+    return result
+
+
+def _pack(beats: list[Beat], limit: int) -> list[Beat]:
+    """Join the beats at one position, then the least significant neighbours that fit, down to `limit`."""
+    steps: list[Beat] = []
+    for beat in beats:
+        if steps and steps[-1].n == beat.n:
+            joined = _join(steps[-1], beat)
+            major = max(beat, steps[-1], key=lambda each: each.significance)
+            steps[-1] = joined if _split(joined.sentences) else major._replace(first=joined.first)
+        else:
+            steps.append(beat)
+    while len(steps) > limit:
+        pairs = {
+            i: joined
+            for i in range(len(steps) - 1)
+            if steps[i].sentences and steps[i + 1].sentences
+            if _split((joined := _join(steps[i], steps[i + 1])).sentences)
+        }
+        if not pairs:
+            break
+        i = min(pairs, key=lambda i: (pairs[i].significance, len("".join(pairs[i].sentences))))
+        steps[i : i + 2] = [pairs[i]]
+    return steps
+
+
+def _join(a: Beat, b: Beat) -> Beat:
+    major = max(b, a, key=lambda each: each.significance)
+    return major._replace(first=min(a.first, b.first), n=b.n, sentences=a.sentences + b.sentences)

@@ -1,0 +1,194 @@
+"""Observe how streams and consumers are created, changed and deleted."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections.abc import Iterator
+
+from natslab.tape.event import Snap
+from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
+from natslab.tape.observations.kinds import CHANGE, DAMAGE, DETAIL
+from natslab.tape.observations.observation import Observation
+from natslab.tape.observations.settings import (
+    describe_changes,
+    describe_settings,
+    format_setting,
+    reduce_config,
+)
+
+_AUDITED = re.compile(r"\.API\.(?:STREAM|CONSUMER)\.(?:DURABLE\.)?(CREATE|UPDATE|DELETE)\.([^.]+)\.?([^.]*)")
+_UNPINNED = {"admin": "An unpin was requested", "timeout": "It had not fetched within the priority timeout"}
+
+
+def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe a stream's creation, update, restore or disappearance, and messages that had no event."""
+    name = str(event.data["name"])
+    stream = context.ensure_stream(name)
+    if _is_outdated(stream, event) and not stream.is_restoring:
+        return
+    if event.data.get("gone"):
+        yield from _end_stream(context, name, "gone", -9.0) if not stream.is_restoring else ()
+        return
+    last, messages = (int(event.data["state"][key]) for key in ("last_seq", "messages"))
+    for observation in _apply_config(stream, event, name, ""):
+        if stream.is_restoring:
+            observation = Observation("restored", name, reason="old backup", evidence=str(last))
+            if stream.previous_last > last:
+                observation.seqs, observation.significance = [(last + 1, stream.previous_last)], DAMAGE
+        elif observation.kind == "created" and messages and event.source == "streams":
+            observation.kind, observation.count = "found", messages
+        stream.last, stream.is_restoring = max(stream.last, last), False
+        yield observation
+    if last > stream.last and event.data.get("kept") == "events":
+        yield Observation("stored", name, "", {}, [(stream.last + 1, last)], last - stream.last, ("",))
+        stream.last = last
+    if last >= stream.last:
+        stream.messages = messages
+    elif stream.has_restarted:
+        stream.last, stream.messages = last, messages
+    stream.place, stream.has_restarted = event.place, False
+
+
+def on_consumer_report(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe a consumer's creation, update or disappearance, and deliveries that had no event."""
+    data = event.data
+    stream, name = str(data["stream"]), str(data["name"])
+    consumer = context.ensure_consumer(stream, name)
+    if _is_outdated(consumer, event):
+        return
+    if data.get("gone"):
+        yield from _end_consumer(context, stream, name, "gone", -9.0)
+        return
+    yield from _apply_config(consumer, event, stream, name)
+    yield from _set_paused(consumer, stream, name, paused=bool(data.get("paused")))
+    delivered, floor = int(data["delivered"]["consumer_seq"]), int(data["ack_floor"]["stream_seq"])
+    if consumer.is_fast and delivered > consumer.last:
+        yield Observation("delivered", stream, name, count=delivered - consumer.last)
+        consumer.last = delivered
+    if delivered >= consumer.last:
+        consumer.pending, consumer.unacked = int(data["num_pending"]), int(data["num_ack_pending"])
+        consumer.held = {seq: each for seq, each in consumer.held.items() if seq > floor}
+
+
+def _is_outdated(asset: Asset, event: Snap) -> bool:
+    """Return whether a poll may have been answered before the asset's latest change."""
+    return event.source == "streams" and event.t - asset.changed < LAG
+
+
+def _apply_config(asset: Asset, event: Snap, stream: str, consumer: str) -> Iterator[Observation]:
+    """Store a report's configuration, and observe that it is the first or differs."""
+    config, is_bucket = reduce_config(event.data["config"]), stream.startswith("KV_")
+    if not asset.exists:
+        observation = Observation("created", stream, consumer)
+        if is_bucket and consumer:
+            observation.significance = DETAIL
+        elif settings := describe_settings(config, is_bucket=is_bucket):
+            observation.reason, observation.evidence = "settings", settings
+    elif config != asset.config:
+        changes = describe_changes(asset.config, config)
+        observation = Observation("settings changed", stream, consumer, detail=changes)
+        for key in ("max_msgs", "max_bytes", "max_msgs_per_subject"):
+            if isinstance(asset, Stream) and config.get(key, math.inf) < asset.config.get(key, math.inf):
+                asset.lowered[key] = format_setting(config, key)
+    else:
+        return
+    asset.exists, asset.config = True, config
+    if event.source == "advisories":
+        asset.changed = event.t
+    yield observation
+
+
+def _end_stream(context: Context, name: str, kind: str, t: float) -> Iterator[Observation]:
+    stream = context.ensure_stream(name)
+    if stream.exists:
+        context.streams[name] = Stream(changed=t, previous_last=stream.last)
+        observation = Observation(kind, name, count=max(0, stream.messages))
+        if kind == "gone" and stream.has_restarted and stream.config.get("storage") == "memory":
+            observation.reason, observation.significance = "memory", DAMAGE
+        yield observation
+
+
+def _end_consumer(context: Context, stream: str, name: str, kind: str, t: float) -> Iterator[Observation]:
+    consumer = context.ensure_consumer(stream, name)
+    if consumer.exists:
+        context.streams[stream].consumers[name] = Consumer(changed=t)
+        observation = Observation(kind, stream, name, count=0)
+        if stream.startswith("KV_"):
+            observation.significance = DETAIL
+        elif kind == "deleted" and (threshold := format_setting(consumer.config, "inactive_threshold")):
+            observation.reason, observation.evidence = "inactive", threshold
+        yield observation
+
+
+def _set_paused(consumer: Consumer, stream: str, name: str, *, paused: bool) -> Iterator[Observation]:
+    if paused != consumer.paused:
+        consumer.paused = paused
+        yield Observation("paused" if paused else "resumed", stream, name)
+
+
+def on_reset(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that a consumer has discarded its delivery state."""
+    stream, name, seq = str(event.data["stream"]), str(event.data["consumer"]), int(event.data["seq"])
+    consumer = context.ensure_consumer(stream, name)
+    consumer.held, consumer.done, consumer.is_reset = {}, {}, True
+    consumer.last, consumer.unacked, consumer.pending = 0, 0, -1
+    yield Observation("reset", stream, name, seqs=[(seq, seq)])
+
+
+def on_advisory(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe what a JetStream advisory reports."""
+    data, kind = event.data, str(event.data["type"]).rpartition(".")[2]
+    if kind == "api_audit":
+        account = f"@{data['account']}" if "account" in data else ""
+        if name := data["subject"].partition(".API.STREAM.MSG.DELETE.")[2]:
+            deleters = context.ensure_stream(name + account).deleters
+            remember(deleters, int(data["request"]["seq"]), str(data["client"]))
+        elif request := _AUDITED.search(data["subject"]):
+            name = request[2] + account
+            kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"
+            yield Observation("actor", name, request[3], credit(str(data["client"]) or "?"), detail=kinds)
+        return
+    name = str(data["stream"])
+    stream = context.ensure_stream(name)
+    if data.get("consumer"):
+        yield from _on_consumer_advisory(context, event, kind, name, str(data["consumer"]))
+    elif data.get("action") == "delete":
+        yield from _end_stream(context, name, "deleted", event.t)
+    elif kind == "restore_create":
+        stream.is_restoring = not stream.exists
+    elif kind == "snapshot_create":
+        yield Observation("backed up", name, count=int(data["state"]["messages"]), significance=CHANGE)
+    elif kind == "stream_quorum_lost":
+        yield Observation("quorum lost", name, actors=credit(event.place))
+    elif kind == "stream_leader_elected":
+        before, stream.leader = stream.leader, str(data["leader"])
+        if before not in ("", stream.leader):
+            yield Observation("new leader", name, actors=credit(stream.leader), detail=stream.leader)
+
+
+def _on_consumer_advisory(
+    context: Context, event: Snap, kind: str, stream: str, name: str
+) -> Iterator[Observation]:
+    data, consumer = event.data, context.ensure_consumer(stream, name)
+    if data.get("action") == "delete":
+        yield from _end_consumer(context, stream, name, "deleted", event.t)
+    elif kind == "consumer_pause":
+        consumer.changed = event.t
+        yield from _set_paused(consumer, stream, name, paused=bool(data.get("paused")))
+    elif kind == "consumer_group_pinned":
+        consumer.pinned = ""
+    elif kind == "consumer_group_unpinned":
+        client, consumer.pinned, why = consumer.pinned or "", None, _UNPINNED.get(data.get("reason", ""), "")
+        yield Observation("unpinned", stream, name, credit(client), reason=why and "stated", evidence=why)
+
+
+def on_api_error(_: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that JetStream has refused to change a stream or consumer."""
+    data = {key: str(value) for key, value in event.data.items()}
+    operation = data["operation"]
+    verb = "delete a message of" if ".MSG." in operation else operation.rpartition(".")[2].lower()
+    if operation.startswith("CONSUMER.") and verb == "create":  # an update uses the same subject
+        verb = "create or update" if data["consumer"] else "create a consumer on"
+    names = data["stream"], data["consumer"], credit(data["client"])
+    yield Observation("request failed", *names, detail=verb, reason="error", evidence=data["error"])

@@ -1,0 +1,170 @@
+"""Observe the faults of servers, links and clients, and their ends."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab._util.text import format_interval
+from natslab.tape.event import Conn, Leader, Link, Mark, Server, Snap
+from natslab.tape.observations.context import Context, credit, remember
+from natslab.tape.observations.deliveries import format_ack_wait
+from natslab.tape.observations.kinds import DETAIL, FAULT
+from natslab.tape.observations.observation import Observation, clip, is_user, merge_ranges
+
+SEVERED = "its connection was cut"  # `Conn.why` after `%natslab kill`
+#: The faults that no other event shows.
+_COMMANDS = ("natslab reload", "natslab rescue", "nats ", "js ")
+_STOPS = {"killed": "killed", "restarting": "stopped for a restart"}
+#: What `explore` does to a frame, by its action.
+_INJECTED = {
+    "kill before": "its {} never reached the server",
+    "drop": "its connection dropped at the {}",
+    "lose": "the {} was lost",
+    "late": "the {} was delayed",
+    "delay": "the {} was delayed",
+    "sigterm": "it was sent SIGTERM",
+}
+
+
+def on_server(context: Context, event: Server) -> Iterator[Observation]:
+    """Observe that a server stops, freezes or returns."""
+    before, actors = context.servers.get(event.name), credit(event.name)
+    if event.state in ("starting", before):
+        return
+    remember(context.servers, event.name, event.state)
+    if event.state == "down" and before:
+        for stream in context.streams.values():
+            stream.has_restarted |= stream.place == event.name and "num_replicas" not in stream.config
+            stream.changed = -9.0
+        yield Observation("server down", actors=actors, detail=_STOPS.get(event.why, "stopped"))
+    elif event.state == "frozen":
+        yield Observation("server frozen", actors=actors, reason="silent")
+    elif event.state == "lame duck":
+        yield Observation("lame duck", actors=actors)
+    elif event.state == "removed":
+        del context.servers[event.name]
+        yield Observation("server removed", actors=actors)
+    elif event.state == "up":
+        detail, version = "thawed" if before == "frozen" else "restarted", context.versions.get(event.name)
+        if remember(context.versions, event.name, event.version) != version and version:
+            detail += f" with version {clip(event.version)} instead of {clip(version)}"
+        kind = "server back" if before else "server started"
+        yield Observation(kind, actors=actors, detail=detail if before else clip(event.cluster))
+
+
+def on_leader(_: Context, event: Leader) -> Iterator[Observation]:
+    """Observe an election in the meta group."""
+    if event.group == "_meta_" and event.leader:
+        yield Observation("meta leader", actors=credit(event.leader), detail=event.leader)
+
+
+def on_mark(_: Context, event: Mark) -> Iterator[Observation]:
+    """Observe a command that intervenes in the servers."""
+    if event.what == "fault" and event.ok and event.text.startswith(_COMMANDS):
+        yield Observation("command", detail=clip(event.text, 80))
+
+
+def on_link(context: Context, event: Link) -> Iterator[Observation]:
+    """Observe that a link is cut, held, delayed or healed."""
+    name = f"{event.a}–{event.b}"
+    fault = f"delayed by {format_interval(event.delay)}" if event.state == "delayed" else event.state
+    if event.state in ("open", "removed"):
+        if context.links.pop(name, "") and event.state == "open":
+            yield Observation("link healed", actors=credit(name))
+    elif context.links.get(name) != fault:
+        yield Observation("link fault", actors=credit(name), detail=remember(context.links, name, fault))
+    if event.connected and name not in context.connected:
+        remember(context.connected, name, True)
+        yield Observation("linked", actors=credit(name), detail=event.type)
+
+
+def describe_outage(context: Context) -> str:
+    """Return a clause on the servers and links that are out of order; "" if there are none."""
+    parts = [f"{clip(name)} was {now}" for name, now in context.servers.items() if now in ("down", "frozen")]
+    parts += [f"the link {clip(name)} was {fault}" for name, fault in context.links.items()]
+    return " and ".join(parts[:2]) + ", among other faults" * (len(parts) > 2)
+
+
+def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
+    """Observe that a client is killed, leaves unacked messages behind, or loses or regains its connection."""
+    client = event.client
+    remember(context.accounts, event.account, True)
+    if event.state == "lost":
+        yield from _observe_absence(context, client, "disconnected", event.place)
+    elif event.state == "closed":
+        yield from _observe_absence(context, client, "killed" if event.why == SEVERED else "closed")
+    elif not event.why:
+        kind = "reconnected" if context.absent.pop(client, "") == "disconnected" else "connected"
+        if kind == "reconnected":
+            _clear_fate(context, client)
+        significance = DETAIL if is_user(client) else -1
+        yield Observation(kind, actors=credit(client), others=(event.place,), significance=significance)
+
+
+def on_program(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that a program ends, freezes or returns."""
+    client, state = str(event.data["client"]), event.data["state"]
+    if state == "frozen":
+        yield from _observe_absence(context, client, "frozen")
+    elif state == "exited":
+        code = int(event.data["code"])
+        detail = f"signal {-code}" if code < 0 else f"code {code}"
+        yield from _observe_absence(context, client, "killed" if code == -9 else "exited", detail)
+    elif state in ("thawed", "started") and context.absent.pop(client, ""):
+        if state == "thawed":
+            _clear_fate(context, client)
+        yield Observation(
+            "back", actors=credit(client), detail="thawed" if state == "thawed" else "restarted"
+        )
+
+
+def on_injected_fault(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe a fault of `explore`. Those of servers and consumers have events of their own."""
+    client, action, kind, subject = (str(event.data[k]) for k in ("client", "action", "kind", "subject"))
+    if action in _INJECTED:
+        frame = {"answer": "reply"}.get(kind, clip(kind)) + f" ({clip(subject)})" * bool(subject)
+        yield Observation("fault", actors=credit(client), detail=_INJECTED[action].format(frame))
+    if action in ("kill before", "kill after", "kill later", "freeze"):
+        yield from _observe_absence(context, client, "frozen" if action == "freeze" else "killed")
+
+
+def _observe_absence(context: Context, client: str, kind: str, detail: str = "") -> Iterator[Observation]:
+    """Observe a client's fault, once for each consumer whose messages it holds, or else once."""
+    before = context.absent.get(client)
+    if before in (kind, "killed", "exited"):
+        return
+    remember(context.absent, client, kind)
+    holds_any = False
+    for stream_name, stream in context.streams.items():
+        stream.is_interrupted |= kind in ("killed", "exited")
+        for name, consumer in stream.consumers.items():
+            seqs = []
+            for seq, delivery in consumer.held.items():
+                is_earlier = delivery.fate == "gone" and not before  # of another client with this name
+                is_own = client in (delivery.client, delivery.client.partition("+")[0]) and not is_earlier
+                if is_own and delivery.end in ("", "expired"):
+                    delivery.fate = "frozen" if kind == "frozen" else "gone"
+                    seqs.append((seq, seq))
+            if seqs:
+                holds_any = True
+                yield Observation(
+                    kind, stream_name, name, credit(client), merge_ranges(seqs), detail=detail,
+                    reason="unacked", evidence=format_ack_wait(consumer), significance=FAULT,
+                )  # fmt: skip
+    if not holds_any:
+        observation = Observation("left" if kind == "closed" else kind, actors=credit(client), detail=detail)
+        if is_user(client) or (kind == "exited" and detail in ("code 0", "signal 15")):
+            observation.significance = DETAIL
+        elif kind in ("killed", "disconnected") and client in context.unconfirmed:
+            context.missed = context.unconfirmed.pop(client)
+            observation.reason, observation.evidence = "no pub ack", clip(context.missed[0])
+        yield observation
+
+
+def _clear_fate(context: Context, client: str) -> None:
+    """Record that a client can still ack what it holds."""
+    for stream in context.streams.values():
+        for consumer in stream.consumers.values():
+            for delivery in consumer.held.values():
+                if delivery.client.partition("+")[0] == client and not delivery.end:
+                    delivery.fate = ""

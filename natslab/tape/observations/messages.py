@@ -1,0 +1,130 @@
+"""Observe core NATS: subscriptions, publishes, requests and their outcomes."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab._util.subjects import matches
+from natslab._util.text import format_interval, pluralize
+from natslab.tape.event import End, Many, Pub, Recv, Snap, Sub
+from natslab.tape.observations.context import Context, Message, credit, remember
+from natslab.tape.observations.faults import describe_outage
+from natslab.tape.observations.kinds import DETAIL, NOTABLE
+from natslab.tape.observations.observation import MAX_SAMPLES, Observation, clip, quote
+
+_INBOXES = ("_INBOX", "_R_.")
+
+
+def on_subscription(context: Context, event: Sub) -> Iterator[Observation]:
+    """Observe that a subscription begins or ends, unless it is an inbox or a service's own."""
+    if not event.subject.startswith((*_INBOXES, "$SRV.")):
+        kind = "subscribed" if event.state == "open" else "unsubscribed"
+        subjects = (event.subject,)
+        remember(context.subscribers, event.subject, (event.client, event.state == "open"))
+        yield Observation(kind, actors=credit(event.client), subjects=subjects, detail=clip(event.queue))
+
+
+def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
+    """Observe a publish, a request or a reply."""
+    if event.dry:
+        return
+    request, text = context.messages.get(context.inboxes.get(event.subject, "")), quote(event.payload)
+    is_reply = request is not None or event.subject.startswith(_INBOXES)
+    remember(context.messages, event.id, Message(event.client, event.subject, text, event.timeout, is_reply))
+    if event.reply:
+        remember(context.inboxes, event.reply, event.id)
+    kind = "replied" if is_reply else "requested" if event.timeout else "published"
+    observation = Observation(kind, "", "", {event.client: 1}, [], 1, (event.subject,), (text,))
+    if request:
+        observation.subjects, observation.others = (request.subject,), (request.client,)
+        observation.kind = "late reply" if request.timed_out else kind
+    elif any(name == "Nats-Batch-Id" for name, _ in event.headers):
+        observation.kind, observation.reason = "published", "batch"
+        observation.stream = _find_stream(context, event.subject)
+    elif kind == "published" and event.reply and _find_stream(context, event.subject):
+        observation.significance = DETAIL  # the stream's response says more
+        remember(context.unconfirmed, event.client, (event.subject, text))
+    elif event.timeout and (name := _find_stream(context, event.subject)):
+        is_reachable = len(context.accounts) < 2 and not describe_outage(context)
+        if is_reachable and "no_ack" not in context.streams[name].config:
+            observation.reason, observation.evidence = "captured", clip(name)
+    yield observation
+
+
+def on_receipt(context: Context, event: Recv) -> Iterator[Observation]:
+    """Observe that a subscriber receives a core message that is no reply."""
+    is_reply = event.subject in context.inboxes or event.subject.startswith(_INBOXES)
+    if is_reply:
+        context.unconfirmed.pop(event.client, None)
+    if is_reply or event.status or event.reply.startswith("$JS.ACK."):
+        return
+    observation = Observation("received", "", "", {event.client: 1}, [], 1, (event.subject,))
+    if message := context.messages.get(event.id or context.inboxes.get(event.reply, "")):
+        message.receivers = (*message.receivers[:MAX_SAMPLES], event.client)
+        observation.payloads = (message.payload,)
+        observation.significance = DETAIL if message.timeout else -1  # its reply or timeout says more
+    yield observation
+
+
+def on_many(_: Context, event: Many) -> Iterator[Observation]:
+    """Observe messages that were only counted."""
+    if not event.subject.startswith(_INBOXES):
+        kind, actors = "published" if event.way == "pub" else "received", credit(event.client, event.count)
+        yield Observation(kind, actors=actors, count=event.count, subjects=(event.subject,))
+
+
+def on_end(context: Context, event: End) -> Iterator[Observation]:
+    """Observe that a message has reached nobody, or that a request has failed."""
+    message = context.messages.get(event.id)
+    if message is None or message.is_reply or event.outcome in ("delivered", "answered", "refused"):
+        return
+    observation = Observation(event.outcome, actors=credit(message.client), subjects=(message.subject,))
+    observation.stream = _find_stream(context, message.subject)
+    if outage := describe_outage(context):
+        observation.reason, observation.evidence = "outage", outage
+    if event.outcome == "nobody":
+        if message.timeout:
+            return
+        observation.kind, observation.payloads = "not delivered", (message.payload,)
+        observation.others = tuple(
+            client
+            for pattern, (client, is_open) in context.subscribers.items()
+            if (not is_open or client in context.absent) and matches(pattern, message.subject)
+        )[-1:]
+        observation.reason = observation.reason or ("subscriber gone" if observation.others else "not kept")
+    elif event.outcome == "error":
+        observation.kind, observation.reason, observation.evidence = "error reply", "error", event.error
+    elif event.outcome == "no responders":
+        observation.reason = observation.reason or ("no subscriber" if message.timeout else "no stream")
+        if observation.reason == "no stream" and not observation.stream:
+            observation.significance = NOTABLE  # it is no headline for the view of some other stream
+    else:
+        message.timed_out, context.missed = True, context.unconfirmed.pop(message.client, context.missed)
+        observation.detail = format_interval(message.timeout) if message.timeout > 0 else ""
+        if event.count:
+            observation.reason = "few replies"
+            observation.evidence = pluralize(event.count, "reply", "replies")
+        elif message.receivers:
+            observation.reason, observation.others = "no reply", message.receivers
+    yield observation
+
+
+def on_violation(_: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that a client's permissions forbid an operation."""
+    right, rule = event.data["right"], clip(str(event.data.get("rule", "")), 200)
+    yield Observation(
+        "denied",
+        actors=credit(str(event.data["client"])),
+        subjects=(str(right["subject"]),),
+        detail=str(right["operation"]),
+        reason=rule and "stated",
+        evidence=f"The rule: {rule}",
+    )
+
+
+def _find_stream(context: Context, subject: str) -> str:
+    """Return the name of a stream that is configured to store a subject; "" if none is known."""
+    for name, stream in context.streams.items():
+        if any(matches(pattern, subject) for pattern in stream.config.get("subjects", ())):
+            return name
+    return ""

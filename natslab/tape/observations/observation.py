@@ -1,0 +1,241 @@
+"""One thing that happened, or several similar ones, and its text."""
+
+from __future__ import annotations
+
+import re
+
+import msgspec
+
+from natslab._util.text import format_int, inflect, join_names, pluralize
+from natslab.tape.observations.kinds import CAUSES, KINDS
+
+MAX_ACTORS, MAX_RANGES, MAX_SAMPLES = 50, 32, 4
+MAX_LISTED = 3  # names, subjects or ranges in a sentence
+MAX_QUOTED = 90  # characters of the payloads in a sentence
+
+_OPTIONAL, _FIELD = re.compile(r"\[([^]|]*)\|?([^]]*)\]"), re.compile(r"\{(\w+)\}")
+_UNMERGED = frozenset(("created", "found", "deleted", "gone", "backed up", "restored", "reset"))
+
+
+class Observation(msgspec.Struct, omit_defaults=True, gc=False):
+    """Something that happened `count` times, or to `count` messages.
+
+    Attributes
+    ----------
+    kind, reason: keys of KINDS and of CAUSES; the reason is "" if the tape does not show it.
+    actors: the clients, servers or links concerned, each with its share of `count`.
+    seqs: sorted (first, last) ranges of stream sequences; empty unless all are known.
+    subjects, payloads: the first few.
+    others: the clients that the cause names.
+    detail, evidence: a value for the sentence, and one for the cause.
+    attempt: the highest delivery count.
+    qualified: whether the text must name the consumer (1), or its stream as well (2), to be unambiguous.
+    first, n, t: the positions of its first and last event, and the tape seconds of the last.
+    """
+
+    kind: str
+    stream: str = ""
+    consumer: str = ""
+    actors: dict[str, int] = {}
+    seqs: list[tuple[int, int]] = []
+    count: int = 1
+    subjects: tuple[str, ...] = ()
+    payloads: tuple[str, ...] = ()
+    detail: str = ""
+    reason: str = ""
+    evidence: str = ""
+    others: tuple[str, ...] = ()
+    attempt: int = 0
+    qualified: int = 0
+    significance: int = -1
+    first: int = 0
+    n: int = 0
+    t: float = 0.0
+
+    @property
+    def key(self) -> tuple[object, ...]:
+        """What observations must share for one sentence to describe them."""
+        if self.kind in _UNMERGED:
+            return self.kind, self.first
+        consumer = "" if self.stream.startswith("KV_") else self.consumer  # a watcher's is not named
+        key = self.kind, self.stream, consumer, self.detail, self.reason, self.evidence
+        return (
+            key,
+            self.significance,
+            self.kind == "read" and not self.seqs,
+            bool(self.actors) and self.kind not in ("stored", "written"),
+        )
+
+    @property
+    def sentence(self) -> str:
+        """What happened."""
+        return self._fill(KINDS[self.kind].sentence)
+
+    @property
+    def cause(self) -> str:
+        """Why it happened, or what it means; "" if the tape does not show that."""
+        return self._fill(CAUSES[self.reason])
+
+    def copy(self) -> Observation:
+        """Return a copy that `absorb` can change on its own."""
+        return msgspec.structs.replace(self, actors=dict(self.actors))
+
+    def absorb(self, later: Observation) -> None:
+        """Add a later observation with the same key to this one."""
+        for name, count in later.actors.items():
+            if name in self.actors or len(self.actors) < MAX_ACTORS:
+                self.actors[name] = self.actors.get(name, 0) + count
+        self.seqs = merge_ranges(self.seqs + later.seqs) if self.seqs and later.seqs else []
+        self.subjects, self.others = _unite(self.subjects, later.subjects), _unite(self.others, later.others)
+        self.payloads = (self.payloads + later.payloads)[:MAX_SAMPLES]
+        self.count, self.attempt = self.count + later.count, max(self.attempt, later.attempt)
+        self.n, self.t, self.qualified = later.n, later.t, later.qualified
+
+    def _fill(self, template: str) -> str:
+        """Return a template of kinds.py with this observation's values."""
+        fields = self._name_actors() | self._name_assets() | self._name_messages()
+        chosen = _OPTIONAL.sub(lambda m: m[1 if all(map(fields.get, _FIELD.findall(m[1]))) else 2], template)
+        fields["who"] = fields["who"] or "a client"
+        fields["messages"] = fields["messages"] or fields["amount"]
+        return chosen.format_map(fields)
+
+    def _name_actors(self) -> dict[str, str]:
+        """Return the fields about clients, servers and links."""
+        is_known = self.kind not in ("stored", "written") or sum(self.actors.values()) == self.count
+        names = tuple(self.actors) if is_known else ()
+        who = shares = _list_clients(names)
+        if len(names) > MAX_LISTED + 1:
+            who = shares = f"{clip(names[0])} and {len(names) - 1}{'+' * (len(names) == MAX_ACTORS)} others"
+        if 1 < len(names) <= MAX_LISTED + 1 and self.count > len(names) and "hold" not in names:
+            shares = join_names(f"{clip(name)} ({format_int(n)})" for name, n in self.actors.items())
+        return {
+            "who": who,
+            "Who": _begin(who) or "A client",
+            "named": "" if who == "you" else who,
+            "shares": shares,
+            "Shares": _begin(shares) or "A client",
+            "others": _list_clients(self.others),
+            "Others": _begin(_list_clients(self.others)),
+            "everyone": _list_clients(self.others + names),
+            "was": "were" if len(names) > 1 or who == "you" else "was",
+            "Servers": f"{inflect(len(names), 'Server')} {who}",
+            "links": f"{inflect(len(names), 'link')} {who}",
+        }
+
+    def _name_assets(self) -> dict[str, str]:
+        """Return the fields about the stream and the consumer."""
+        is_bucket, stream = self.stream.startswith("KV_"), clip(self.stream.removeprefix("KV_"))
+        consumer = clip(self.consumer) + f" of {stream}" * (self.qualified > 1)
+        asset = f"consumer {consumer}" if self.consumer else f"{'bucket' if is_bucket else 'stream'} {stream}"
+        if is_bucket and self.consumer:
+            asset = f"a reader of {stream}"
+        return {
+            "stream": stream,
+            "Owner": stream or "JetStream",
+            "consumer": consumer,
+            "Consumer": stream if is_bucket else f"Consumer {consumer}",
+            "scope": consumer if self.qualified else "",
+            "asset": asset,
+            "Asset": _capitalize(asset),
+            "detail": self.detail,
+            "evidence": self.evidence,
+        }
+
+    def _name_messages(self) -> dict[str, str]:
+        """Return the fields about the messages."""
+        noun = "revision" if self.stream.startswith("KV_") else "message"
+        is_one = (sum(b - a + 1 for a, b in self.seqs) or self.count) == 1
+        amount = pluralize(self.count, "message") if self.count else ""
+        messages, payloads = format_seqs(self.seqs, noun), self._quote_payloads()
+        subjects = tuple(s.split(".", 2)[-1] if s.startswith("$KV.") else s for s in self.subjects)
+        listed = _list_names(subjects) if all(subjects) and len(subjects) <= MAX_LISTED else ""
+        requests = "a request" if self.count == 1 else pluralize(self.count, "request")
+        return {
+            "messages": messages,
+            "Messages": _capitalize(messages) or "Many messages",
+            "amount": amount,
+            "payloads": payloads,
+            "content": payloads or ("a message" if self.count == 1 else amount),
+            "subjects": listed or ("several subjects" if subjects and all(subjects) else ""),
+            "keys": f"{inflect(len(subjects), 'key')} {listed}" if listed else "keys",
+            "requests": requests,
+            "Requests": _capitalize(requests),
+            "duplicates": "a duplicate" if self.count == 1 else pluralize(self.count, "duplicate"),
+            "times": pluralize(self.count, "time") if self.count > 1 else "",
+            "attempts": f"{'' if is_one or self.attempt == 2 else 'up to '}{self.attempt} deliveries"
+            * (self.attempt > 1),
+            "it": "it" if is_one else "them",
+            "they": "it" if is_one else "they",
+            "They": "It" if is_one else "They",
+            "were": "was" if is_one else "were",
+        }
+
+    def _quote_payloads(self) -> str:
+        """Return the payloads in quotation marks, if all are known and short; else ""."""
+        is_whole = len(self.payloads) == self.count and all(self.payloads)
+        text = ", ".join(f"“{payload}”" for payload in self.payloads)
+        if self.kind == "duplicate" or (self.kind == "received" and self.count == len(self.actors)):
+            text = ", ".join(f"“{payload}”" for payload in dict.fromkeys(self.payloads))
+        elif self.count > 2 and len(set(self.payloads)) == 1:
+            text = f"{self.count} × “{self.payloads[0]}”"
+        return text if is_whole and len(text) <= MAX_QUOTED + 2 else ""
+
+
+def is_user(client: str) -> bool:
+    """Return whether a client is one of those that run the user's commands."""
+    return client.partition("#")[0] in ("you", "hold")
+
+
+def clip(text: str, max_chars: int = 32) -> str:
+    """Return a name with at most `max_chars` characters."""
+    return text if len(text) <= max_chars else f"{text[: max_chars - 1]}…"
+
+
+def quote(payload: bytes) -> str:
+    """Return a payload as text for `Observation.payloads`; "" if it is long or binary."""
+    text = payload.decode(errors="replace").strip() if len(payload) <= MAX_QUOTED else ""
+    return text if text.isprintable() and "\ufffd" not in text else ""
+
+
+def merge_ranges(ranges: list[tuple[int, int]]) -> list[tuple[int, int]]:
+    """Return (first, last) ranges sorted and joined; [] if more than MAX_RANGES remain."""
+    merged: list[tuple[int, int]] = []
+    for first, last in sorted(ranges):
+        if merged and first <= merged[-1][1] + 1:
+            merged[-1] = merged[-1][0], max(last, merged[-1][1])
+        else:
+            merged.append((first, last))
+    return merged if len(merged) <= MAX_RANGES else []
+
+
+def format_seqs(ranges: list[tuple[int, int]], noun: str = "message") -> str:
+    """Return ranges as "message 3", "messages 1, 2 and 5 to 9" or "40 messages"; "" if there are none."""
+    parts: list[str] = []
+    for a, b in ranges:
+        parts += [f"{format_int(a)} to {format_int(b)}"] if b > a + 1 else map(format_int, range(a, b + 1))
+    count = sum(b - a + 1 for a, b in ranges)
+    if len(parts) > MAX_LISTED + 1:
+        return pluralize(count, noun)
+    return f"{inflect(count, noun)} {join_names(parts)}" if parts else ""
+
+
+def _unite(a: tuple[str, ...], b: tuple[str, ...]) -> tuple[str, ...]:
+    return a if a == b else tuple(dict.fromkeys(a + b))[: MAX_SAMPLES + 1]
+
+
+def _list_names(names: tuple[str, ...]) -> str:
+    shown = [clip(name, 32 if names[1:] else 60) for name in names[: MAX_LISTED + 1]]
+    return join_names(shown if len(shown) == len(names) else [*shown[:2], "others"])
+
+
+def _list_clients(names: tuple[str, ...]) -> str:
+    return _list_names(tuple(dict.fromkeys("you" if is_user(name) else name for name in names if name)))
+
+
+def _capitalize(text: str) -> str:
+    return text[:1].upper() + text[1:]
+
+
+def _begin(clients: str) -> str:
+    """Return a list of clients for the beginning of a sentence, where names keep their spelling."""
+    return re.sub(r"^you(?=$|,| )", "You", clients)

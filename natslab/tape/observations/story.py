@@ -1,0 +1,116 @@
+"""The observations of one experiment, in a bounded list."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable
+
+import msgspec
+
+from natslab.tape.observations.context import Context
+from natslab.tape.observations.kinds import CHANGE, DETAIL, FAULT
+from natslab.tape.observations.observation import Observation
+
+MAX_OBSERVATIONS = 160
+MAX_LOOKBACK = 40  # observations among which a late report of an actor finds its own
+HEADLINE_AGE = 60.0  # seconds of later activity after which an observation is no longer news
+
+#: The kind of a fault or change -> the kind that ends it
+_ENDS = {
+    **dict.fromkeys(("server down", "server frozen", "lame duck"), "server back"),
+    "link fault": "link healed",
+    "frozen": "back",
+}
+
+
+class Story(msgspec.Struct, omit_defaults=True):
+    """The observations after position `since`, in the order of their last events.
+
+    Beyond MAX_OBSERVATIONS similar ones are merged, which keeps their counts. If that is not enough, the
+    least significant are `forgotten`.
+    """
+
+    context: Context = msgspec.field(default_factory=Context)
+    observations: list[Observation] = []
+    since: int = 0
+    forgotten: int = 0
+
+    def add(self, observation: Observation, since: int = 0) -> None:
+        """Add an observation of the experiment that began after `since`, and forget any earlier one."""
+        if observation.kind == "actor":
+            self._name_actor(observation)
+            return
+        if since != self.since:
+            if observation.significance == DETAIL:
+                return  # an idle worker begins no experiment
+            self.observations, self.since, self.forgotten = [], since, 0
+        self.observations.append(observation)
+        if len(self.observations) > MAX_OBSERVATIONS:
+            self._compact()
+
+    def _name_actor(self, report: Observation) -> None:
+        """Add the client of a PubAck, a receipt or an audit to the observation that it belongs to."""
+        kinds = report.detail.split(",")
+        for each in self.observations[: -MAX_LOOKBACK - 1 : -1]:
+            if each.kind in kinds and each.stream == report.stream and each.consumer == report.consumer:
+                is_it = each.seqs == report.seqs and (each.seqs or report.t - each.t < 1)
+                if is_it and not each.actors:
+                    each.actors = {name: n for name, n in report.actors.items() if name != "?"}
+                    each.reason = "" if each.reason == "inactive" else each.reason
+                    return
+
+    def _compact(self) -> None:
+        """Shorten the list to at most half, apart from its newest entries."""
+        old, newest = self.observations[:-MAX_LOOKBACK], self.observations[-MAX_LOOKBACK:]
+        limit = MAX_OBSERVATIONS // 2
+        old = merge_similar(old, is_turning_point)
+        if len(old) > limit:
+            old = merge_similar(old)
+        if len(old) > limit:
+            self.forgotten += len(old) - limit
+            kept = sorted(old, key=lambda each: each.significance)[-limit:]
+            old = sorted(kept, key=lambda each: each.n)
+        self.observations = old + newest
+
+    def find_headline(self) -> Observation | None:
+        """Return the most significant recent observation, or the latest of those; None if all is routine."""
+        newest = next((each.t for each in reversed(self.observations) if each.significance), math.inf)
+        ended: set[tuple[str | None, str]] = set()
+        candidates = []
+        for each in reversed(self.observations):
+            if each.kind in ("server back", "link healed", "back"):
+                ended.update((each.kind, name) for name in each.actors)
+            elif each.significance >= CHANGE and not any(
+                (_ENDS.get(each.kind), a) in ended for a in each.actors
+            ):
+                candidates.append(each)
+        recent = [each for each in merge_similar(candidates[::-1]) if newest - each.t < HEADLINE_AGE]
+        return max(reversed(recent), key=lambda each: each.significance, default=None)
+
+
+def is_turning_point(observation: Observation) -> bool:
+    """Return whether an observation changes the conditions, so that what follows is a new chapter."""
+    is_end = observation.kind in ("server back", "link healed", "back", "restored", "deleted", "gone")
+    return observation.significance in (CHANGE, FAULT) or (is_end and observation.significance > DETAIL)
+
+
+def merge_similar(
+    observations: Iterable[Observation],
+    divides: Callable[[Observation], bool] = lambda _: False,
+    key: Callable[[Observation], object] = lambda each: each.key,
+) -> list[Observation]:
+    """Return copies in which those with the same `key` are one, unless another between them `divides`."""
+    result: list[Observation] = []
+    chapter: dict[object, Observation] = {}
+    for observation in observations:
+        if merged := chapter.pop(name := key(observation), None):
+            if divides(observation) and chapter:
+                result += [merged]
+                merged = None
+            else:
+                merged.absorb(observation)
+        if divides(observation):
+            result += chapter.values()
+            chapter = {}
+        chapter[name] = merged or observation.copy()
+    return [*result, *chapter.values()]

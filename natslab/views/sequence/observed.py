@@ -1,0 +1,68 @@
+"""The observations that concern the sequence view, and the rows that they add to its diagram."""
+
+from __future__ import annotations
+
+from natslab.drawing.text import short_name
+from natslab.tape.observations import Observation, Significance
+from natslab.views._stories import OUTAGES
+from natslab.views.sequence.state import State, Step, Tone, is_wanted
+
+NARRATED = True
+DESCRIBES_STATE = False
+
+_UNDRAWN = frozenset(("server started", "linked", "meta leader", "connected", "left", "at limit"))
+_NOTES = {
+    "subscribed": "subscribe {subject}",
+    "created": "create consumer {consumer}",
+    "deleted": "consumer {consumer} deleted",
+    "settings changed": "update consumer {consumer}",
+    "empty fetch": "fetch from {consumer}: nothing",
+    "timeout": "timeout for {subject}",
+    "not delivered": "no subscriber for {subject}",
+    "denied": "not permitted: {subject}",
+    "killed": "killed",
+    "closed": "disconnected",
+    "disconnected": "connection lost",
+}
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is about the clients or subjects that the view shows."""
+    kind, stream = observation.kind, observation.stream
+    if kind in _UNDRAWN or (kind == "removed" and observation.significance == Significance.ROUTINE):
+        return False
+    if not state.of or observation.significance == Significance.FAULT or kind in OUTAGES or kind == "back":
+        return True
+    names = [f"{stream} #{first}" for first, _ in observation.seqs[:1]]
+    subjects = [*observation.subjects, *(state.stored_subjects.get(name, "") for name in names)]
+    clients, recent = [*observation.actors, *observation.others], state.steps[-20:]
+    if stream and not clients:  # a PubAck or an audit names the client only later
+        if observation.subjects:
+            return any(step.subject in subjects for step in recent)
+        return any(f" {stream} #" in step.label for step in recent)
+    return any(
+        is_wanted(state, Step(c, "note", "", subject=s)) for c in clients if c for s in subjects or [""]
+    )
+
+
+def keeps_headline(state: State) -> bool:
+    """Return whether this is a run of `explore`, whose fault or comparison is the headline."""
+    return bool(state.faults or state.other_name or state.verdict)
+
+
+def add_notes(state: State) -> tuple[list[Step], list[int]]:
+    """Return the steps with notes on the observations, and the index of the headline's step if it has one."""
+    if state.observed is None or keeps_headline(state):
+        return state.steps, []
+    notes = {step.n: step for step in state.steps if step.direction == "note"}
+    added: dict[int, Step] = {}
+    for each in state.observed.observations:
+        template = _NOTES.get(each.kind, "") if each.significance and each.n not in notes else ""
+        if template and (each.consumer or "consumer" not in template) and each.first == each.n:
+            subject, consumer = short_name("".join(each.subjects), 48), short_name(each.consumer, 24)
+            tone: Tone = "dead" if each.significance >= Significance.FAULT else "ink3"
+            label, client = template.format(subject=subject, consumer=consumer), next(iter(each.actors), "")
+            added[each.n] = Step(client, "note", label, tone=tone, n=each.n, t=each.t)
+    steps = sorted([*state.steps, *added.values()], key=lambda step: step.t)
+    headline = state.observed.find_headline()
+    return steps, [i for i, step in enumerate(steps) if headline and step.n == headline.n][:1]
