@@ -15,7 +15,7 @@ from natslab.errors import CommandError, LabError, Timeout
 from natslab.loop import loop, run
 from natslab.servers.process import disk
 from natslab.servers.programs.copy import POLL_INTERVAL, Copy
-from natslab.servers.programs.launch import CommandLike, Launch, prepare
+from natslab.servers.programs.launch import CommandLike, Launch, merge_variables, prepare
 from natslab.servers.programs.manager import Programs
 
 T = TypeVar("T")
@@ -258,6 +258,7 @@ def add_program(
     source: str | None,
     copies: int,
     env: Mapping[str, str] | None,
+    secrets: Mapping[str, str] | None,
     cwd: str | Path | None,
     user: str,
     port: int,
@@ -268,7 +269,7 @@ def add_program(
         if command is not None:
             raise CommandError("A program has either a command or Python code.", "Omit one of them.")
         command = _source_command(source, manager.folder)
-    launch = None if command is None else prepare(command, cwd, env)
+    launch = None if command is None else prepare(command, cwd, merge_variables(env, secrets))
     return launch_program(manager, name, launch, copies=copies, user=user, port=port, timeout=timeout)
 
 

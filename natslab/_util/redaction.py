@@ -4,19 +4,14 @@ from __future__ import annotations
 
 import os
 import re
+from collections.abc import Iterable
 
+from natslab._util.secret_detection import NATS_CREDENTIAL, find_passwords
 from natslab._util.text import redact_urls
 from natslab._util.user_secrets import MASK as MASK
-from natslab._util.user_secrets import Secrets, find_passwords
+from natslab._util.user_secrets import Secrets
 
 _LONG_WORD = re.compile(r"[\w-]{16,}")
-
-_CREDENTIAL = re.compile(
-    r"S[OAUNCX][A-Z2-7]{56}\b"  # an nkey's seed
-    # a JWT: it may be a bearer token, or a callout request with a password
-    r"|eyJ[\w-]{20,200}\.eyJ[\w.-]+"
-    r"|-----BEGIN [A-Z ]*PRIVATE KEY-----[\w\s+/=\\]*(?:-----END [A-Z ]*PRIVATE KEY-----)?"
-)
 _MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
 _secrets: dict[str, None] = {}
 #: The secrets that the user has given to each running lab.
@@ -74,6 +69,16 @@ def _mask_word(word: str) -> str:
     return word
 
 
+def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
+    """Return `text` with MASK in place of each (start, end); spans that overlap become one."""
+    parts, position = [], 0
+    for start, end in sorted(spans):
+        if start >= position:
+            parts += [text[position:start], MASK]
+        position = max(position, end)
+    return "".join(parts) + text[position:]
+
+
 def redact(text: str) -> str:
     """Return `text` with registered secrets, nkey seeds, JWTs, private keys and URL credentials masked."""
-    return _CREDENTIAL.sub(MASK, redact_urls(redact_registered(text)))
+    return NATS_CREDENTIAL.sub(MASK, redact_urls(redact_registered(text)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import html
 import json
 import os
 import re
@@ -51,6 +52,7 @@ class RecordedRun:
     elements: dict[str, Any]  # reels and timelines by element id, as `html_page.PageData.build` returns them
     pictures: int
     error: CommandError | None
+    versions: str = ""  # a sentence about the servers that the pictures show
 
 
 def read_notebook(path: Path) -> Any:
@@ -110,7 +112,7 @@ def run_to_html(
     )
     _write(
         output,
-        replayable_page(notebook, path.stem, run.elements, theme)
+        replayable_page(notebook, path.stem, run.elements, theme, run.versions)
         if run.elements
         else static_page(notebook, path.stem, theme),
     )
@@ -148,7 +150,7 @@ def run_notebook(notebook: Any, path: Path, timeout: int, *, scrub: bool, error_
     elements: dict[str, Any] = scenes["carried"]
     if elements:
         _set_live_ends(notebook, scenes["ends"])
-    return RecordedRun(elements, _insert_placeholders(notebook, elements), failed)
+    return RecordedRun(elements, _insert_placeholders(notebook, elements), failed, scenes.get("versions", ""))
 
 
 class _CellProgress(frontend.Progress):
@@ -269,7 +271,9 @@ def static_page(notebook: Any, title: str, theme: str = "light") -> str:
     return _REMOTE_SCRIPT.sub("", _to_html(notebook, title, theme))
 
 
-def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: str = "light") -> str:
+def replayable_page(
+    notebook: Any, title: str, elements: dict[str, Any], theme: str = "light", footer: str = ""
+) -> str:
     """Return the notebook as an HTML page that replays the scenes in `elements`, and runs nothing else.
 
     Cells with a card are marked in `notebook` to hide their source.
@@ -279,6 +283,10 @@ def replayable_page(notebook: Any, title: str, elements: dict[str, Any], theme: 
     head = f"{html_page.security_policy()}<style>{html_page.stylesheet()}</style>"
     body = re.sub(r"<head[^>]*>", lambda match: f"{match[0]}{head}", body, count=1)
     before, _, after = body.rpartition("</body>")
+    if footer:
+        before += (
+            f'<footer class="jp-RenderedHTMLCommon" style="text-align:center">{html.escape(footer)}</footer>'
+        )
     script = f"<script>{html_page.renderer_script()}</script>"
     return f"{before}{html_page.data_elements(elements)}\n{script}\n</body>{after}"
 

@@ -75,6 +75,8 @@ class Masks:
             new[key], old[key] = texts
         for output in (*fresh, *stored):
             data = output.get("data", {})
+            if "application/vnd.natslab.view+json" in data:  # only saving adds a live view's image
+                data.pop("image/svg+xml", None)
             for mime in data.keys() & {"text/html", "image/svg+xml"}:
                 for pattern, replacement in _MARKUP_MASKS:
                     data[mime] = re.sub(pattern, replacement, data[mime], flags=re.DOTALL)
@@ -83,6 +85,8 @@ class Masks:
     def mask_text(self, fresh: str, stored: str, measures: bool = False) -> tuple[str, str]:
         """Return both texts, masked; with `measures`, also the "measured: " lines that are not natslab's."""
         self._read_records()
+        if self._are_in_same_band(fresh, stored):
+            return "IN BAND", "IN BAND"
         fresh, stored = self._mask_views(fresh, stored)
         for kind, (pattern, replacement) in _LINE_MASKS.items():
             chosen = [
@@ -99,6 +103,17 @@ class Masks:
             self._lines[kind].update(text.split("\n"))
             if kind == "view" and (prefix := re.match(r"\[\w+\] ", text)):
                 self._view_prefixes.add(prefix[0])
+
+    def _are_in_same_band(self, fresh: str, stored: str) -> bool:
+        """Return whether `fresh` is a result card within its band, and `stored` is one with any other value.
+
+        Earlier releases stored the band in place of the value. The explanations depend on the value.
+        """
+        for text, template in map(json.loads, self._lines["in band"]):
+            pattern = ".+".join(map(re.escape, template.split("{}")))
+            if text == fresh.rstrip("\n") and re.fullmatch(pattern, stored.partition("\n")[0]):
+                return True
+        return False
 
     def _mask_views(self, fresh: str, stored: str) -> tuple[str, str]:
         """Return both texts with a view's name in place of its lines, whose number varies too."""

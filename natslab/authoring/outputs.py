@@ -8,6 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.files import rewriting
+from natslab._util.varying import FILE_VARIABLE
 from natslab.authoring import kernels, nbval_marks, rules
 from natslab.errors import CommandError
 from natslab.learning import editions, marks
@@ -69,7 +70,7 @@ def run_lesson(path: Path, timeout: int = 60, env: dict[str, str] | None = None)
     fails. `env` adds to the kernel's environment.
     """
     notebook = rules.read_lesson(path)
-    run_cells(path.name, notebook, timeout, env=env)
+    run_cells(path.name, notebook, timeout, env={FILE_VARIABLE: ""} | (env or {}))
     notebook.metadata.update(KERNEL_METADATA)
     notebook.metadata.pop("widgets", None)
     for key in ("ran", "lesson"):

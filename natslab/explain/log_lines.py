@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 from datetime import datetime
 
-from natslab._util.redaction import MASK, redact
-from natslab._util.user_secrets import SECRET_NAME
+from natslab._util.redaction import MASK, mask_spans, redact
+from natslab._util.secret_detection import find_in_line, find_spans
 
 _LEVEL = r"\[(INF|WRN|ERR|FTL|DBG|TRC)\] "
 #: Begins at the date's first slash, because a search for a fixed character is much faster.
@@ -26,13 +26,6 @@ _STREAMS = (
     (" > ", re.compile(r" > ([^\s'\">]{1,255})(?: > [^\s'\">]+)?['\"]")),  # 'ACCOUNT > STREAM > CONSUMER'
     ("tream ", re.compile(r"tream ['\"]([^\s'\">]{1,255})['\"]")),
     (".API.", re.compile(r"\.API\.(?:STREAM|CONSUMER)\.(?:(?:MSG|DURABLE|LEADER|PEER)\.)?[A-Z]+\.([\w-]+)")),
-)
-_SECRET = re.compile(
-    rf"((?:{SECRET_NAME}|(?i:\b(?:sig|jwt|seed|creds|credentials|pwd|(?:prev_|encryption_)?key)))"
-    r"""\\?["']?(?: ?[:=]+ ?| (?=\\?["']))"""
-    r"""|(?<![\w-])--(?:pass|password|token|auth) |\b(?i:bearer|basic) (?=\S{8}))"""
-    r"""(?:\\"(?:(?!\\").)*(?:\\")?|"(?:[^"\\]|\\.)*"?|'[^']*'?|[^\s,}]+)"""
-    r"|\$2[aby]\$\d\d\$\S+"
 )
 #: A password in a URL may contain anything that its user failed to escape.
 _URL_LOGIN = re.compile(r"://\S*@|(://[^\s/:@\[]+:)(?!\d+(?:[\s/,:\"'\\)\]]|$))[^\s\"']+")
@@ -96,7 +89,12 @@ def find_streams(message: str) -> list[str]:
 def mask_secrets(text: str) -> str:
     """Return a piece of a log with anything masked that is, or is labelled as, a credential."""
     text = _URL_LOGIN.sub(lambda match: f"{match[1]}{MASK}" if match[1] else f"://{MASK}@", text)
-    text = _SECRET.sub(lambda match: f"{match[1] or ''}{MASK}", _RAW_INPUT.sub(_describe_raw_input, text))
+    text = _RAW_INPUT.sub(_describe_raw_input, text)
+    text = mask_spans(text, find_spans(text, is_log=True))
+    if re.search(r" --?[A-Za-z]", text):  # it may quote a command
+        text = mask_spans(
+            text, (m.span() for s in set(find_in_line(text)) for m in re.finditer(re.escape(s), text))
+        )
     return _CUT_CREDENTIAL.sub(MASK, redact(_NO_VARIABLE.sub(MASK, text)))
 
 

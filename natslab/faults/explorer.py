@@ -31,7 +31,7 @@ from natslab.faults.schedules import declared_faults, parse_schedule
 from natslab.faults.search import search
 from natslab.faults.workspace import describe_files
 from natslab.loop import run
-from natslab.servers.programs.launch import CommandLike, prepare, split_command
+from natslab.servers.programs.launch import CommandLike, merge_variables, prepare, split_command
 from natslab.servers.programs.manager import check_name
 from natslab.session import current_session
 
@@ -65,6 +65,7 @@ def explore(
     timeout: float = TIMEOUT,
     name: str | None = None,
     env: Mapping[str, str] | None = None,
+    secrets: Mapping[str, str] | None = None,
     cwd: str | Path | None = None,
     port: int | None = None,
     files: Files | None = None,
@@ -96,8 +97,9 @@ def explore(
     timeout: the seconds after which a run that has not become quiet is undecided, apart from ack waits. Work
         on a timer and a program that has stopped working get this long too.
     name: the program's name in diagrams; by default that of its script.
-    env: additional environment variables for the program, `workload` and `reset`. Their values are masked in
-        all results. In them and in the program's arguments, `$NATS_URL` becomes the address.
+    env: additional environment variables for the program, `workload` and `reset`. In them and in the
+        program's arguments, `$NATS_URL` becomes the address. Recognised secrets are masked in all results.
+    secrets: like `env`, but their values are always masked.
     cwd: the program's working directory, which is not reset. By default each run has a new one, with copies
         of the files that the command names; with both `workload` and `reset`, it is the current one.
     port: the port of the program's address on 127.0.0.1, for a program whose address is fixed.
@@ -124,6 +126,7 @@ def explore(
     read_count("The number of jobs", jobs, MAX_JOBS)
     faults, ignore = ([value] if isinstance(value, str) else list(value or ()) for value in (faults, ignore))
     paths = [os.fspath(path) for path in ([files] if isinstance(files, str | os.PathLike) else files or ())]
+    env = merge_variables(env, secrets)
     flags: dict[str, Any] = {
         "--workload": workload,
         "--reset": reset,
@@ -139,7 +142,10 @@ def explore(
         "--from": paths,
         "--ignore-external": ignore_external,
         "--user": user,
-        "--env": [f"{variable}={value}" for variable, value in (env or {}).items()],
+        "--env": [
+            f"{variable}={value}" for variable, value in env.items() if variable not in (secrets or ())
+        ],
+        "--secret": [f"{variable}={value}" for variable, value in (secrets or {}).items()],
         "--faults": ",".join(faults),
         "--real-time": real_time,
     }
@@ -152,14 +158,14 @@ def explore(
     argv = [] if command is None else split_command(command)
     cwd = "." if cwd is None and workload and reset else cwd  # the reset must reach the program's files
     launch = prepare(argv, cwd, env) if argv else None
-    secrets = launch.secrets if launch else prepare_shell("--env", ":", env).secrets
-    chosen = None if only is None else parse_schedule(only, secrets)
+    masked = launch.secrets if launch else prepare_shell("--env", ":", env).secrets
+    chosen = None if only is None else parse_schedule(only, masked)
 
     variables: dict[str, Any] = {"FAULTS": DEFAULT_FAULTS}
     if isinstance(source, Scenario):
         if servers is not None:  # `setup` may take the number of replicas from it
             source.overrides["SERVERS"] = servers
-        check_functions(variables := run(load_variables(source, timeout, secrets)))
+        check_functions(variables := run(load_variables(source, timeout, masked)))
     given = {"FAULTS": faults, "SERVERS": servers, "COPIES": copies, "PAUSE": pause, "IGNORE": ignore}
     settings = read_settings(variables | {k: value for k, value in given.items() if value not in (None, [])})
     services = (

@@ -8,16 +8,15 @@ from pathlib import Path
 from typing import Any
 
 from natslab._util.text import available_hint, did_you_mean
-from natslab._util.user_secrets import find_in_line
 from natslab.errors import CommandError
 from natslab.faults.plan import Service
 from natslab.faults.scenario import read_count
 from natslab.faults.workspace import SCRIPT_SUFFIXES
-from natslab.servers.programs.launch import Launch, prepare, split_command
+from natslab.servers.programs.launch import Launch, merge_variables, prepare, split_command
 from natslab.servers.programs.manager import MAX_COPIES, check_name
 
 MAX_PROGRAMS = 16
-_KEYS = ("command", "cwd", "env", "copies", "user")
+_KEYS = ("command", "cwd", "env", "secrets", "copies", "user")
 _EXAMPLE = 'For example: PROGRAMS = {"orders": {"command": "python orders.py", "copies": 2}}'
 
 
@@ -33,9 +32,7 @@ def prepare_shell(flag: str, line: str, env: Mapping[str, str] | None) -> Launch
     """Return the Launch of a shell command in the current folder. Raises CommandError if it is empty."""
     if not isinstance(line, str) or not line.strip():
         raise CommandError(f"{flag} needs a shell command.", f"For example: {flag} 'sh script.sh'")
-    launch = prepare(["sh", "-c", line], None, env)
-    launch.secrets.add(*find_in_line(line))
-    return launch
+    return prepare(["sh", "-c", line], None, env)
 
 
 def read_programs(
@@ -65,9 +62,8 @@ def _read_program(name: str, entry: Any, folder: Path, env: Mapping[str, str], u
     if unknown := [str(key) for key in entry if key not in _KEYS]:
         hint = did_you_mean(unknown[0], _KEYS) or available_hint(_KEYS)
         raise CommandError(f"There is no setting called {unknown[0][:60]!r}.", hint)
-    argv, cwd, own = split_command(entry["command"]), entry.get("cwd"), entry.get("env", {})
-    if not (isinstance(own, Mapping) and all(isinstance(key, str) for key in own)):
-        raise CommandError("Its env must be a dict of variables.", 'For example: {"BROKER": "$NATS_URL"}')
+    argv, cwd = split_command(entry["command"]), entry.get("cwd")
+    own = merge_variables(entry.get("env"), entry.get("secrets"))
     if not isinstance(cwd, str | os.PathLike | None) or not isinstance(entry.get("user", user), str):
         raise CommandError("Its cwd and user must be text.", 'For example: "cwd": "services/orders"')
     is_beside = any(

@@ -8,15 +8,9 @@ import re
 from collections.abc import Sequence
 
 from natslab._util.escaping import shell_word
+from natslab._util.secret_detection import VARIABLE_FLAGS, VARIABLE_NAME, find_in_arguments, split_variable
 from natslab._util.text import join_names, quoted
-from natslab._util.user_secrets import (
-    PLACEHOLDER,
-    SECRET_NAME,
-    Secrets,
-    find_in_arguments,
-    find_in_line,
-    is_plain_setting,
-)
+from natslab._util.user_secrets import PLACEHOLDER, Secrets
 from natslab.errors import CommandError
 
 _MIN_RECOGNISED = 8  # characters; a shorter value may equal an unrelated variable's by chance
@@ -38,37 +32,30 @@ class Replay:
         self._prefix = "REPLAY_" if in_notebook else ""  # a later %env must not change what is replayed
         self._unset: dict[str, str] = {}  # variable -> what it must hold
         self._secrets = Secrets()
-        words = [
-            self._hide_assignment(word) if previous == "--env" else word
-            for previous, word in itertools.pairwise(["", *options])
-        ]
-        for n, (flag, line) in enumerate(itertools.pairwise(options), 1):
-            if flag in ("--workload", "--reset") and (
-                any(find_in_line(line)) or self._secrets.mask_names(line) != line
-            ):
+        words, pairs = list(options), list(enumerate(itertools.pairwise(options), 1))
+        lines = {n: line for n, (flag, line) in pairs if flag in ("--workload", "--reset")}
+        variables = {n: split_variable(flag, word) for n, (flag, word) in pairs if flag in VARIABLE_FLAGS}
+        hidden = {n for n, variable in variables.items() if self._secrets.add_variable(*variable)}
+        self._secrets.add(*(secret for _, secret in find_in_arguments([*lines.values(), ";", *argv])))
+        for n, (name, value) in variables.items():
+            if n in hidden or self._secrets.mask(value) != value:
+                variable = self._find_variable(name, value, f"the value that you gave as {name}")
+                words[n] = name if variable == name else f"{name}=<${variable}>"
+        for n, line in lines.items():
+            if any(find_in_arguments([line])) or self._secrets.mask(line) != line:
+                flag = options[n - 1]
                 words[n] = f"<${self._find_variable(flag[2:].upper(), line, f'the command of {flag}')}>"
         with_password = dict(find_in_arguments(argv))
         words += ["--"] * bool(argv) + [
             f"<${self._find_variable(f'ARG{n}', word, f'argument {n} of the program')}>"
-            if n in with_password or self._secrets.is_password(word) or self._secrets.mask_names(word) != word
+            if n in with_password or self._secrets.mask(word) != word
             else word
             for n, word in enumerate(argv)
         ]
         self.command = " ".join([prefix, *map(quoted if in_notebook else shell_word, words)])
         unset = join_names(f"{name} ({meaning})" for name, meaning in self._unset.items())
-        note = f"The replay command contains no secrets. For it to work, export {unset}."
+        note = f"Before you run the replay command, export {unset}."
         self.notes = [note] if unset and not in_notebook else []
-
-    def _hide_assignment(self, assignment: str) -> str:
-        """Return the value of --env that repeats NAME=VALUE without showing a secret."""
-        name, _, value = assignment.partition("=")
-        if is_plain_setting(name, value):
-            return assignment
-        if re.fullmatch(SECRET_NAME, name):
-            self._secrets.add(value)
-        self._secrets.add_variable(name, value)
-        variable = self._find_variable(name, value, f"the value that you gave as {name}")
-        return name if variable == name else f"{name}=<${variable}>"
 
     def _find_variable(self, preferred: str, value: str, meaning: str) -> str:
         """Return the name of a variable that has this value, or else reserve an unused one for it.
@@ -91,8 +78,7 @@ class Replay:
 def read_variable(name: str) -> str:
     """Return the value of a variable that a command names. Raises CommandError if it is not set."""
     if (value := _kernel_values.get(name, os.environ.get(name))) is None:
-        # Anything else may be a secret that was typed without its name.
-        label = name if re.fullmatch(r"[A-Z][A-Z_]{0,59}\d{0,2}", name) else "that the command names"
+        label = name if VARIABLE_NAME.fullmatch(name) else "that the command names"
         raise CommandError(
             f"The environment variable {label} is not set.",
             "Export it first, or write its value in the command, as in: --env NAME=VALUE",

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from natslab.errors import CommandError, LabError, NatslabError
-from natslab.learning.editions import GAP, source_of
+from natslab.learning.editions import CHECK, GAP, source_of, tags_of
 
 State = Literal["done", "not yet", "nothing tried", "no lab"]
 SIGNS: dict[State, str] = {"done": "[x]", "not yet": "[/]", "nothing tried": "[ ]", "no lab": "[!]"}
@@ -136,14 +136,16 @@ def rerun_warning(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
 def describe_rerun(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     """Return a sentence about a cell with NATS commands that ran more often than the lesson has it, or "".
 
-    Such a rerun spoils most counts. `%%natslab` cells are meant to be rerun, and are ignored. So is a cell
-    that works on other streams than the check, which is the last of `ran`, or that ran in an earlier lab.
+    Such a rerun spoils most counts. `%%natslab` cells and those tagged `check` are meant to be rerun, and are
+    ignored. So is a cell that works on other streams than the check, which is the last of `ran`, or that ran
+    in an earlier lab.
     """
     stops = [index for index, cell in enumerate(ran) if "%natslab down" in cell.splitlines()]
     ran = ran[max(stops, default=0) :]
     checked = set(_STREAM_NAME.findall(ran[-1])) if ran else set()
     expected = Counter(source_of(cell).strip() for cell in lesson.get("cells", []))
-    for cell, times in Counter(cell.strip() for cell in ran).items():
+    hidden = {source_of(cell).strip() for cell in lesson.get("cells", []) if CHECK in tags_of(cell)}
+    for cell, times in Counter(cell.strip() for cell in ran if cell.strip() not in hidden).items():
         commands = [
             line for line in cell.splitlines() if any(word in line for word in ("%nats ", "%js ", "await "))
         ]

@@ -66,6 +66,10 @@ class Journal:
             if segment is not None and b > segment.begin:
                 yield from segment.between(max(a, self.cut), b)
 
+    def current_state(self) -> list[Event]:
+        """Return the events that still describe the present, however old they are."""
+        return self._tracker.events()
+
     def write_to(self, out: IO[bytes]) -> int:
         """Write all retained events to `out` as JSON lines, and return their number."""
         for event in self._baseline:

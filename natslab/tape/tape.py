@@ -5,6 +5,7 @@ Memory holds the newest events; a journal on disk holds all of them, within a si
 
 from __future__ import annotations
 
+import copy
 import os
 import re
 import threading
@@ -32,7 +33,7 @@ from natslab.errors import LabError
 from natslab.tape.cursor import Cursor
 from natslab.tape.event import Event
 from natslab.tape.journal import Journal, replace_surrogates
-from natslab.tape.masking import mask_event
+from natslab.tape.masking import Aliases, mask_event
 from natslab.tape.order import CausalOrder
 
 RING_SIZE = 50_000  # events kept in memory
@@ -112,6 +113,7 @@ class Tape:
         self.damaged_lines: list[int] = []
         self.retained = False
         self.secrets = Secrets()
+        self._aliases = Aliases()
         self.views: tuple[tuple[str, ...], ...] = ()
         self.pictures: deque[int] = deque(maxlen=MAX_PICTURES)
         self.head = 0
@@ -151,9 +153,20 @@ class Tape:
         """Set `event.n` to the next number, append the event, notify the listeners, and return the event."""
         with self._lock:
             event.n = self.head + 1
-            self._store(mask_event(event, self.secrets) if self.secrets else event)
+            self._store(mask_event(event, self.secrets, self._update_aliases()) if self.secrets else event)
         self._listeners.notify()
         return event
+
+    def mask_name(self, name: str) -> str:
+        """Return a name or subject as this tape's events have it, which differs if it contains a secret."""
+        with self._lock:
+            return self._update_aliases().apply(name)
+
+    def _update_aliases(self) -> Aliases:
+        """Return the aliases, after adding those of new secrets. The caller holds the lock."""
+        if not self._aliases.is_current(self.secrets):
+            self._aliases.update(self.secrets, (*self._journal.current_state(), *self._ring))
+        return self._aliases
 
     def _store(self, event: Event) -> None:
         """Add a numbered event to memory and the journal as the new head, without notifying listeners."""
@@ -200,6 +213,8 @@ class Tape:
         """
         part = Tape(self.lab, self.started, self.foreign)
         part.recorded, part.views = True, self.views
+        with self._lock:
+            part._aliases = copy.copy(self._aliases)
         part._first, part._cut = max(first, self.first), self.cut
         for event in self.between(0, last):
             part._store(event)

@@ -57,6 +57,17 @@ def test_tagged_or_released_cell_may_print_measurements(passes, cell):
     assert not passes("measured: 3\nok", "measured: 4\nlost", **cell)
 
 
+@pytest.mark.parametrize("saved", [{}, {"text/plain": "[kv] the live view, later:\n2", "image/svg+xml": SVG}])
+def test_live_view_equals_a_released_and_a_saved_one(saved, monkeypatch):
+    released = {"application/vnd.natslab.view+json": {}, "text/plain": "[kv] the live view"}
+    with open_masks() as masks:
+        monkeypatch.setenv(*next(iter(masks.environment.items())))
+        fresh = released | {"text/plain": mark_varying("view", "[kv] the live view, now:\n1\n\nkey")}
+        outputs = ([new_output("display_data", data)] for data in (fresh, released | saved))
+        new, old = masks.mask_outputs(new_code_cell(), *outputs)
+    assert new == old
+
+
 @pytest.mark.parametrize("markup", [SVG, TABLE])
 def test_html_between_two_views_is_compared(passes, markup):
     page = markup + "<p>{}</p>" + markup

@@ -322,7 +322,7 @@ def test_output_of_a_program_that_does_not_start_is_shown(explore, capsys):
 
 def test_program_add_puts_its_address_into_variables_and_arguments(nats_lab):
     argv = [*command("print(sys.argv[1], os.environ['A'], os.environ['B'])\nreturn"), "--server=$NATS_URL"]
-    program = nats_lab.program("shop", argv, env={"A": "$NATS_URL", "B": "key-1234 $NATS_URL $NATS_URLS"})
+    program = nats_lab.program("shop", argv, env={"A": "$NATS_URL", "B": "token=1234 $NATS_URL $NATS_URLS"})
     assert program.wait() == 0
     assert program.log().split() == [f"--server={program.url}", program.url, "<$B>"]
 

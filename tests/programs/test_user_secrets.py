@@ -12,15 +12,17 @@ import pytest
 import natslab
 from natslab import CommandError
 from natslab._util.redaction import redact_value
-from natslab._util.user_secrets import Secrets, find_in_arguments
+from natslab._util.secret_detection import SecretValue, find_in_arguments
+from natslab._util.user_secrets import Secrets
 from natslab.cli import exploring
 from natslab.commands.common import shell_words
 from natslab.commands.lab.programs import parse_variables
 from natslab.faults import replay
 from natslab.faults.replay import Replay, fill_in
 from natslab.faults.schedules import format_schedule, parse_schedule
+from natslab.playback.view import View
 from natslab.servers.programs.messages import Fault
-from natslab.tape.event import Ack, End, Pub, Snap
+from natslab.tape.event import Ack, End, Pub, Snap, Sub
 from natslab.tape.tape import Tape
 from tests.programs.samples import command, source
 from tests.programs.test_fixture import run_pytest
@@ -41,9 +43,7 @@ def test_ordinary_text_stays_readable():
     secrets.add("app", "orders", "")
     for name, value in {"ACK_WAIT": "1", "DEBUG": "true", "DB_PASSWORD": "42", "MODE": "MODE"}.items():
         secrets.add_variable(name, value)
-    assert (
-        secrets.mask(secrets.mask("apple 1 true app 42 MODE")) == "apple 1 true **** <$DB_PASSWORD> <$MODE>"
-    )
+    assert secrets.mask(secrets.mask("apple 1 true app 42 MODE")) == "apple 1 true **** <$DB_PASSWORD> MODE"
     assert secrets.mask_names("orders.new app") == "orders.new app"
 
 
@@ -147,20 +147,20 @@ def test_replay_works_without_showing_a_secret(tmp_path, monkeypatch, capsys):
 
 def test_replay_never_names_a_variable_that_has_another_value(monkeypatch):
     monkeypatch.setenv("DB", "production")
-    options = ["--env", "DB=test-database", "--env", "RETRIES=3"]
+    options = ["--secret", "DB=test-database", "--env", "RETRIES=3"]
     first = Replay("x", options, ["w"])
-    assert first.command == "x --env 'DB=<$DB_2>' --env RETRIES=3 -- w" and "DB_2" in first.notes[0]
+    assert first.command == "x --secret 'DB=<$DB_2>' --env RETRIES=3 -- w" and "DB_2" in first.notes[0]
     monkeypatch.setenv("TEST_DB", "test-database")
     assert "'DB=<$TEST_DB>'" in Replay("x", options, ["w"]).command
     monkeypatch.setenv("DB", "db")
-    last = Replay("x", ["--env", "DB=db"], ["w"])
-    assert (last.command, last.notes) == ("x --env DB -- w", [])
+    last = Replay("x", ["--secret", "DB=db"], ["w"])
+    assert (last.command, last.notes) == ("x --secret DB -- w", [])
 
 
 def test_kernel_remembers_the_secrets_of_each_replay_and_evaluates_nothing(monkeypatch):
     monkeypatch.setattr(replay, "_kernel_values", {})
     argv = ["{=1/0}", "it's", "--token", "hush"]
-    commands = {v: Replay("%x", ["--env", f"SHOP_KEY={v}"], argv).command for v in ("first", "second")}
+    commands = {v: Replay("%x", ["--secret", f"SHOP_KEY={v}"], argv).command for v in ("first", "second")}
     monkeypatch.setenv("SHOP_KEY", "later")
     assert parse_variables(("SHOP_KEY",)) == {"SHOP_KEY": "later"}
     for value, text in commands.items():
@@ -188,9 +188,11 @@ def test_mistyped_variable_is_not_quoted(nats_lab, words):
 
 
 def test_recorded_command_has_no_secret(nats_lab):
-    nats_lab.run("""natslab program add a --no-wait --env A="x lion" --env=B=lion -- true db://u:a/lion@h""")
+    nats_lab.run(
+        """natslab program add a --no-wait --secret A="x lion" --env=PW=lion -- true db://u:a/lion@h"""
+    )
     events = str(nats_lab.tape.between(0, nats_lab.tape.head))
-    assert "A=****" in events and "lion" not in events
+    assert "PW=****" in events and "lion" not in events
 
 
 @pytest.mark.slow
@@ -217,7 +219,7 @@ def test_message_that_a_report_quotes_is_masked(secret):
 def test_parts_of_a_variable_and_the_escapes_of_go_and_javascript_are_masked():
     secrets = Secrets()
     secrets.add_variable("A", '{"type": "account", "private_key": "li\\non"}')
-    secrets.add_variable("B", "a&b!")
+    secrets.add_variable("B", SecretValue("a&b!"))
     secrets.add_variable("C", "db://ann:tiger@host/shop")
     assert secrets.mask("account li\non a\\u0026b! a%26b!") == "account **** <$B> <$B>"
     assert secrets.mask("at db://ann:tiger@ho", is_cut=True) == "at <$C>"
@@ -229,6 +231,52 @@ def test_token_of_plain_words_is_masked_in_subjects_and_arguments():
     secrets.add_variable("SUBJECT", "orders.created")
     assert secrets.mask_names("orders.created.correct-horse") == "orders.created.<$API_TOKEN>"
     assert "lion" not in Replay("x", ["--env", "DB_PASSWORD=lion"], ["w", "-p", "lion"]).command
+
+
+def subscribe(tape, *subjects):
+    """Append a subscription for each subject, and return all subjects as the tape has them."""
+    for subject in subjects:
+        tape.append(Sub(client="a", sid=tape.head, subject=subject, state="open"))
+    return [event.subject for event in tape.between(0, tape.head)]
+
+
+def test_secrets_in_names_stay_distinct_and_keep_their_tokens():
+    tape = Tape()
+    tape.secrets.add("Marker7391", "Marker7392", "Marker.x7391y")
+    subjects = subscribe(tape, "to.Marker7391", "to.Marker7392", "to.Marker.x7391y")
+    assert len(set(subjects)) == 3 and "Marker" not in str(subjects)
+    assert [subject.count(".") for subject in subjects] == [1, 1, 2]
+    tape.secrets.add("Marker7390")
+    assert subscribe(tape, "to.Marker7392")[-1] == subjects[1]
+    for shown in tape, tape.part(0, tape.head):
+        assert View(shown, "routing", ("to.Marker7392",)).player.filters == (subjects[1],)
+
+
+def test_password_renames_nothing_that_the_tape_has_or_that_is_an_ordinary_name():
+    tape = Tape()
+    subscribe(tape, "shop_x7f3a9")
+    names = ["shop_x7f3a9", "order-service", "E2E_ORDERS"]
+    for password in (*names, "12345678"):
+        tape.secrets.add_variable("DB_PASSWORD", password)
+    names.append("$JS.ACK.A.b.1.1.1.1791234567800.0")
+    assert subscribe(tape, *names)[1:] == names
+
+
+def test_declared_and_inherited_secrets_are_masked_but_settings_are_not(nats_lab, monkeypatch):
+    monkeypatch.setenv("CI_TOKEN", "Marker7391")
+    flags = "--no-wait --env PORT=8000 --env DOOR=lion --secret DOOR --secret=GATE=tiger"
+    nats_lab.run(f"natslab program add a {flags} -- sh -c 'echo $PORT lion $GATE $CI_TOKEN'")
+    nats_lab.programs["a"].wait()
+    assert nats_lab.programs["a"].log() == "8000 <$DOOR> <$GATE> ****\n"
+    events = str(nats_lab.tape.between(0, nats_lab.tape.head))
+    assert "PORT=8000" in events and "lion" not in events and "tiger" not in events
+    with pytest.raises(CommandError):
+        nats_lab.program("b", "true", secrets=["DOOR"])
+
+
+def test_replay_hides_a_declared_secret_wherever_it_is_repeated():
+    options = ["--workload", "open lion", "--env", "OPTS=-c lion", "--secret", "DOOR=lion"]
+    assert "lion" not in Replay("x", options, ["w", "--code=lion"]).command
 
 
 def test_each_of_many_passwords_is_masked():

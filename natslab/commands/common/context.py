@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 import re
 import ssl
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -16,9 +17,17 @@ from nats.aio.client import Client
 
 from natslab._util.escaping import one_line
 from natslab._util.listeners import Listeners
-from natslab._util.redaction import MASK, redact
+from natslab._util.redaction import MASK, mask_spans, redact
+from natslab._util.secret_detection import (
+    VARIABLE_FLAGS,
+    VARIABLE_NAME,
+    classify_name,
+    find_in_arguments,
+    find_in_variable,
+    split_variable,
+)
 from natslab._util.text import join_names, redact_urls
-from natslab._util.user_secrets import SECRET_NAME, find_in_arguments, find_in_line
+from natslab._util.user_secrets import Secrets
 from natslab.clients import external
 from natslab.clients.address import Address, parse_addresses, without_credentials
 from natslab.clients.connection import BaseClient
@@ -55,7 +64,8 @@ _CONNECTION_FLAGS = (
 _DEDICATED_FLAGS = ("on", "inbox_prefix", "token", "tlsfirst", "tls_first")
 _ELECTION_TIMEOUT = 12.0  # seconds; measured 3 to 11
 _VALUE = r"""((?:'[^']*'|"(?:\\.|[^"\\])*"|[“‘][^”’]{0,999}[”’]|\\.|\S)+)"""
-_SECRET_FLAG = re.compile(rf"((?:(?<!\S)-{SECRET_NAME}|--(?:system-)?(?:seed|jwt))(?:=|\s+))" + _VALUE)
+_FLAG = re.compile(rf"(?<!\S)(-[\w.-]+)(?:=|\s+)(?={_VALUE})")
+_PUBLIC_FLAGS = ("--bearer", "--signing-key")  # of `auth`: a switch, and a role or public key
 _LOCATION_FLAG = re.compile(r"(--(?:system-)?(?:creds|nkey)(?:=|\s+))" + _VALUE)
 _URL_FLAG = re.compile(
     r"((?<!\S)(?:-s|--server|--system|--socks-proxy|^%?natslab\s+(?:attach|doctor|metrics))(?:=|\s+))"
@@ -65,30 +75,44 @@ _URL_FLAG = re.compile(
 
 def mask_credentials(line: str) -> str:
     """Return a command line with passwords, tokens, seeds, JWTs and credentials in URLs masked."""
-    if re.search(r"\b(?:program\s+add|explore|challenge\s+check)\s", line):
+    if has_program := re.search(
+        r"\b(?:program\s+add|explore|challenge\s+check)\s|\s--(?:command|translate)\b", line
+    ):
         line = _mask_program_secrets(line)
-    line = _LOCATION_FLAG.sub(_mask_location, _URL_FLAG.sub(_mask_urls, line))
-    return _SECRET_FLAG.sub(r"\1****", redact_urls(line))
+    line = redact_urls(_LOCATION_FLAG.sub(_mask_location, _URL_FLAG.sub(_mask_urls, line)))
+    if has_program and re.match(r"%*natslab (?:program|explore)\s", line):  # they have no login flags
+        return line
+    flags = (m for m in _FLAG.finditer(line) if classify_name(m[1]) == "secret" or m[1].endswith("-seed"))
+    return mask_spans(line, (flag.span(2) for flag in flags if flag[1] not in _PUBLIC_FLAGS))
 
 
 def _mask_program_secrets(line: str) -> str:
-    """Return a command that starts a program without the values of --env and the passwords in arguments."""
+    """Return a command that starts a program without the secrets in its variables and arguments."""
     try:
         words = shell_words.split(line)
     except CommandError:
         return line.partition(" --")[0]
-    masked = list(words)
-    for index, password in find_in_arguments(words):
-        masked[index] = masked[index].replace(password, MASK)
-    for index, word in enumerate(words):
-        if re.match(r"--(workload|reset)=", word) or words[index - 1] in ("--workload", "--reset"):
-            for password in find_in_line(word):
-                masked[index] = masked[index].replace(password, MASK)
-            continue
-        flag = "--env=" if word.startswith("--env=") else ""
-        if flag or words[index - 1] == "--env" or re.match(r"[A-Z_]+=", word):
-            name, equals, _ = word.removeprefix(flag).partition("=")
-            masked[index] = f"{flag}{name}={MASK}" if equals else flag + MASK
+    masked, secrets = list(words), Secrets()
+    for index, secret in find_in_arguments(words):
+        # Inside a shell command, quotes may interrupt it.
+        masked[index] = masked[index].replace(secret, MASK) if secret in words[index] else MASK
+        secrets.add(*[secret] * (words[index - 1] != "--secret"))
+    variables = {}
+    for index, word in enumerate(words[: words.index("--")] if "--" in words else words):
+        flag, _, text = word.partition("=") if word.startswith("--") else (words[index - 1], "", word)
+        if flag in VARIABLE_FLAGS and text:
+            variables[index] = flag, text
+    for index, (flag, text) in variables.items():
+        name, value = split_variable(flag, text)
+        value = value or os.environ.get(name, "")
+        found = [value] * (("--secret", name) in variables.values()) + find_in_variable(name, value)
+        secrets.add(*found)
+        if not name or (name == text and not VARIABLE_NAME.fullmatch(name)):
+            masked[index] = words[index].removesuffix(text) + MASK
+        elif found and name != text:
+            masked[index] = f"{words[index].removesuffix(text)}{name}={MASK}"
+    start = next((index for index, word in enumerate(words) if word.startswith("-")), len(words))
+    masked[start:] = map(secrets.mask, masked[start:])
     return line if masked == words else " ".join(map(shell_words.shell_quote, masked))
 
 

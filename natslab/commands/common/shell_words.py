@@ -15,7 +15,7 @@ import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any
 
-from natslab._util.user_secrets import SECRET_NAME
+from natslab._util.secret_detection import find_in_line
 from natslab.errors import CommandError
 from natslab.session import current_session
 
@@ -172,7 +172,7 @@ def strip_semicolon(line: str) -> tuple[str, bool]:
 
 def _unclosed_quote_error(text: str, start: int) -> CommandError:
     """Return the error for a quote that is opened just before `text[start]` and never closed."""
-    quote, secret = text[start - 1], re.search(rf"--env\b|-{SECRET_NAME}\b|://", text)
+    quote, secret = text[start - 1], re.search(r"--env\b|://", text) or any(find_in_line(text))
     place = f"at character {start}" if secret else f"before {_excerpt(text[start:])}"
     name = "single" if quote == "'" else "double"
     return CommandError(

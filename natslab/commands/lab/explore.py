@@ -13,7 +13,7 @@ from natslab import frontend
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, split_commas, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.lab.programs import parse_variables
+from natslab.commands.lab.programs import parse_secrets, parse_variables
 from natslab.errors import CommandError, LabError
 from natslab.faults import diagram
 from natslab.faults.replay import fill_in
@@ -64,7 +64,12 @@ if TYPE_CHECKING:
     help="how long a run may take to become quiet, or to resume work (default: 20s)",
 )
 @flag("--name", help="the program's name in the diagram (default: the name of its script)")
-@multi_flag("--env", metavar="NAME[=VALUE]", help="environment variable for the program; its value is masked")
+@multi_flag(
+    "--env",
+    metavar="NAME[=VALUE]",
+    help="environment variable for the program; recognised secrets are masked",
+)
+@multi_flag("--secret", metavar="NAME[=VALUE]", help="like --env, but the value is always masked")
 @flag(
     "--cwd",
     type=FILE,
@@ -92,6 +97,7 @@ def explore(
     words: tuple[str, ...],
     faults: tuple[str, ...],
     env: tuple[str, ...],
+    secret: tuple[str, ...],
     out: Path | None,
     **options: Any,
 ) -> Exploration:
@@ -140,6 +146,7 @@ def explore(
             [fill_in(word) for word in words[has_path:]] or None,
             faults=split_commas(faults),
             env=parse_variables(env),
+            secrets=parse_secrets(secret, env),
             on_progress=frontend.show_note if frontend.streams_output() else None,
             **{name: value for name, value in options.items() if value is not None},
         )

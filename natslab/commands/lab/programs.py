@@ -29,15 +29,26 @@ def parse_variables(assignments: tuple[str, ...]) -> dict[str, str]:
     """Return the values of --env as a dict; NAME alone passes on that variable. Raises CommandError."""
     parts = [text.partition("=") for text in assignments]
     if not all(name for name, _, _ in parts):
-        raise CommandError("A value of --env has no name.", "Use --env NAME=VALUE")
+        raise CommandError("A value of --env or --secret has no name.", "Write it as NAME=VALUE.")
     return {name: fill_in(value) if equals else read_variable(name) for name, equals, value in parts}
+
+
+def parse_secrets(assignments: tuple[str, ...], env: tuple[str, ...]) -> dict[str, str]:
+    """Return the values of --secret as a dict; NAME alone may also refer to one of `env`."""
+    given = {text.partition("=")[0]: text for text in env}
+    return parse_variables(tuple(given.get(text, text) for text in assignments))
 
 
 @PROGRAM.verb("add", example="%natslab program add billing --copies 2 -- node worker.mjs", takes_body=True)
 @click.argument("name")
 @click.argument("argv", metavar="[-- COMMAND...]", nargs=-1)
 @flag("--copies", type=COUNT, default=1, help="number of processes, shown as NAME#1, NAME#2 and so on")
-@multi_flag("--env", metavar="NAME[=VALUE]", help="environment variable for the program; its value is masked")
+@multi_flag(
+    "--env",
+    metavar="NAME[=VALUE]",
+    help="environment variable for the program; recognised secrets are masked",
+)
+@multi_flag("--secret", metavar="NAME[=VALUE]", help="like --env, but the value is always masked")
 @flag("--cwd", type=FILE, help="working directory (default: the current one)")
 @flag("--user", default="app", help="lab user to log in as")
 @flag("--port", type=click.IntRange(1, 65535), help="port of the program's address (default: any free port)")
@@ -49,6 +60,7 @@ def add(
     argv: tuple[str, ...],
     copies: int,
     env: tuple[str, ...],
+    secret: tuple[str, ...],
     cwd: str | None,
     user: str,
     port: int | None,
@@ -63,11 +75,11 @@ def add(
     """
     program = context.lab.program(
         name, argv or None, source=context.body, copies=copies, env=parse_variables(env), cwd=cwd, user=user,
-        port=port or 0, wait=wait, timeout=timeout,
+        secrets=parse_secrets(secret, env), port=port or 0, wait=wait, timeout=timeout,
     )  # fmt: skip
     if program.state == "external":
         result = Text(f"Start {name} with NATS_URL={program.url}", program=name, url=program.url)
-        for option in sorted({"env", "cwd", "timeout", "wait"}.intersection(context.explicit)):
+        for option in sorted({"env", "secret", "cwd", "timeout", "wait"}.intersection(context.explicit)):
             result.warn(f"--{option} has no effect on a program that you start yourself.")
         result.notes.append(
             "Only your own OS user can connect there without credentials. Other users need those in "

@@ -16,8 +16,9 @@ from nats.aio.client import Client
 
 from natslab._util import notices
 from natslab._util.listeners import Listeners
+from natslab._util.secret_detection import find_in_settings
 from natslab._util.text import major_minor
-from natslab._util.user_secrets import Secrets, find_in_settings
+from natslab._util.user_secrets import Secrets
 from natslab.clients.reports import Connections, Jsz, MetaClusterInfo, StreamInfo, decode
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.names import NameTranslator

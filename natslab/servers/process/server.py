@@ -18,7 +18,8 @@ from pathlib import Path
 from typing import Any, Literal, TypeAlias
 
 from natslab._util import redaction
-from natslab._util.user_secrets import Secrets, find_in_settings
+from natslab._util.secret_detection import find_in_settings
+from natslab._util.user_secrets import Secrets
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf

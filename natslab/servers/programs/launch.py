@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import sys
@@ -10,13 +11,8 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from natslab._util.user_secrets import (
-    URL_VARIABLE,
-    Secrets,
-    find_in_arguments,
-    find_passwords,
-    is_plain_setting,
-)
+from natslab._util.secret_detection import SecretValue, find_in_arguments
+from natslab._util.user_secrets import PLACEHOLDER, Secrets
 from natslab.auth.creds_file import parse_creds
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
@@ -25,6 +21,7 @@ from natslab.servers.programs.messages import Identity, TlsOptions
 
 CommandLike = str | Sequence[str | os.PathLike[str]]
 
+URL_VARIABLE = re.compile(r"\$NATS_URL\b|\$\{NATS_URL\}")
 #: The variable for each `nats.connect` option, as the nats CLI names it.
 _LOGIN_VARIABLES = {
     "user": "NATS_USER",
@@ -61,6 +58,14 @@ def split_command(command: CommandLike) -> list[str]:
     return argv
 
 
+def merge_variables(env: Mapping[str, str] | None, secrets: Mapping[str, str] | None) -> dict[str, str]:
+    """Return the variables of both, those of `secrets` marked as such. Raises CommandError for a non-dict."""
+    for label, given in ("env", env or {}), ("secrets", secrets or {}):
+        if not (isinstance(given, Mapping) and all(isinstance(name, str) for name in given)):
+            raise CommandError(f"{label} must be a dict of variables.", 'For example: {"NAME": "value"}')
+    return {**(env or {}), **{name: SecretValue(value) for name, value in (secrets or {}).items()}}
+
+
 def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str] | None) -> Launch:
     """Return the Launch of a command, with `env` added to this process's environment.
 
@@ -79,9 +84,10 @@ def prepare(command: CommandLike, cwd: str | Path | None, env: Mapping[str, str]
                 "Use a name without =, and a value without null characters.",
             )
         variables[name] = str(value)
-        secrets.add_variable(name, str(value))
+        secrets.add_variable(name, value if isinstance(value, str) else str(value))
     secrets.add(*(password for _, password in find_in_arguments(argv)))
-    secrets.add(*(password for value in variables.values() for password in find_passwords(value)))
+    for name in sorted(variables.keys() - {"PWD", *(env or ())}):
+        secrets.add_inherited(name, variables[name])
     name = os.path.expanduser(argv[0])
     executable = shutil.which(folder / name if os.sep in name else name, path=variables["PATH"])
     if executable is not None:
@@ -108,7 +114,7 @@ def insert_url(launch: Launch, url: str, secrets: Secrets) -> Launch:
     """
     env = {name: URL_VARIABLE.sub(url, value) for name, value in launch.env.items()}
     for name, value in launch.env.items():
-        if env[name] != value and not is_plain_setting(name, value):
+        if env[name] != value and PLACEHOLDER.fullmatch(launch.secrets.mask(value)):
             secrets.add(env[name], mask=f"<${name}>")
     argv = [launch.argv[0], *(URL_VARIABLE.sub(url, word) for word in launch.argv[1:])]
     return replace(launch, argv=argv, env=env)
