@@ -19,6 +19,7 @@ import msgspec
 from natslab._util import plugins
 from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
 from natslab.playback.narration import Captioned, lay_out, to_sentences
+from natslab.playback.spill import Spill, Spilled
 from natslab.tape.cursor import BURST_GAP
 from natslab.tape.event import Event
 from natslab.tape.observations import Story, observe
@@ -38,6 +39,7 @@ MAX_KEYFRAME_BYTES = 24_000_000  # above this, every other keyframe is dropped a
 STOP_WINDOW = 100  # events between two searches for the end of a step
 STEP_TIMEOUT = 0.1  # seconds that a step may block the loop in search of a visible change
 COMPRESS_ABOVE = MAX_KEYFRAME_BYTES // 2  # bytes above which old keyframes are compressed
+SPILL_ABOVE = 1_000_000  # bytes above which further keyframes are kept on disk
 
 #: The players of added views, which start again when their view is redefined.
 _added_players: weakref.WeakSet[Player] = weakref.WeakSet()
@@ -73,6 +75,7 @@ class Player(Reader):
         self.name = name
         self.filters = tuple(map(tape.mask_name, filters))
         self._lock = threading.RLock()
+        self._spill = Spill()
         self._encoder = msgspec.msgpack.Encoder()
         self.restart(CounterView(name) if tape.foreign and name in SHEETS else views.load_view(name))
         self._is_added = name in plugins.VIEWS.registered
@@ -112,7 +115,7 @@ class Player(Reader):
             self._cut = 0
             # The event numbers of the keyframes in order, and the encoded state at each.
             self._positions: list[int] = [0]
-            self._keyframes: dict[int, bytes] = {0: self._encode(self._state)}
+            self._keyframes: dict[int, bytes | Spilled] = {0: self._encode(self._state)}
             self._size = len(self._keyframes[0])  # bytes of all keyframes
             self._compressed: set[int] = set()
             self._interval = self._due = KEYFRAME_INTERVAL
@@ -401,7 +404,7 @@ class Player(Reader):
 
     def _load_keyframe(self, n: int) -> None:
         """Set the player's state and position to the keyframe at event `n`."""
-        data = self._keyframes[n]
+        data = bytes(self._keyframes[n])
         # Decoding creates many objects and no garbage; collecting would triple its cost (measured).
         gc_enabled = gc.isenabled()
         gc.disable()
@@ -446,7 +449,7 @@ class Player(Reader):
         if self._size > COMPRESS_ABOVE:
             uncompressed = (n for n in self._positions if n not in self._compressed)
             for n in list(itertools.islice(uncompressed, 2)):
-                self._set_keyframe(n, zlib.compress(self._keyframes[n], 1))
+                self._set_keyframe(n, zlib.compress(bytes(self._keyframes[n]), 1))
                 self._compressed.add(n)
         if self._size > MAX_KEYFRAME_BYTES:
             self._interval *= 2
@@ -456,7 +459,7 @@ class Player(Reader):
     def _set_keyframe(self, n: int, data: bytes) -> None:
         """Store the keyframe at event `n`, and update the total size."""
         self._size += len(data) - len(self._keyframes.get(n, b""))
-        self._keyframes[n] = data
+        self._keyframes[n] = self._spill.store(data) if self._size > SPILL_ABOVE else data
 
     def _drop_keyframes(self, positions: list[int]) -> None:
         """Delete the keyframes at these event numbers."""

@@ -98,6 +98,22 @@ def test_a_long_tape_has_few_keyframes(monkeypatch: pytest.MonkeyPatch) -> None:
         assert msgspec.json.encode(player.at(n)) == msgspec.json.encode(Player(tape, "queue").at(n))
 
 
+@pytest.mark.parametrize("has_disk", [True, False])
+def test_keyframes_leave_the_memory_and_outlive_their_player(has_disk, monkeypatch, tmp_path) -> None:
+    for name in ("KEYFRAME_INTERVAL", "MAX_INTERVAL", "SPILL_ABOVE"):
+        monkeypatch.setattr(player_module, name, 0)
+    monkeypatch.setattr("natslab.playback.spill.FILE_SIZE", 20_000)
+    monkeypatch.setattr("tempfile.tempdir", str(tmp_path if has_disk else tmp_path / "missing"))
+    tape = Tape()
+    for event in life(5, 100):
+        tape.append(event)
+    player = Player(tape, "queue")
+    states = {n: player.encode_state(n) for n in range(0, tape.head, 20)}
+    player = player.fork()
+    assert {isinstance(data, bytes) for n, data in player._keyframes.items() if n} == {not has_disk}
+    assert {n: player.encode_state(n) for n in reversed(states)} == states
+
+
 def test_seeking_folds_from_the_nearest_keyframe(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(player_module, "KEYFRAME_INTERVAL", 0.0)
     monkeypatch.setattr(player_module, "MAX_INTERVAL", 0.0)
