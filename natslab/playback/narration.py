@@ -20,10 +20,11 @@ from natslab.tape.order import Position
 LONG_PAYLOAD = 20  # characters above which a message gets its own step, if there is room
 
 _HEADLINE, _NOTE = "t15 w5", "t12"
+_WIDE = {_HEADLINE: "t16", _NOTE: "t13"}
 _COMMON_WORD = re.compile(r"^(?:A|The|You|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
 #: The kind of an observation -> the kinds whose text repeats it
 _IMPLIED = {
-    "ack wait expired": ("redelivered",),
+    "ack wait expired": ("redelivered", "late ack"),
     "closed": ("killed", "exited"),
     "disconnected": ("server down",),  # a client may notice before the lab does
     "published": ("not delivered",),
@@ -49,34 +50,33 @@ class Beat(NamedTuple):
 
 
 @functools.lru_cache(1024)
-def _fits(text: str, font: str) -> bool:
-    return len(wrap_runs([(text, font)], NARROW - 48, 3)) <= 2
+def _fits(text: str, font: str, width: int) -> bool:
+    """Return whether a headline or note is drawn whole in a scene of this width."""
+    if width == WIDTH:
+        return shorten(text, WIDTH - 48, _WIDE[font]) == text
+    lines = wrap_runs([(text, font)], NARROW - 48, 3)
+    return len(lines) <= 2 and sum(part.count("…") for line in lines for part, _ in line) == text.count("…")
 
 
-def _split(sentences: tuple[str, ...]) -> tuple[str, str] | None:
-    """Return sentences as a narrow scene's headline and note; None if they do not fit."""
+def _split(sentences: tuple[str, ...], width: int = NARROW) -> tuple[str, str] | None:
+    """Return sentences as a scene's headline and note; None if they do not fit."""
     for count in range(1, len(sentences) + 1):
-        headline, note = " ".join(sentences[:count]), " ".join(sentences[count:])
-        if _fits(headline, _HEADLINE) and _fits(note, _NOTE):
+        headline, note = " ".join(sentences[:count]), " ".join(sentences[count:]).strip()
+        if _fits(headline, _HEADLINE, width) and _fits(note, _NOTE, width):
             return headline, note
     return None
 
 
 def lay_out(sentences: tuple[str, ...], state: str, width: int) -> tuple[str, str]:
     """Return a headline and a note with the sentences, and with the view's own `state` if there is room."""
-    headline, note = _split((*sentences, state)) or _split(sentences) or _flow(sentences)
-    if width == WIDTH:
-        if shorten(note, 852, "t13") != note:
-            note = note.removesuffix(state)
-        return shorten(headline, 852, "t16"), shorten(note.strip(), 852, "t13")
-    return headline, note.strip()
-
-
-def _flow(sentences: tuple[str, ...]) -> tuple[str, str]:
-    """Divide a text that is too long so that the note has as much of its end, the cause, as it can."""
+    if lines := _split((*sentences, state), width) or _split(sentences, width):
+        return lines
+    # The text runs on into the note. If it is still too long, its end is kept, which is the cause.
     words = " ".join(sentences).split(" ")[:120]
-    count = next((i for i in range(1, len(words)) if _fits(" ".join(words[i:]), _NOTE)), len(words))
-    return " ".join(words[:count]), " ".join(words[count:])
+    counts = [i for i in range(1, len(words) + 1) if _fits(" ".join(words[i:]), _NOTE, width)]
+    count = max((i for i in counts if _fits(" ".join(words[:i]), _HEADLINE, width)), default=counts[0])
+    headline, note = " ".join(words[:count]), " ".join(words[count:])
+    return shorten(headline, WIDTH - 48, _WIDE[_HEADLINE]) if width == WIDTH else headline, note
 
 
 def to_sentences(observation: Observation) -> tuple[str, ...]:
@@ -104,7 +104,7 @@ def narrate(
     # A short version reads better than crowded steps, unless it blurs the order. The last has no chapters.
     *chaptered, merged = versions
     brief = [each for each in chaptered if len(each) <= limit + 1 and _count_overlaps(each) < 2]
-    crowded = [each for each in chaptered if len(each) <= 2 * limit]
+    crowded = [each for each in chaptered if len(each) <= 2.5 * limit]
     for version in [*brief, *crowded, chaptered[-1] if len(chaptered[-1]) <= 4 * limit else merged]:
         beats = [*_to_beats(version, find_end)]
         moments = {beat.n for beat in beats}
@@ -136,7 +136,10 @@ def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> Itera
             lead = _COMMON_WORD.sub(lambda match: match[0].lower(), sentences[0])
             sentences = longer if _split(longer := (f"Meanwhile, {lead}", *sentences[1:])) else sentences
         previous = each.n
-        yield Beat(each.first, find_end(each.n), each.kind, each.significance, sentences)
+        summary = "delivered again" if each.kind == "redelivered" else each.kind
+        if each.kind in ("created", "deleted"):
+            summary = f"{'consumer' if each.consumer else 'stream'} {summary}"
+        yield Beat(each.first, find_end(each.n), summary, each.significance, sentences)
 
 
 def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Observation]]:
@@ -171,6 +174,12 @@ def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Obs
     yield _join_acks(merge_similar(story, is_notable, by_actor))
     story = [each for each in story if each.kind != "connected"] or story
     yield _join_acks(merge_similar(story, is_notable))
+    if any(each.significance >= Significance.SURPRISE for each in story):
+        # The first round of a repeating problem is told in order, so that its causes precede it.
+        first = merge_similar(story, lambda _: True)
+        opening = {each.key: each.n for each in reversed(first)}
+        rounds = merge_similar(first, is_turning_point, lambda each: (each.key, each.n == opening[each.key]))
+        yield _join_acks(rounds)
     yield _join_acks(merge_similar(story, is_turning_point, by_actor))
     yield _join_acks(merge_similar(story, is_turning_point))
     yield _join_acks(merge_similar(story))

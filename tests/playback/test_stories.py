@@ -81,6 +81,7 @@ def test_every_text_can_be_filled_and_names_are_no_templates():
         (lambda run: None, 1, ""),
         (lambda run: (run.wait(9), run.answer("wpi", 1)), 2, ""),
         (lambda run: run.answer("nak", 1), 10, "nak"),
+        (lambda run: (run.answer("expired", 1), run.answer("ack", 1)), 0, "ack too late"),
         (Run.kill, 10, "holder gone"),
         (lambda run: run.snap("program", client="w1", state="frozen"), 10, "holder frozen"),
     ],
@@ -135,6 +136,19 @@ def test_duplicate_work_is_the_headline_until_it_is_old(run):
     run.wait(HEADLINE_AGE)
     run.work([4])
     assert run.story().find_headline() is None
+
+
+def test_first_round_of_a_repeating_problem_is_told_in_order(run):
+    for seq in range(3, 13):
+        run.store("a", first=seq)
+        run.deliver(seq)
+        run.wait(10)
+        run.deliver(seq, client="w2")
+        run.answer("ack", seq, attempt=1)
+        run.answer("ack", seq, client="w2")
+    first = [each.sentence for each in run.story().observations if each.consumer and each.seqs == [(3, 3)]]
+    told = [text for step in find_steps(run.player, run.tape.head) for text in step.n.sentences]
+    assert [text for text in told if text in first] == first
 
 
 def test_repeated_ack_of_one_delivery_is_no_duplicate_work(run):
@@ -197,8 +211,10 @@ def test_removal_is_blamed_on_the_limit_that_was_lowered_for_a_moment(run):
     assert mentions(run.last.cause, 1) and not mentions(run.last.cause, 5)
 
 
-def test_restore_names_the_messages_that_the_backup_lacks(run):
-    run.snap("advisory", type="stream_action", action="delete", consumer="")
+@pytest.mark.parametrize("is_announced", [True, False])
+def test_restore_names_the_messages_that_the_backup_lacks(run, is_announced):
+    if is_announced:
+        run.snap("advisory", type="stream_action", action="delete", consumer="")
     run.snap("advisory", type="restore_create", consumer="")
     run.stream(1)
     assert (run.last.kind, run.last.seqs) == ("restored", [(2, 2)])

@@ -5,8 +5,8 @@ import sys
 
 import pytest
 
-from natslab import LabError
 from natslab.clients.js_responses import MAX_REPEATS, ResponseReporter
+from natslab.clients.jsapi import JetStreamError
 from natslab.tape.event import Snap
 from tests.kit.waiting import wait_until
 
@@ -37,12 +37,9 @@ def jobs(lab):
 
 @pytest.mark.slow
 def test_failures_and_reads_of_commands(jobs):
-    for line in (
-        "js consumer next JOBS crew --timeout 50ms",
-        "js stream add TWIN --subjects jobs --defaults",
-    ):
-        with pytest.raises(LabError):
-            jobs.run(line)
+    jobs.run("js consumer next JOBS crew --timeout 50ms")
+    with pytest.raises(JetStreamError):
+        jobs.run("js stream add TWIN --subjects jobs --defaults")
     for line in ("js kv add CFG", "js kv put CFG color red", "js kv get CFG color"):
         jobs.run(line)
     assert notes(jobs, "empty fetch")[-1]["consumer"] == "crew"

@@ -33,6 +33,7 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
     last, messages = (int(event.data["state"][key]) for key in ("last_seq", "messages"))
     for observation in _apply_config(stream, event, name, ""):
         if stream.is_restoring:
+            stream.changed = event.t
             observation = Observation("restored", name, reason="old backup", evidence=str(last))
             if stream.previous_last > last:
                 observation.seqs, observation.significance = [(last + 1, stream.previous_last)], DAMAGE
@@ -156,7 +157,8 @@ def on_advisory(context: Context, event: Snap) -> Iterator[Observation]:
     elif data.get("action") == "delete":
         yield from _end_stream(context, name, "deleted", event.t)
     elif kind == "restore_create":
-        stream.is_restoring = not stream.exists
+        yield from _end_stream(context, name, "gone", event.t)  # a dead server sends no deletion advisory
+        context.streams[name].is_restoring = True
     elif kind == "snapshot_create":
         yield Observation("backed up", name, count=int(data["state"]["messages"]), significance=CHANGE)
     elif kind == "stream_quorum_lost":

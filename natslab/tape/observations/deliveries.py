@@ -65,7 +65,7 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         observation.kind = "repeated" if observation.reason else "delivered"
         if observation.reason == "other consumer":
             observation.significance = NOTABLE
-    if consumer.config.get("ack_policy") == "none" or consumer.is_fast:
+    if consumer.config.get("ack_policy") == "none" or consumer.is_fast or delivery.acked:
         remember(consumer.done, event.seq, delivery, MAX_DONE)
     else:
         remember(consumer.held, event.seq, delivery, MAX_HELD)
@@ -78,6 +78,8 @@ def _explain_redelivery(consumer: Consumer, previous: Delivery, t: float) -> tup
     """Return the reason and the evidence for the delivery that follows `previous`."""
     if previous.end == "nak":
         return "nak", _format_delay(previous.delay)
+    if previous.end == "ack" and previous.overdue:
+        return "ack too late", format_ack_wait(consumer)
     if previous.end in ("ack", "skipped"):
         return "ack lost" if previous.end == "ack" else "skipped", ""
     if consumer.is_fast or not _has_expired(consumer, previous, t):
@@ -125,7 +127,7 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
         delivery.end = "skipped"
         return
     elif verb == "expired":
-        if event.attempt < delivery.attempt or delivery.end:
+        if event.attempt < delivery.attempt or delivery.end or delivery.acked:
             return
         observation.kind, observation.detail = "ack wait expired", format_ack_wait(consumer)
         observation.actors = credit(delivery.client)
@@ -152,8 +154,9 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
 
 def _classify_ack(consumer: Consumer, delivery: Delivery, event: Ack, observation: Observation) -> None:
     """Refine the observation of an ack that is repeated, late or cumulative; the last settles others."""
+    delivery.overdue |= delivery.end == "expired"
     if delivery.acked not in (0, event.attempt):
-        observation.kind, observation.attempt = "acked again", delivery.attempt
+        observation.kind, observation.attempt = "acked again", max(delivery.attempt, event.attempt)
         observation.reason, observation.evidence = "slow ack" * delivery.overdue, format_ack_wait(consumer)
         observation.others = (delivery.client,)
     elif delivery.overdue and event.attempt < delivery.attempt:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.text import format_interval
+from natslab._util.text import format_interval, inflect, join_names
 from natslab.tape.event import Conn, Leader, Link, Mark, Server, Snap
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
@@ -81,7 +81,12 @@ def on_link(context: Context, event: Link) -> Iterator[Observation]:
 def describe_outage(context: Context) -> str:
     """Return a clause on the servers and links that are out of order; "" if there are none."""
     parts = [f"{clip(name)} was {now}" for name, now in context.servers.items() if now in ("down", "frozen")]
-    parts += [f"the link {clip(name)} was {fault}" for name, fault in context.links.items()]
+    for fault in dict.fromkeys(context.links.values()):
+        names = [clip(name) for name, each in context.links.items() if each == fault]
+        links = (
+            f"{len(names)} links" if names[2:] else f"the {inflect(len(names), 'link')} {join_names(names)}"
+        )
+        parts.append(f"{links} {inflect(len(names), 'was', 'were')} {fault}")
     return " and ".join(parts[:2]) + ", among other faults" * (len(parts) > 2)
 
 

@@ -165,6 +165,7 @@ CAUSES = {
     "holder gone": "{Others} had gone without acking, and the ack wait[ of {evidence}] ended.",
     "holder frozen": "The ack wait[ of {evidence}] ended while {others} was frozen.",
     "skipped": "No ack had come[ from {others}], and natslab skipped the ack wait.",
+    "ack too late": "The ack wait[ of {evidence}] had ended before the ack[ from {others}] arrived.",
     "ack lost": "[{Others}|A client] had sent an ack, but it had not taken effect.",
     "other consumer": "The acks went to consumer {evidence}; each consumer has its own position.",
     "new consumer": "It is a new consumer, which knows nothing of an earlier one’s acks.",

@@ -149,6 +149,9 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         messages, payloads = format_seqs(self.seqs, noun), self._quote_payloads()
         subjects = tuple(s.split(".", 2)[-1] if s.startswith("$KV.") else s for s in self.subjects)
         listed = _list_names(subjects) if all(subjects) and len(subjects) <= MAX_LISTED else ""
+        attempts = f"{self.attempt} deliveries"
+        if not is_one:
+            attempts = f"{'up to ' * (self.attempt > 2)}{attempts} each"
         requests = "a request" if self.count == 1 else pluralize(self.count, "request")
         return {
             "messages": messages,
@@ -162,8 +165,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             "Requests": _capitalize(requests),
             "duplicates": "a duplicate" if self.count == 1 else pluralize(self.count, "duplicate"),
             "times": pluralize(self.count, "time") if self.count > 1 else "",
-            "attempts": f"{'' if is_one or self.attempt == 2 else 'up to '}{self.attempt} deliveries"
-            * (self.attempt > 1),
+            "attempts": attempts * (self.attempt > 1),
             "it": "it" if is_one else "them",
             "they": "it" if is_one else "they",
             "They": "It" if is_one else "They",

@@ -6,14 +6,13 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches
 from natslab.tape.event import LOST, Drop, Snap, Store
-from natslab.tape.observations.context import Context, Stream, credit, remember
+from natslab.tape.observations.context import LAG, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.kinds import CAUSES, CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.observations.observation import Observation, clip, quote
 from natslab.tape.observations.settings import format_setting, get_setting
 
-MAX_REVISIONS = 12  # of one key
-COMMIT_TIME = 0.002  # seconds by which a message's timestamp may precede its storing
+MAX_REVISIONS = 24  # of one key
 
 #: A part of the server's error -> the setting behind it
 _LIMITS = {
@@ -63,9 +62,11 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
             if observation.kind == "stored" and has_number:
                 observation.reason, observation.significance = "same content", SURPRISE
         stream.latest, stream.lowered, stream.is_interrupted = content, {}, False
-        if event.subject.startswith("$KV."):
-            earlier = stream.revisions.get(event.subject, [])[-MAX_REVISIONS:]
-            remember(stream.revisions, event.subject, [*earlier, (event.seq, event.t)])
+    if event.seq and event.subject.startswith("$KV."):
+        earlier = stream.revisions.get(event.subject, [])[-MAX_REVISIONS:]
+        # A message is stamped before it is committed, so only a PubAck proves at once that it can be read.
+        readable = event.t if event.client else event.t + LAG
+        remember(stream.revisions, event.subject, [*earlier, (event.seq, readable)])
     yield observation
     if stream.reads and (reads := stream.reads.get(f"{event.client} {event.subject}")):
         newest, _ = max(reads), reads.pop(0)
@@ -85,7 +86,7 @@ def on_read(context: Context, event: Snap) -> Iterator[Observation]:
         observation.seqs, key = [(revision, revision)], f"{client} {subject}"
         remember(stream.reads, key, [*stream.reads.get(key, [])[-MAX_REVISIONS:], revision])
         sent = event.t - data["waited"]
-        if any(seq > revision and t < sent - COMMIT_TIME for seq, t in stream.revisions.get(subject, ())):
+        if any(seq > revision and t < sent for seq, t in stream.revisions.get(subject, ())):
             observation.kind, observation.reason = "stale read", "behind"
             observation.evidence = describe_outage(context)
     if data.get("last"):  # the following reads are not reported

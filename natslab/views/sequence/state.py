@@ -191,6 +191,8 @@ def _make_steps(state: State, event: events.Event) -> list[Step]:
             if state.programs.get(event.client) == "dropped":
                 state.programs[event.client] = "started"
                 return [Step(event.client, "note", "reconnected", tone="ink3")]
+        case events.Snap(what="disconnect"):
+            state.direct = True
         case events.Snap() if "client" in event.data or event.what in ("comparison", "story"):
             try:
                 return _on_snap(state, event.what, event.data)

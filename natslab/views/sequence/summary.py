@@ -5,6 +5,7 @@ from __future__ import annotations
 from natslab._util.text import pluralize
 from natslab.drawing.text import short_name
 from natslab.views._contract import Table, describe_outage
+from natslab.views._unobserved import REMEDY
 from natslab.views.sequence.comparison import Difference, find_compared_story, find_difference
 from natslab.views.sequence.labels import format_step
 from natslab.views.sequence.rows import select_rows, server_name
@@ -27,7 +28,7 @@ def describe(state: State) -> tuple[str, str]:
         return f"These are the messages about {_list_names(story)}.", ""
     if not state.steps:
         empty = describe_outage(state) or f"No {'matching ' * bool(state.of)}message has been observed yet."
-        return empty, _DIRECT if state.direct else ""
+        return empty, REMEDY if state.direct else ""
     recent = state.steps[-20:] if state.detail else []  # the simple level may no longer show the fault
     step = next((step for step in reversed(recent) if step.fault), state.steps[-1])
     if step.direction == "note":

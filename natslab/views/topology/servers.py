@@ -186,7 +186,7 @@ def _draw_names(members: list[Client], x: float, baseline: float, max_width: flo
     columns = [members[i::lanes] for i in range(lanes)]
     texts = [[fit(c.label, name_width, "t12") for c in column] for column in columns]
     widths = [max(text_width(t, "t12") for t in column) + 11 for column in texts]
-    left = x - (sum(widths) + 16 * (lanes - 1)) / 2
+    left = max(0.0, x - (sum(widths) + 16 * (lanes - 1)) / 2)
     marks: list[Mark] = []
     for column, names, w in zip(columns, texts, widths, strict=True):
         for i, (client, text) in enumerate(zip(column, names, strict=True)):
