@@ -20,6 +20,7 @@ from typing import Any, NamedTuple
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.files import load_json
 from natslab._util.kernel_load import KernelLoad
 from natslab._util.listeners import Listeners
 from natslab._util.times import unix_time
@@ -43,6 +44,7 @@ IDLE_INTERVAL, LIVE_INTERVAL = 1.0, 0.25  # seconds between two polls; see Monit
 TIMEOUT = 1.0  # seconds for one reply; a healthy server takes 1 ms
 SLOW_SERVER_WAIT = 0.25  # seconds after which the other servers' replies are processed without a slow one
 MAX_SUBSCRIPTIONS = 1000  # subscriptions in one snap
+MAX_DEPARTED = 100  # disconnects that one poll reports
 
 _VARZ = (
     "server_name",
@@ -114,6 +116,8 @@ class Monitor:
         `account` unless it is A, and `subscriptions` ({subject, qgroup, sid, msgs, max}). At most 1000
         subscriptions; `left_out` counts the rest.
     - slow: `connections` that the server closed as slow consumers, with `client` and `reason`; each once.
+    - disconnect: an external client that has left, even between two polls: `name`, `in_msgs`, `out_msgs`, and
+        `since`, the tape seconds at which it connected.
     - varz: the few fields that polling does not change, and the name of the `cluster`.
     - accountz: `account_name`, `mappings`, and any `aliases` (`Topology.account_aliases`).
     - routez, gatewayz, leafz: see ServerLinkReports.
@@ -144,6 +148,7 @@ class Monitor:
         self.load = LoadSource(tape)
         self._emitted: dict[tuple[str, str], dict[str, Any]] = {}
         self._externals: dict[_Cid, _ExternalClient] = {}
+        self._departed: dict[_Cid, Connection] = {}  # closed since the last poll, and apparently external
         self._slow_counts: dict[
             str, tuple[int, int]
         ] = {}  # server -> its slow_consumers at the last two polls
@@ -201,6 +206,9 @@ class Monitor:
             account, subject = _WAKE_SUBJECTS[self._subscribed_count]
             await self._subscribers[account].subscribe(subject, self._on_advisory)
             self._subscribed_count += 1
+            for server in list(filter(self._is_up, self._fleet.servers)) if account == SYS else ():
+                for conn in await self._fetch_closed(server):  # a script may have come and gone already
+                    self._add_departed(server, conn)
 
     async def stop(self) -> None:
         """Stop polling, cancel requests in flight, and unsubscribe."""
@@ -308,6 +316,7 @@ class Monitor:
             if all(replies.get(name) is not None for name in self._fleet.servers):
                 self.listed = began, frozenset().union(*self._stream_names.values())
             self._merge(replies)
+            self._emit_departed()
             for name, task in tasks.items():
                 if not task.done():
                     task.add_done_callback(functools.partial(self._on_late_reply, name))
@@ -390,6 +399,38 @@ class Monitor:
         self.activity.record()
         if not msg.subject.startswith("$SYS.") or msg.subject.startswith(f"$SYS.ACCOUNT.{default}."):
             self._wake.set()
+        if msg.subject.startswith("$SYS.") and msg.subject.endswith(".DISCONNECT"):
+            with contextlib.suppress(ValueError, LookupError, TypeError, AttributeError):
+                event = load_json(msg.data)
+                client = event["client"]
+                row = _select(client, ("name", "kind", "start")) | {
+                    "cid": client["id"],
+                    "account": self._fleet.names.to_name(client["acc"]),
+                    "mqtt_client": client.get("client_id", ""),
+                    "in_msgs": event["sent"]["msgs"],
+                    "out_msgs": event["received"]["msgs"],
+                }
+                self._add_departed(event["server"]["name"], decode(Connection, row))
+
+    def _add_departed(self, server: str, conn: Connection) -> None:
+        """Keep a closed connection for the next poll, if it was an external client's and had messages."""
+        is_client = (
+            conn.kind == "Client" and (conn.account or LAB) not in self._fleet.topology.internal_accounts
+        )
+        is_external = is_client and not self._registry.is_managed(server, conn.cid)
+        if is_external and (conn.in_msgs or conn.out_msgs) and len(self._departed) < MAX_DEPARTED:
+            self._departed[server, conn.cid] = conn
+
+    def _emit_departed(self) -> None:
+        """Append a Snap "disconnect" for each departed client that no program has claimed in the meantime."""
+        departed, self._departed = self._departed, {}
+        for (server, cid), conn in departed.items():
+            if not self._registry.is_managed(server, cid):
+                data = _select(conn.raw, ("in_msgs", "out_msgs"))
+                data |= {"name": conn.client_name or f"cid {cid}", "since": self._tape_time(conn.start)}
+                self._tape.append(
+                    Snap(t=self._tape.now(), source="monitor", place=server, what="disconnect", data=data)
+                )
 
     async def _poll_server(self, server: str) -> JszReply | None:
         """Request one server's reports, append what changed, and return its JSZ reply; None without one.

@@ -6,8 +6,21 @@ For lessons:
     state.rows["storage"]         a rule's newest `reading`, its `peak` and its `episodes`
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.alerts.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.alerts.state import State, fold, start
-from natslab.views.alerts.summary import describe, table
+from natslab.views.alerts.summary import concerns, describe, table
 
-__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SIMPLE",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

@@ -5,7 +5,9 @@ from __future__ import annotations
 from natslab._util.text import format_int, join_names
 from natslab.drawing.text import short_name
 from natslab.tape.alerts import Reading
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage
+from natslab.views._faults import is_fault
 from natslab.views.alerts.state import Row, State
 
 
@@ -49,3 +51,8 @@ def table(state: State) -> Table:
         for name, row in state.rows.items()
     ]
     return Table(["rule", "threshold", "state", "firing for"], rows, [f"rule/{name}" for name in state.rows])
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault while rules are evaluated."""
+    return bool(state.rows) and is_fault(observation, observation.actors)

@@ -9,9 +9,22 @@ For lessons:
     state.trails()[0].status     "parked"    also .letter, .original, .copy, .redrive
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.deadletters.fold import fold
 from natslab.views.deadletters.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.deadletters.state import State, start
-from natslab.views.deadletters.summary import describe, table
+from natslab.views.deadletters.summary import concerns, describe, table
 
-__all__ = ["SIMPLE", "SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SIMPLE",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

@@ -6,7 +6,9 @@ from collections import Counter
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name, shorten
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, select_trails
 
 #: Status -> (label, explanation), most urgent first.
@@ -137,3 +139,12 @@ def table(state: State) -> Table:
         result.rows.append(["all", "", "", "", "", "", format_counts(state, trails), "", ""])
         result.keys.append("letters")
     return result
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a failed delivery or a fault."""
+    if observation.kind in ("redelivered", "terminated", "max_deliver reached", "killed", "closed"):
+        return state.shows(observation.stream, observation.consumer)
+    if observation.kind == "removed":
+        return any(letter.stream == observation.stream for letter in state.letters.values())
+    return is_fault(observation)

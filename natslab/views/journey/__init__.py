@@ -7,10 +7,11 @@ For assertions in a notebook, `case_of(state)` returns what the picture shows:
     case.loss           None, or `.server` and `.suspect`: mapping, account, interest or permission
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.journey.state import State, fold, start
-from natslab.views.journey.summary import describe, step, table
+from natslab.views.journey.summary import concerns, describe, step, table
 
 __all__ = [
     "SIMPLE",
@@ -18,9 +19,11 @@ __all__ = [
     "TITLE",
     "State",
     "case_of",
+    "concerns",
     "describe",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

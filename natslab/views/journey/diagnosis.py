@@ -313,7 +313,11 @@ def _blame_no_interest(state: State, case: Case, message: Message, absent: list[
     advice = (
         "Core NATS does not store messages. Subscribe before publishing, or capture the subject in a stream."
     )
-    if ended:
+    if unflushed := next((v.sub.client for v in absent if v.unflushed), ""):
+        reason = f"the SUB from {short_name(unflushed)} had not arrived"
+        advice = "A client buffers its SUB. Call flush() after subscribing, before another client publishes."
+        _place_listener(state, case, Listener(unflushed, "lost", "not flushed"))
+    elif ended:
         reason = f"{short_name(ended[-1].client)} {ended[-1].how}"
         evidence += f" {ended[-1].client} was subscribed to {ended[-1].subject} earlier."
         _place_listener(state, case, Listener(ended[-1].client, "lost", ended[-1].how))

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from natslab._util.text import command, join_names, spell_number
 from natslab.drawing.text import join_note, sanitize_text, short_name, shorten
+from natslab.tape.observations import Observation
 from natslab.tape.subject import example
 from natslab.views._contract import Table, describe_outage
+from natslab.views._faults import is_fault
+from natslab.views._unobserved import REMEDY
 from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.state import State
@@ -27,6 +30,8 @@ def summarize(state: State, case: Case | None) -> tuple[str, str]:
             return "natslab has not received any traces from this system yet.", note
         if not state.servers:
             return "There are no servers yet.", "To start one: %natslab up"
+        if state.unobserved and not describe_outage(state):
+            return f"No messages were traced. {state.unobserved.describe()}", REMEDY
         line = command("%nats trace", sanitize_text(example(state.of[0])) if state.of else "orders.new")
         return describe_outage(
             state
@@ -103,3 +108,8 @@ def table(state: State) -> Table:
     for loss in case.losses:
         add_row(loss.server, "reason", "lost", loss.evidence)
     return result
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault."""
+    return is_fault(observation, state.received)

@@ -10,14 +10,18 @@ For lessons:
     state.bounces[-1]                       Bounce(stream="COPY", code=10060, client="shop", ...)
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.mirrors.fold import fold
 from natslab.views.mirrors.graph import dot
 from natslab.views.mirrors.picture import SIMPLE, SOURCES, draw
 from natslab.views.mirrors.picture import TITLE_OF_VIEW as TITLE
 from natslab.views.mirrors.state import Bounce, Link, State, Stream, behind, reached, spared, start
-from natslab.views.mirrors.summary import describe, table
+from natslab.views.mirrors.summary import concerns, describe, table
+
+NARRATED = True
 
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
@@ -26,10 +30,12 @@ __all__ = [
     "State",
     "Stream",
     "behind",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "reached",
     "spared",
     "start",

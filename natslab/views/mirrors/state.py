@@ -164,7 +164,9 @@ def can_compute_lag(state: State, link: Link) -> bool:
         return False
     if link.mirror:
         return True
-    return not copy.last if not link.reached else copy.singly == copy.last
+    if not link.reached:  # it has copied nothing, if the other sources account for every message
+        return copy.last in (0, sum(other.carried for other in copy.links if other.origin != link.origin))
+    return copy.singly == copy.last
 
 
 def behind(state: State, link: Link) -> int:

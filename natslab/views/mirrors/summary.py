@@ -7,7 +7,9 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.mirrors.braid import format_unsourced
 from natslab.views.mirrors.plan import Block, build_blocks, multi_source_streams, stream_of
 from natslab.views.mirrors.state import (
@@ -322,3 +324,11 @@ def block_title(block: Block) -> str:
         f"{short_name(block.origin, 60)} has "
         f"{pluralize(len(block.links) + len(block.rest), 'copy', 'copies')}."
     )
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a change of a copy or its origin."""
+    if observation.stream and not observation.consumer:
+        is_linked = any(observation.stream in (link.copy, link.origin) for link in iter_links(state))
+        return is_linked or observation.stream in state.of
+    return is_fault(observation)

@@ -8,9 +8,21 @@ For lessons:
     state.buckets["FILES"].rows()             [Row(name="map", status="whole", kept=3, missing=0, ...), ...]
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.objects.fold import fold
 from natslab.views.objects.picture import SOURCES, TITLE, draw
 from natslab.views.objects.state import State, start
-from natslab.views.objects.summary import describe, table
+from natslab.views.objects.summary import concerns, describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_int, format_size, pluralize
 from natslab.drawing.text import short_name, shorten
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.objects.state import Row, Section, State, urgency_key
 
 
@@ -153,3 +155,10 @@ def table(state: State) -> Table:
             )
             result.keys.append(row.key)
     return result
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a removal, a refusal or a fault."""
+    if observation.kind in ("removed", "rejected", "lost", "settings changed"):
+        return observation.stream.startswith("OBJ_") and observation.stream[4:] in state.buckets
+    return is_fault(observation)

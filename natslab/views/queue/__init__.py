@@ -18,11 +18,12 @@ For lessons:
     state.twice                          messages that more than one group handled
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.queue.fold import fold
 from natslab.views.queue.graph import dot
 from natslab.views.queue.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.queue.state import Brick, Due, Group, Lane, Message, Publisher, State, start
-from natslab.views.queue.steps import step
+from natslab.views.queue.steps import concerns, step
 from natslab.views.queue.summary import describe, table
 
 __all__ = [
@@ -36,10 +37,12 @@ __all__ = [
     "Message",
     "Publisher",
     "State",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

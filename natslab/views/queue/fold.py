@@ -8,11 +8,19 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from natslab.tape.event import Conn, Drop, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
+from natslab.tape.event import Conn, Deliver, Drop, End, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
+from natslab.views._consumers import Receipt
 from natslab.views._contract import fold_common
-from natslab.views.queue.groups import cancel_namesake, find_group, is_rival, join_group, separate_groups
+from natslab.views.queue.groups import (
+    cancel_namesake,
+    ensure_consumer_group,
+    find_group,
+    is_rival,
+    join_group,
+    separate_groups,
+)
 from natslab.views.queue.state import (
     MAX_BRICKS,
     MAX_CLIENTS,
@@ -42,7 +50,14 @@ def fold(state: State, event: Event) -> None:
     fold_common(state, event)
     if state.foreign:
         state.traffic.fold(event)
-    elif isinstance(event, Sub):
+        return
+    state.unobserved.fold(event)
+    receipts = list(state.consumers.fold(state, event))
+    for receipt in receipts:
+        _on_receipt(state, receipt, event)
+    if receipts and not isinstance(event, Snap):
+        return
+    if isinstance(event, Sub):
         _on_sub(state, event)
     elif isinstance(event, Conn):
         _on_conn(state, event)
@@ -55,6 +70,9 @@ def fold(state: State, event: Event) -> None:
         _on_hop(state, event)
     elif isinstance(event, Many):
         _on_many(state, event)
+    elif isinstance(event, End) and event.outcome == "nobody" and event.id in state.messages:
+        for name, due in state.messages[event.id].due.items():
+            state.groups[name].unserved += not due.to
     elif isinstance(event, Drop):
         _on_drop(state, event)
     elif isinstance(event, Snap) and event.what == "connz":
@@ -66,6 +84,69 @@ def fold(state: State, event: Event) -> None:
 def _is_wanted(state: State, queue: str, pattern: str) -> bool:
     """Return whether the view's filters name this queue group or overlap its subject; True without any."""
     return not state.of or any(name == queue or overlaps(name, pattern) for name in state.of)
+
+
+def _on_receipt(state: State, receipt: Receipt, event: Event) -> None:
+    """Count a consumer's deliveries in the lane of their client, unless the filters exclude the consumer."""
+    consumer, _, count = receipt
+    patterns = [*state.consumers.patterns(consumer), consumer.deliver_subject]
+    is_named = consumer.name in state.of or consumer.stream in state.of
+    is_wanted = any(_is_wanted(state, consumer.deliver_group, pattern) for pattern in patterns if pattern)
+    if not is_named and (consumer.reads_bucket or not is_wanted):
+        return
+    group, lane = _join_consumer(state, receipt, event.t)
+    if not count:
+        return
+    lane.count += count
+    group.total += count
+    state.change.record("shared", lane.label, event.t)
+    if not isinstance(event, Deliver):
+        lane.bulk += count
+        group.bulk += count
+        group.issued += count
+        return
+    # A stream that is created again reuses its sequences, but not the time in the ack subject.
+    id = "/".join([event.stream, str(event.seq), *event.reply.split(".")[-2:-1]])
+    message = state.messages.get(id) or Message(id, event.stream, event.subject, event.t, {})
+    if not message.due:
+        _count_published(state, event.stream, event.subject, 1)
+        if event.stream in state.publishers:
+            state.publishers[event.stream].is_stream = True
+    _remember(state, message)
+    group.redelivered += event.attempt > 1
+    if due := message.due.get(group.name):
+        is_broadcast = bool(consumer.deliver_subject) and not consumer.deliver_group
+        group.fanned_out |= is_broadcast and event.attempt == 1 and due.to != lane.label
+        id = f"{id}#{group.total}"
+    else:
+        group.issued += event.attempt == 1
+        group.has_twin |= bool(message.due)
+        state.twice += len(message.due) == 1
+        message.due[group.name] = Due(event.seq, [], lane.label)
+    _insert_brick(state, lane, Brick(id, event.seq, "here", event.t, event.t))
+
+
+def _join_consumer(state: State, receipt: Receipt, t: float) -> tuple[Group, Lane]:
+    """Return the group and the lane of a consumer's client, which are added if they are new."""
+    consumer, inbox, count = receipt
+    for other, lane in [] if count else list(iter_lanes(state)):
+        # It subscribed before the consumer was known, and was taken for a core subscriber.
+        if lane.client == inbox.client and lane.subs == {inbox.sid: inbox.subject} and not lane.count:
+            del (other.lanes if other else state.copies)[lane.label]
+            if other and not other.lanes and not other.issued:
+                del state.groups[other.name]
+    group, patterns = ensure_consumer_group(state, consumer), state.consumers.patterns(consumer)
+    sid = inbox.sid if consumer.deliver_subject else -1  # a pull client may use a new inbox for each fetch
+    known = _find_lane(group.lanes, inbox.client, sid)
+    if known and sid in known.subs:
+        return group, known
+    lane = known if known and -1 in known.subs else _ensure_lane(group.lanes, inbox.client, patterns[0])
+    lane.subs, lane.patterns, lane.foreign = {sid: patterns[0]}, list(patterns), inbox.is_external
+    lane.gone, lane.opened, lane.closed = "", t, math.inf
+    _evict_lane(group)
+    if not count:
+        state.change.record("joined" if consumer.deliver_group else "shared", lane.label, t)
+    return group, lane
 
 
 def _on_sub(state: State, event: Sub) -> None:
@@ -237,12 +318,13 @@ def _issue(state: State, event: Pub | Many, count: int) -> list[tuple[Group, lis
     """
     separate_groups(state)
     reached = []
-    for group in state.groups.values():
+    groups = [group for group in state.groups.values() if not group.consumer]
+    for group in groups:
         if among := _candidates(state, group, event.client, event.subject):
             group.issued += count
             reached.append((group, among))
     served, account = {group.queue for group, _ in reached}, state.tenants.get(event.client, "")
-    for group in state.groups.values():
+    for group in groups:
         if group.queue not in served and group.account == account and is_for_group(group, event.subject):
             group.missed += count
             if not reached:
@@ -290,13 +372,15 @@ def _on_recv(state: State, event: Recv) -> None:
     A member's delivery also updates its group's total and expected shares. Unknown receivers are ignored, as
     are plain copies that are duplicates or concern no group.
     """
+    if state.consumers.find(event.client, event.sid):
+        return  # its Deliver event follows
     message = state.messages.get(event.id) if event.id else None
     if not event.queue:
         lane = _find_lane(state.copies, event.client, event.sid)
         if lane is None or _is_internal(event.subject):
             return
         wanted = overlaps_group(state, event.client, [event.subject])
-        if message is None and (event.id or not wanted):
+        if event.reply.startswith("$JS.ACK.") or (message is None and (event.id or not wanted)):
             return
         if any(brick.id == event.id for brick in lane.bricks):
             return

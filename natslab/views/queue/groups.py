@@ -10,7 +10,8 @@ import itertools
 from collections.abc import Container, Iterable
 
 from natslab.tape.subject import overlaps
-from natslab.views._accounts import client_account, find_interest
+from natslab.views._accounts import client_account, find_interest, stream_account
+from natslab.views._consumers import Consumer
 from natslab.views._contract import qualify_name
 from natslab.views.queue.state import MAX_GROUPS, Group, Lane, Message, State, group_patterns
 
@@ -56,6 +57,21 @@ def join_group(state: State, client: str, queue: str, pattern: str) -> Group:
     return _add_group(state, client, queue, pattern)
 
 
+def ensure_consumer_group(state: State, consumer: Consumer) -> Group:
+    """Return the group of a consumer's clients. A new one is called by its deliver group, or its name."""
+    group = next((group for group in state.groups.values() if group.consumer == consumer.key), None)
+    if group is None:
+        _evict_group(state)
+        name, account = consumer.deliver_group or consumer.name, stream_account(state, consumer.stream)
+        if name in state.groups:
+            name = _unused_name(
+                f"{name} ({consumer.stream if name == consumer.name else consumer.name})", state.groups
+            )
+        account = "" if account == state.default_account else account
+        group = state.groups[name] = Group(name, account, consumer=consumer.key)
+    return group
+
+
 def _evict_group(state: State) -> None:
     """Forget the oldest group without members if there are MAX_GROUPS, as with a subject for each session."""
     if len(state.groups) < MAX_GROUPS:
@@ -78,7 +94,7 @@ def _add_group(state: State, client: str, queue: str, pattern: str) -> Group:
 
 def find_group(state: State, client: str, queue: str, subject: str) -> Group | None:
     """Return the group through which a client received `subject`, which may be a pattern; None if unknown."""
-    groups = [group for group in state.groups.values() if group.queue == queue]
+    groups = [group for group in state.groups.values() if queue and group.queue == queue]
     for group in groups:  # the usual case, without comparing patterns
         if client in group.lanes and subject in group.lanes[client].subs.values():
             return group
@@ -118,7 +134,7 @@ def separate_groups(state: State) -> None:
 
     Call it before a publish, so that members who have shared every message so far are still shown together.
     """
-    for group in [group for group in state.groups.values() if group.shrunk]:
+    for group in [group for group in state.groups.values() if group.shrunk and not group.consumer]:
         group.shrunk = False
         for lanes in _partition(state, group)[1:]:
             _split_off(state, group, lanes)

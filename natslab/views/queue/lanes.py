@@ -132,10 +132,7 @@ class Lanes:
         taken = text_width(format_int(lane.count), "t20 w6") + text_width(text, "t12")
         available = self.plan.at.end - x0 - 24 - taken
         got = pluralize(lane.count, "message")
-        title = (
-            f"{short_name(lane.label)} is not in a queue group, so it received its own copy of every "
-            f"message ({got})."
-        )
+        title = f"{short_name(lane.label)} is not in a queue group, so it gets its own copies ({got})."
         pen = Pen()
         n = len(lane.bricks)
         if n == lane.count and n * MIN_PITCH <= available:
@@ -209,13 +206,16 @@ class Lanes:
         bottom = last + below
         self.gates[group.name] = (first + last) / 2
         name, text = short_name(group.name, 30), "queue group: each message goes to one member"
+        captions = [text, "queue group: one member per message", "queue group"]
+        if group.consumer:
+            text = f"consumer {short_name(group.consumer, 40)}"
+            captions = [text, "consumer"]
         key = f"hull/{group.name}"
         title, details = f"{name}: {describe_fairness(self.state, group) or text}.", {"messages": group.total}
         attrs = {"title": title, "state": {**details, "lost": group.losses}}
         width, height = at.end + 13.5 - at.gate, bottom - top
         self.hulls.rect(key, at.gate, top, width, height, "edge line none", 12, **attrs)
         x = plan.x0 if at is WIDE else at.names
-        captions = [text, "queue group: one member per message", "queue group"]
         available = at.end - 2 - x - text_width(short_name(group.name), "t14 w6")
         text = next(
             w for w in captions if at is WIDE or text_width(w, "t12") <= available or w is captions[-1]

@@ -54,7 +54,7 @@ def _controls(state: State) -> list[Action]:
     return [] if there is none. Publishing needs a subject of that group that was published to, or a
     subscription without wildcards. If there are several groups, the labels name it.
     """
-    groups = [group for group in split_groups(state)[0] if not group.account]
+    groups = [group for group in split_groups(state)[0] if not group.account and not group.consumer]
     if not groups:
         return []
     group = max(reversed(groups), key=lambda group: bool(group.alive))
@@ -116,7 +116,8 @@ class _Canvas:
         pen.label("head/bricks", lanes.plan.x0, 132, self.caption(), "t11 ink3")
         pen.label("head/count", self.at.end, 132, "messages", "t11 ink3 end")
         if self.publisher_y:
-            pen.label("head/publisher", 24, 132, "publisher", "t11 ink3")
+            has_stream = any(publisher.is_stream for publisher in self.state.publishers.values())
+            pen.label("head/publisher", 24, 132, "source" if has_stream else "publisher", "t11 ink3")
         if rest := split_groups(self.state)[1]:
             pen.label(
                 "more-groups",
@@ -159,6 +160,8 @@ class _Canvas:
             pen.add(port(f"{pen.key}/port", self.at.source, port_y))
             title = f"{short_name(publisher.client)} published {pluralize(publisher.count, 'message')}"
             title += f", most recently to {short_name(subject, 80)}."
+            if publisher.is_stream:
+                title = f"Consumers deliver the messages of stream {short_name(publisher.client)}."
             marks.add(pen.group(title, state={"messages": publisher.count}))
             self.bottom = max(self.bottom, port_y + 40)
         if len(publishers) > MAX_PUBLISHERS:
@@ -184,11 +187,16 @@ class _Canvas:
         thin: list[Mark] = []
         for client, port_y in self.publisher_y.items():
             for name, gate in self.lanes.gates.items():
-                if publishes_to(state, client, state.groups[name].lanes.values()):
+                group = state.groups[name]
+                if group.consumer or state.publishers[client].is_stream:
+                    is_source = group.consumer.startswith(f"{client}/")
+                else:
+                    is_source = publishes_to(state, client, group.lanes.values())
+                if is_source:
                     points = _route(self.at, port_y, (self.at.gate, gate))
                     thin.append(_draw_path(f"way/{client}>{name}", points, "edge line"))
             for lane in self.lanes.plain[:MAX_PLAIN]:
-                if publishes_to(state, client, [lane]):
+                if not state.publishers[client].is_stream and publishes_to(state, client, [lane]):
                     points = _route(self.at, port_y, (self.at.port, self.lanes.places["", lane.label]))
                     thin.append(_draw_path(f"way/{client}>plain/{lane.label}", points, "edge line"))
         for group in split_groups(state)[0]:

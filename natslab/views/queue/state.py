@@ -10,8 +10,10 @@ import msgspec
 from natslab.tape.subject import matches, overlaps
 from natslab.views._accounts import client_account, reaches
 from natslab.views._change import Change
+from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState
 from natslab.views._traffic.state import Traffic
+from natslab.views._unobserved import Unobserved
 
 # Limits on what is stored individually; counts are unbounded.
 MAX_BRICKS, MAX_MESSAGES, MAX_LANES, MAX_CLIENTS, MAX_PLACES = 2_000, 1_000, 200, 50, 2_000
@@ -90,6 +92,11 @@ class Group(msgspec.Struct, omit_defaults=True):
     apart: bool = False
     queue: str = ""  # the name that its members subscribe with; `name` is unique in the view
     shrunk: bool = False  # a subscription has ended since the last publish, so it may have fallen apart
+    unserved: int = 0  # messages for which the server knew no member, although a client had subscribed
+    consumer: str = ""  # "STREAM/name", if the members are that consumer's clients; `queue` is then ""
+    redelivered: int = 0  # how many of `total` the consumer had delivered before
+    has_twin: bool = False  # another consumer has delivered one of its messages too
+    fanned_out: bool = False  # one delivery reached several of its subscribers
 
     @property
     def members(self) -> dict[str, int]:
@@ -178,6 +185,7 @@ class Publisher(msgspec.Struct):
     client: str
     subjects: list[str]  # the newest last
     count: int = 0
+    is_stream: bool = False  # it stands for the stream from which consumers deliver
 
 
 class State(ViewState, kw_only=True):
@@ -185,6 +193,8 @@ class State(ViewState, kw_only=True):
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # counters of an attached NATS
     groups: dict[str, Group] = {}
+    consumers: Consumers = msgspec.field(default_factory=Consumers)
+    unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     copies: dict[str, Lane] = {}  # plain subscribers
     publishers: dict[str, Publisher] = {}
     messages: dict[str, Message] = {}  # the newest, by id

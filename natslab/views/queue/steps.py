@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from natslab.drawing.text import short_name
+from natslab.tape.observations import Observation
+from natslab.views._faults import is_fault
 from natslab.views.queue.state import State
 
 #: kind of change -> (its step, its sentence); without a sentence, the usual headline describes it
@@ -28,4 +30,14 @@ def describe_step(state: State) -> str:
     change = state.change
     if not change.kind or (change.kind == "joined" and change.count > 1):
         return ""
+    if change.kind == "left" and change.count > 1:
+        return f"Several subscribers leave, most recently {short_name(change.owner)}."
     return _TEXTS[change.kind][1].format(owner=short_name(change.owner), n=change.last)
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault, or a redelivery."""
+    groups = state.groups.values()
+    if observation.kind == "redelivered":
+        return any(group.consumer == f"{observation.stream}/{observation.consumer}" for group in groups)
+    return is_fault(observation, (lane.client for group in groups for lane in group.lanes.values()))

@@ -7,7 +7,10 @@ from collections.abc import Iterator, Sequence
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
+from natslab.views._unobserved import REMEDY
+from natslab.views.queue.consumers import count_unattributed, describe_consumer, explain_consumers
 from natslab.views.queue.counters import build_chart
+from natslab.views.queue.groups import competes
 from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
 from natslab.views.queue.state import (
     MIN_EXPECTED,
@@ -61,13 +64,20 @@ def describe(state: State) -> tuple[str, str]:
     if not groups:
         if describe_outage(state):
             return describe_outage(state), "Queue groups appear here once a server is running."
+        if state.unobserved:
+            return f"No queue group was seen. {state.unobserved.describe()}", REMEDY
         if state.of:
             return (
                 f"No queue group matches {join_names([short_name(name, 30) for name in state.of])} yet.",
                 "",
             )
+        if state.consumers.by_key:
+            return (
+                "No queue group or delivery has been observed yet.",
+                "A pull consumer appears here once it delivers to a client.",
+            )
         return (
-            "There are no queue groups yet: no client has subscribed with a queue name.",
+            "No queue group has been observed yet.",
             "A subscription without a queue name gets its own copy of every message.",
         )
     sentence = _describe_group(groups[0]) if len(groups) == 1 else _describe_groups(state, groups)
@@ -81,14 +91,33 @@ def describe_simply(state: State) -> tuple[str, str]:
     if not groups:
         note = "Its members will appear here when they subscribe, with the messages that each receives."
         name = f" for {short_name(state.of[0], 30)}" if state.of else ""
-        return describe(state) if describe_outage(state) else (f"There is no queue group{name} yet.", note)
+        return (
+            describe(state)
+            if describe_outage(state) or state.unobserved
+            else (f"There is no queue group{name} yet.", note)
+        )
     sentence, group = describe(state)[0], groups[0]
-    if len(groups) == 1 and group.total > 1 and (members := len(_notable_lanes(group))) > 1:
+    if (
+        len(groups) == 1
+        and not group.consumer
+        and group.total > 1
+        and (members := len(_notable_lanes(group))) > 1
+    ):
         sentence = (
             f"{members} members of {short_name(group.name)} shared {pluralize(group.total, 'message')}."
         )
+        shares = ", ".join(
+            f"{short_name(lane.label)} got {format_int(lane.count)}" for lane in _notable_lanes(group)
+        )
+        sentence = first_short(
+            f"{short_name(group.name)} shared {pluralize(group.total, 'message')}: {shares}.", sentence
+        )
         if only := next((lane for lane in group.lanes.values() if lane.count == group.total), None):
             sentence = f"All {pluralize(group.total, 'message')} went to {short_name(only.label)}."
+    if lost := sum(each.losses for each in groups):
+        sentence = (
+            f"{format_int(lost)} of {pluralize(sum(each.total for each in groups), 'message')} got lost."
+        )
     if state.mode != "live":
         sentence = describe_step(state) or sentence
     return sentence, join_note(_notes(state, groups, fairness=False))
@@ -97,15 +126,20 @@ def describe_simply(state: State) -> tuple[str, str]:
 def _describe_group(group: Group) -> str:
     """Return the headline for a single group: how it shared its messages, and whether that was fair."""
     name, lanes, messages = short_name(group.name), _notable_lanes(group), pluralize(group.total, "message")
+    if group.consumer:
+        return describe_consumer(group)
     if not group.total:
         k = len(group.alive)
+        if group.issued or group.mixed:
+            return f"{name} has {pluralize(k, 'member')}; no delivery has been observed."
         return f"{name} has {pluralize(k, 'member')} and no messages yet."
     if len(lanes) == 1 and lanes[0].foreign and lanes[0].gone:  # its last messages came after the last poll
         return f"{short_name(lanes[0].label)} received at least {messages} as a member of {name}."
     if len(lanes) == 1 and not (group.total == 1 and len(group.lanes) > 1):
         return (
-            f"{short_name(lanes[0].label)} is the only member of {name} and received "
-            f"{'all ' * (group.total > 1)}{messages}."
+            f"{short_name(lanes[0].label)} is the only member of {name} and "
+            f"{'was sent' if group.losses else 'received'} "
+            f"{'all ' * (group.total > 1 and group.total >= group.issued + group.missed)}{messages}."
         )
     if group.total == 1:
         receiver = next(lane.label for lane in lanes if lane.count)
@@ -138,15 +172,16 @@ def _describe_group(group: Group) -> str:
 
 def _describe_groups(state: State, groups: list[Group]) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
-    lead = f"{spell_number(len(groups)).capitalize()} groups"
+    kind = "consumers" if all(group.consumer for group in groups) else "groups"
+    lead = f"{spell_number(len(groups)).capitalize()} {kind}"
     named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
         end = f"{'neither' if len(groups) == 2 else 'none'} has received a message yet."
-    elif len(handled) > 1 and all(g.issued == state.twice for g in handled):
+    elif len(handled) > 1 and all(g.issued == state.twice == g.total - g.losses for g in handled):
         times = "twice" if len(handled) == 2 else f"{spell_number(len(handled))} times"
         end = f"every message was handled {times}."
-    elif state.twice:
+    elif state.twice and sum(g.total > g.losses for g in groups) > 1:
         end = "some messages were handled more than once."
     elif split_groups(state)[1]:
         end = "the busiest are shown."
@@ -157,6 +192,11 @@ def _describe_groups(state: State, groups: list[Group]) -> str:
 
 def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Iterator[str]:
     """Yield sentences for the note, most important first: typos, losses, fairness, membership changes."""
+    consumed = {p for group in groups if group.consumer for p in group_patterns(group)}
+    if any(competes(p, consumed) for group in groups if not group.consumer for p in group_patterns(group)):
+        yield "A queue group and a consumer share nothing: each gets its own copy of a message."
+    yield from explain_consumers(state, [group for group in groups if group.consumer])
+    groups = [group for group in groups if not group.consumer]
     lanes = [(g, lane) for g in groups for lane in g.lanes.values()]
     departed = [(g, lane) for g, lane in lanes if lane.gone and not lane.lost]
     yield from _notes_on_several_groups(state, groups)
@@ -235,6 +275,9 @@ def _notes_on_undelivered(state: State, group: Group) -> Iterator[str]:
         came = f"{pluralize(group.missed, 'message')} arrived"
         members = "matching members" if len(group_patterns(group)) > 1 else "members"
         yield f"{came} while {short_name(group.name)} had no {members}, so the group missed {it}."
+    if group.unserved:
+        amount = pluralize(group.unserved, "message")
+        yield f"The server knew no member for {amount}; a SUB may not have reached it."
     if missing := _count_missing(state, group):
         yield f"{format_int(missing)} of {pluralize(group.issued, 'message')} did not reach any member."
 
@@ -282,7 +325,7 @@ def _count_missing(state: State, group: Group) -> int:
 
     Return 0 until a second after the last arrival, and for groups with an external member.
     """
-    if group.mixed:
+    if group.mixed or group.consumer:
         return 0  # the server's count for an external member may be outdated
     return group.issued - group.total if group.bulk and state.now > group.last + 1 else 0
 
@@ -389,7 +432,13 @@ def _describe_member(state: State, lane: Lane) -> str:
 
 def describe_fairness(state: State, group: Group) -> str:
     """Return the group's fairness test result and its counts of undelivered messages; "" if none apply."""
-    parts = []
+    parts = [f"consumer {short_name(group.consumer, 80)}"] if group.consumer else []
+    counts = {
+        "redelivered": group.redelivered,
+        "more to unobserved clients": count_unattributed(state, group),
+        "for which the server knew no member": group.unserved,
+    }
+    parts += [f"{format_int(count)} {text}" for text, count in counts.items() if count]
     if group.p is not None:
         verdict = "normal random variation"
         if group.fair is False:

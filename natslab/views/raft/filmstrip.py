@@ -77,7 +77,7 @@ def moments(state: State) -> Film:
             else f"leader({','.join(filter(None, (group.stream, group.consumer)))})"
         )
         return Film(
-            f"The leader of {format_group(group)} has not changed yet, so there is no election to show.",
+            f"The leader of {format_group(group)} was not seen to change, so there is no election to show.",
             note=f"To trigger one, run %natslab kill {target} and try again a few seconds later.",
         )
     fault = _find_fault(group, election)

@@ -87,9 +87,11 @@ def find_blocked_groups(state: State, group: Group) -> list[tuple[Group, str]]:
 
 
 def _describe_commit(group: Group) -> str:
-    """Return a sentence that states the group's commit index, or that nothing is committed."""
+    """Return a sentence that states the group's commit index, or that none is known."""
     last = group.commit
-    return f"All entries up to {format_int(last)} are committed." if last else "Nothing is committed yet."
+    return (
+        f"All entries up to {format_int(last)} are committed." if last else "No commit has been observed yet."
+    )
 
 
 def format_group(group: Group) -> str:
@@ -122,7 +124,7 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
             f"{leader.name} is the leader in term {leader.term}; {election.who} is requesting votes "
             "but cannot win."
         )
-        reached = "no other server" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
+        reached = "no other replica" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
         return (
             sentence,
             f"{request} but reaches {reached}. {leader.name} has a quorum and remains the leader.",
@@ -135,7 +137,7 @@ def _describe_election(state: State, group: Group, timed: bool) -> Summary | Non
     elif refused:
         sentence = f"{join_names(refused)} refused to vote for {election.who}."
     elif len(reachable) < need:
-        reached = "no other server" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
+        reached = "no other replica" if len(reachable) < 2 else f"only {len(reachable)} of {total} replicas"
         sentence = f"{request} but cannot win because it reaches {reached}."
     else:
         sentence = f"{request} and needs {need} of {total}."
@@ -197,7 +199,7 @@ def _describe_no_quorum(state: State, group: Group, timed: bool) -> Summary | No
         return None
     largest = max((len(s.names) for s in sides), default=0)
     need = f"{group.quorum} of {len(group.peers)} replicas are needed"
-    reached = f"only {largest} can reach each other" if largest > 1 else "no two can reach each other"
+    reached = f"only {largest} can reach each other" if largest > 1 else "no two of them can reach each other"
     claimants = claimed_leaders(state, group)
     note = (
         f"{_describe_claim(state, group, claimants[0])}"

@@ -20,11 +20,15 @@ For lessons:
 Only the scene shows times. The headline and the table omit them, so that two runs of a lesson are comparable.
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.requests.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.requests.state import Leg, Reply, Request, State, fold, start
-from natslab.views.requests.summary import describe, step, table
+from natslab.views.requests.summary import concerns, describe, step, table
+
+NARRATED = True
 
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",
@@ -32,9 +36,11 @@ __all__ = [
     "Reply",
     "Request",
     "State",
+    "concerns",
     "describe",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

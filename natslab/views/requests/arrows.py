@@ -242,7 +242,7 @@ class Arrows:
             text, title = "meanwhile", "This request was sent before the previous one finished."
         else:
             text = format_latency(seconds)
-            title = f"Nothing was sent for {text}. The gap is not drawn to scale."
+            title = f"No request or reply was observed for {text}. The gap is not drawn to scale."
             for (role, name), x in self.lines.places.items():
                 if x == x0:
                     continue

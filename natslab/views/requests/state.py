@@ -11,6 +11,7 @@ from natslab.tape.subject import matches
 from natslab.views._accounts import client_account, find_arrivals
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
+from natslab.views._unobserved import Unobserved
 
 MAX_REQUESTS = 50  # requests stored individually
 MAX_REPLIES = 50  # replies stored individually per request
@@ -109,6 +110,7 @@ class State(ViewState, kw_only=True):
     total: int = 0
     past: dict[str, int] = {}  # outcome and subject, joined by a newline -> number of evicted requests
     strangers: bool = False  # external clients have connected; their requests are not seen
+    unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
 
     @property
     def requests(self) -> list[Request]:
@@ -148,6 +150,9 @@ def fold(state: State, event: Event) -> None:
     fields and `state.traffic`.
     """
     fold_common(state, event)
+    if not state.foreign:
+        state.unobserved.fold(event)
+        state.strangers = bool(state.unobserved)
     if state.foreign:
         state.traffic.fold(event)
     elif isinstance(event, Pub):
@@ -160,8 +165,6 @@ def fold(state: State, event: Event) -> None:
         _on_end(state, event)
     elif isinstance(event, Sub):
         _on_sub(state, event)
-    elif isinstance(event, Conn) and event.state == "open":
-        state.strangers = state.strangers or not event.no
     elif isinstance(event, Conn) and event.state == "closed":
         for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
             del state.subs[key]

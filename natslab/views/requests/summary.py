@@ -4,7 +4,10 @@ from __future__ import annotations
 
 from natslab._util.text import join_names, pluralize, spell_number
 from natslab.drawing.text import SENTENCE, join_note, short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage
+from natslab.views._faults import is_fault
+from natslab.views._unobserved import REMEDY
 from natslab.views.requests.counters import build_chart
 from natslab.views.requests.plan import split_requests
 from natslab.views.requests.state import OUTCOMES, Request, State
@@ -24,11 +27,9 @@ def _describe_empty(state: State) -> tuple[str, str]:
     """Return the headline and the note for when no request has been seen."""
     if describe_outage(state):
         return describe_outage(state), "Requests appear here once a server is running."
-    start = (
-        "No client in this lab has sent a request yet"
-        if state.strangers
-        else "No requests have been sent yet"
-    )
+    if state.unobserved:
+        return "No request has been observed, but a client connected to the lab directly.", REMEDY
+    start = "No requests have been observed yet"
     if state.of:
         return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
     return (f"{start}.", "A request is a message with a reply subject (an inbox) and a timeout.")
@@ -220,3 +221,13 @@ def step(state: State) -> str:
     if request.outcome == "waiting" and not request.replies and not request.refused:
         return f"request {request.n}"
     return "no responders" if request.refused else "reply" if request.replies else OUTCOMES[request.outcome]
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a request, its outcome or a fault."""
+    requests = state.asked.values()
+    if observation.kind in ("requested", "replied", "late reply", "timeout", "no responders", "error reply"):
+        return any(request.subject in observation.subjects for request in reversed(requests))
+    return bool(requests) and is_fault(
+        observation, (name for r in requests for name in (r.requester, *r.legs))
+    )

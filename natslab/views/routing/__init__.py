@@ -5,9 +5,10 @@ the subscriptions that existed at the time. Differences are marked with a Δ. Me
 not trace are counted along their paths and never drawn individually.
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.routing.fold import fold
 from natslab.views.routing.graph import dot
-from natslab.views.routing.narration import step
+from natslab.views.routing.narration import concerns, step
 from natslab.views.routing.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.routing.state import Message, Publisher, State, Stream, Subscription, start
 from natslab.views.routing.summary import describe, table
@@ -21,10 +22,12 @@ __all__ = [
     "State",
     "Stream",
     "Subscription",
+    "concerns",
     "describe",
     "dot",
     "draw",
     "fold",
+    "keeps_headline",
     "start",
     "step",
     "table",

@@ -11,6 +11,7 @@ from natslab._util.subjects import template_pattern
 from natslab.tape.event import (
     Base,
     Conn,
+    Deliver,
     End,
     Event,
     Hop,
@@ -26,6 +27,7 @@ from natslab.tape.event import (
 from natslab.tape.subject import matches
 from natslab.views._accounts import client_account, reaches, stream_account
 from natslab.views._contract import fold_common
+from natslab.views.routing.readers import fold_readers
 from natslab.views.routing.state import (
     GAP,
     MAX_MESSAGES,
@@ -34,6 +36,7 @@ from natslab.views.routing.state import (
     Message,
     Publisher,
     Rules,
+    Series,
     State,
     Stream,
     Subscription,
@@ -80,6 +83,12 @@ def fold(state: State, event: Event) -> None:
         _on_snapshot(state, event)
     elif isinstance(event, Server):
         state.clusters[event.name] = event.cluster
+    elif isinstance(event, Deliver) and event.seq > state.streams.get(event.stream, Stream()).last:
+        # A stream in memory reports what it has stored only when it is polled.
+        _on_store(state, Store(stream=event.stream, subject=event.subject, seq=event.seq))
+    if not state.foreign:
+        state.unobserved.fold(event)
+        fold_readers(state, event)
 
 
 def _on_sub(state: State, event: Sub) -> None:
@@ -124,6 +133,7 @@ def _on_sub(state: State, event: Sub) -> None:
             foreign=state.foreign or event.source == "monitor",
             spans=[(placeholder.spans[0][0] if placeholder else event.n, 0)],
             since=event.t,
+            unconfirmed=event.source == "clients",
         ),
     )
 
@@ -131,7 +141,7 @@ def _on_sub(state: State, event: Sub) -> None:
 def _note_change(state: State, key: str, pattern: str) -> None:
     """Record in `state.changed` that a subscription opened or closed, if the view shows its pattern."""
     if not state.hides(pattern) and state.concerns(pattern):
-        state.changed = key
+        state.changed, state.series.t = key, -10.0  # the next message begins a new series
 
 
 def _add_sub(state: State, sub: Subscription) -> None:
@@ -171,6 +181,7 @@ def _on_conn(state: State, event: Conn) -> None:
         if sub.client != event.client:
             continue
         was_open = sub.open
+        sub.denied |= f'subscription to "{sub.subject.lower()}"' in event.why.lower()
         if event.state == "open" and not sub.open and sub.limit < 0:
             sub.limit = -sub.limit - 1
             sub.spans, sub.since = [*sub.spans[-3:], (event.n, 0)], event.t
@@ -271,6 +282,7 @@ def _on_hop(state: State, event: Hop) -> None:
         stream = state.streams.setdefault(event.stream, Stream(servers=[event.place]))
         stream.messages += 1
         stream.last += 1
+        message.seqs[event.stream] = stream.last
     if is_delivery(event):
         message.deliveries += 1
         index_key = f"{event.client} {event.sub} {event.queue}"
@@ -393,7 +405,34 @@ def _finish(state: State, message: Message) -> None:
         return
     state.messages.append(message)
     del state.messages[:-MAX_MESSAGES]
+    _extend_series(state, message)
     _prune_subs(state)
+
+
+def _extend_series(state: State, message: Message) -> None:
+    """Count a message in `state.series`. One whose receivers are not all known ends the series."""
+    if (
+        message.dry
+        or message.torn
+        or state.mqtt
+        or len(message.hops) >= state.most_hops
+        or not message.verdict
+    ):
+        state.series = Series()
+        return
+    if message.t - state.series.t > GAP or state.burst.t > state.series.t:
+        state.series = Series()
+    series = state.series
+    series.t, series.count = message.t, series.count + 1
+    series.undelivered += not (message.deliveries or message.seqs)
+    for client in dict.fromkeys(message.receivers):
+        series.shares[client] = series.shares.get(client, 0) + 1
+
+
+def _confirm(sub: Subscription | None, n: int) -> None:
+    """Record that the server knew a subscription by event number `n`."""
+    if sub is not None and sub.unconfirmed:
+        sub.unconfirmed, sub.confirmed = False, n
 
 
 def _prune_subs(state: State) -> None:
@@ -443,6 +482,7 @@ def _on_recv(state: State, event: Recv) -> None:
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
     if sub is not None:
+        _confirm(sub, event.n)
         _land(state, sub, event.id)
     if event.id:
         if sub is not None and (message := _find_message(state, event.id)):
@@ -580,6 +620,9 @@ def _on_snapshot(state: State, event: Snap) -> None:
         _update_streams(state, event.place, event.data.get("streams") or [])
     elif event.what == "stream":
         name = str(event.data.get("name", ""))
+        if name not in state.streams and (subjects := (event.data.get("config") or {}).get("subjects")):
+            last = int((event.data.get("state") or {}).get("last_seq", 0))  # no poll has listed it yet
+            state.streams[name] = Stream(list(subjects), last=last, servers=[event.place])
         state.republishes.pop(name, None)
         if republish := (event.data.get("config") or {}).get("republish"):
             state.republishes[name] = template_pattern(str(republish.get("dest") or ">"))
@@ -588,6 +631,8 @@ def _on_snapshot(state: State, event: Snap) -> None:
     elif event.what == "connz" and not state.foreign:
         for conn in event.data.get("connections") or []:
             client = str(conn.get("client", ""))
+            for report in conn.get("subscriptions") or []:
+                _confirm(state.subs.get(f"sub/{client}/{report.get('sid')}"), event.n)
             if client in state.places:
                 # A client with its own credentials does not know its account; connz omits "A".
                 state.accounts[client] = str(conn.get("account", "A"))

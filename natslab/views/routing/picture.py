@@ -136,8 +136,10 @@ def _draw_headings(state: State, shown: Shown, plan: Plan, pubs: list[tuple[str,
     y, at = 157.0 if not plan.low else 139.0, plan.at
     max_width = at.text - at.box - 26 if at is SLIM else 420 if plan.low else 130
     n = len(_publisher_names(state, shown))
-    pubs_title = pluralize(n, "publisher") if n else "no publishers yet"
+    pubs_title = pluralize(n, "publisher") if n else "none seen" if state.unobserved else "no publishers yet"
     subs_title = pluralize(len(shown.verdicts), "subscription") if shown.verdicts else "no subscriptions yet"
+    if state.unobserved and not shown.verdicts:
+        subs_title = "none seen"
     if state.foreign:
         pubs_title, subs_title = "traced", f"{len(shown.verdicts) or 'none'} matching"
     marks = Pen()

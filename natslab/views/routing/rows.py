@@ -16,6 +16,29 @@ from natslab.tape.subject import tokens
 from natslab.views.routing.plan import MEMBER_PITCH, PITCH, SLIM, Coords, Leaf, Plan
 from natslab.views.routing.verdicts import Run, Shown, Verdict
 
+#: The beginning of a reason or note -> its shorter forms
+_BRIEF = {
+    "subscribed later": ("too late", "late"),
+    "subscribed at the same time": ("too late", "late"),
+    "reported later": ("later",),
+    "was not subscribed": ("absent",),
+    "SUB had not arrived": ("not flushed", "late"),
+    "not permitted": ("denied",),
+    "did not reach": ("not forwarded", "remote"),
+    "reached its limit": ("at its limit", "limit"),
+    "in another account": ("other account", "account"),
+    "since unsubscribed": ("has left", "left"),
+    "MQTT is not traced": ("not traced", "MQTT"),
+    "external client": ("external",),
+    "not in the trace": ("missed",),
+    "matches, not delivered": ("not delivered", "missed"),
+    "delivered without a match": ("no match",),
+    "via consumer": ("via consumer", "stream"),
+    "went to another client": ("not chosen", "other"),
+    "no delivery seen": ("waiting",),
+    "receiver not observed": ("unknown",),
+}
+
 
 @dataclass
 class Layers:
@@ -97,16 +120,29 @@ def join_runs(runs: list[Run], extra: list[Run]) -> list[Run]:
 def _fit_reason(v: Verdict, max_width: float) -> list[Run]:
     """Return the verdict's reason or note as runs, in the longest form that fits `max_width` pixels.
 
-    Return [] if it has neither, or if there is too little space.
+    Return [] if it has neither, or if there is too little space. Only a server's error is ever truncated.
     """
-    for variant in (v.why, v.short, [("no match", "")] if v.fail >= 0 else []):
-        runs = [(isolate(sanitize_text(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
-        if runs and runs_width(runs) <= max_width:
+    for runs in _list_reasons(v):
+        if runs_width(runs) <= max_width:
             return runs
-    text = "".join(t for t, _ in v.why) or v.note
-    if not v.why and text_width(text, "t11") > max_width:
-        text = text.split(",")[0]
-    return [(fit(text, max_width, "t11"), "t11 ink2")] if text and max_width > 30 else []
+    return [(fit(v.reason, max_width, "t11"), "t11 ink2")] if v.hop and v.hop.error and max_width > 30 else []
+
+
+def _list_reasons(v: Verdict) -> list[list[Run]]:
+    """Return the forms of a verdict's reason or note as runs, from the longest to the shortest."""
+    texts = ["no match"] if v.fail >= 0 else [] if v.why else [v.note, v.note.split(",")[0]]
+    texts += next((forms for start, forms in _BRIEF.items() if v.reason.startswith(start)), ())
+    return [
+        [(isolate(sanitize_text(t)), "t11 mono ink2" if c else "t11 ink2") for t, c in variant]
+        for variant in (v.why, v.short, *([(text, "")] for text in texts if text))
+        if variant
+    ]
+
+
+def _leave_room(v: Verdict | None, width: float) -> float:
+    """Return how much of `width` a client's name may take beside the shortest reason for a miss."""
+    room = width - 15 - min(map(runs_width, _list_reasons(v))) if v and v.why and v.fail < 0 else width
+    return room if room >= 48 else width
 
 
 def fit_pattern(pattern: str, fail: int, max_width: float, ink: str, font: str = "t12 mono") -> list[Run]:
@@ -183,7 +219,7 @@ def _draw_row(leaf: Leaf, at: Coords, v: Verdict, has_message: bool) -> Group:
     has_reason = bool(v.why or v.note)
     font = "t14 w6" if strong else "t14 ink3"
     max_width = min(112.0, width) if has_reason and text_width(v.sub.client, font) > 90 else width
-    name = fit(v.sub.client, max_width, font, 3)
+    name = fit(v.sub.client, min(max_width, _leave_room(v, width)), font, 3)
     aside = _fit_reason(v, width - text_width(name, font) - 14)
     pen.label("name", x0, -4, join_runs([(name, font)], aside))
     count = _format_received(v, has_message)
@@ -231,7 +267,7 @@ def _draw_line(
     max_width = right - text - text_width(count, "t11") - 10
     has_reason = v is not None and v.fail < 0 and bool(v.why or v.note)
     font = "t13 w6" if strong else "t13 ink3"
-    name = fit(name, min(max_width, 96.0) if has_reason else max_width, font, 3)
+    name = fit(name, min(_leave_room(v, max_width), 96.0) if has_reason else max_width, font, 3)
     aside = _fit_reason(v, max_width - text_width(name, font) - 14) if v is not None and has_reason else []
     pen.label("name", x0, 4.5, join_runs([(name, font)], aside))
     pen.label("count", right - port, 4.5, count, "t11 num ink3 end")
@@ -263,6 +299,8 @@ def _draw_queue_group(leaf: Leaf, at: Coords, has_message: bool, layers: Layers)
 def describe_subscription(v: Verdict, has_message: bool) -> str:
     """Return a sentence on a subscription: its pattern, whether it got the message, and its total."""
     lead = f"{sanitize_text(v.sub.client)} subscribed to {sanitize_text(v.sub.subject)}"
+    if v.sub.consumer:
+        lead = sanitize_text(f"{v.sub.client} reads {v.sub.subject} through {v.sub.consumer}")
     if v.sub.queue:
         lead += f" in the queue group {sanitize_text(v.sub.queue)}"
     so_far = f"{pluralize(v.sub.received, 'message')} so far."

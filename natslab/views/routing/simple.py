@@ -44,9 +44,14 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     entry = [(PUBLISHER_RIGHT, ENTRY), (TRUNK, ENTRY)]
     is_routed = any(row.got for row in rows)
     layers.add_path("way/in", [entry[0], (SERVER, ENTRY)], bool(shown.subject))
-    for i, row in enumerate(rows):
-        y = ROWS_TOP + pitch * (i + 0.5)
+    rows.sort(key=lambda row: bool(row.verdict and row.verdict.sub.consumer))
+    centres = {row.key: ROWS_TOP + pitch * (i + 0.5) for i, row in enumerate(rows)}
+    for row in rows:
+        y = centres[row.key]
         points = [*entry, (TRUNK, y), (CARD, y)]
+        stream = f"stream/{row.verdict.sub.consumer.rpartition('/')[0]}" if row.verdict else ""
+        if (source := centres.get(stream)) is not None:  # out of the stream's card, and down its right side
+            points = [(RIGHT, source), (RIGHT + 14, source), (RIGHT + 14, y), (RIGHT, y)]
         layers.add_path(f"way/{row.key}", points, row.got)
         layers.foreground.append(_draw_card(state, shown, row, y, pitch - (8 if pitch > 50 else 4)))
         if row.got:
@@ -55,7 +60,13 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
     pen.label("subs", RIGHT, ROWS_TOP - 4, "subscriptions", "t12 ink2 end")
     if not rows:
         pen.rect("none/box", CARD, ROWS_TOP + 4, RIGHT - CARD, 56, "ghost", 8)
-        pen.label("none", (CARD + RIGHT) / 2, ROWS_TOP + 37, "no subscriptions", "t14 ink3 middle")
+        pen.label(
+            "none",
+            (CARD + RIGHT) / 2,
+            ROWS_TOP + 37,
+            "none observed" if state.unobserved else "no subscriptions",
+            "t14 ink3 middle",
+        )
     if shown.message is not None and not (is_routed or shown.reached or shown.unknown or shown.message.dry):
         is_refused = shown.message.outcome == "refused"
         fate, y = "rejected" if is_refused else "dropped", ROWS_TOP - 4
@@ -69,7 +80,7 @@ def fill_scene(scene: Scene, state: State, shown: Shown, server: str) -> None:
         hint = "Click a subscription to publish a message that matches it."
         pen.add(label("hint", RIGHT, scene.height - 2.5, hint, "t12 ink3 end"))
     scene.marks = [
-        _draw_subject(shown, server),
+        _draw_subject(shown, server, "none observed" if state.unobserved else "no message yet"),
         *layers.thin,
         *layers.thick,
         _draw_publisher(shown),
@@ -126,10 +137,14 @@ def _describe_outcome(shown: Shown, v: Verdict) -> str:
         return "waiting"
     if v.unknown:
         return f"unknown: {v.reason}"
+    if v.sub.consumer and v.got:
+        return f"✓ {v.note}"
     if v.sub.queue and (v.got or (v.matched and not v.why)):
         return f"{'✓ chosen' if v.got else '✕ not chosen'} in queue {v.sub.queue}"
     if v.got:
         return f"✓ matches, {v.note}" if v.note and shown.message else "✓ matches"
+    if shown.burst and v.matched and not v.why:
+        return "matches; no receipt seen"
     return f"✕ {v.reason or 'not reached'}"
 
 
@@ -179,7 +194,7 @@ def _draw_publisher(shown: Shown) -> Mark:
     return pen.group(f"Publisher: {sanitize_text(name)}.", light=["way/in"])
 
 
-def _draw_subject(shown: Shown, server: str) -> Mark:
+def _draw_subject(shown: Shown, server: str, placeholder: str) -> Mark:
     """Return the server's box with the subject, and the subject as published if the server changed it."""
     pen, room = Pen("field"), RIGHT - CARD - 8
     pen.label("label", CARD, TOP - 7, "subject", "t12 ink2")
@@ -203,7 +218,7 @@ def _draw_subject(shown: Shown, server: str) -> Mark:
             "subject", CARD, ENTRY + (15 if remark else 7), shown.subject, f"{size} mono w6", max_width=room
         )
     else:
-        pen.label("none", CARD, ENTRY + 5, "no message yet", "t14 ink3")
+        pen.label("none", CARD, ENTRY + 5, placeholder, "t14 ink3")
     pen.key = shown.key
     return pen.group(
         f"Subject: {sanitize_text(shown.subject) or 'none yet'}",

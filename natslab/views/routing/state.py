@@ -12,8 +12,10 @@ from natslab._util.text import natural_key
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, overlaps, tokens
 from natslab.views._accounts import client_account, find_arrivals, reaches, stream_account
+from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState, qualify_name
 from natslab.views._traffic.state import Traffic
+from natslab.views._unobserved import Unobserved
 
 MAX_MESSAGES = 50  # traced messages that are kept
 MAX_HOPS = 256  # hops kept per message; all deliveries are still counted
@@ -48,6 +50,11 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     was: int = 0  # event number at which it closed, if its (client, sid) was reused since
     account: str = ""  # of its client, once that has closed
     in_flight: list[str] = []  # ids that the server has sent it, and that its client has not reported yet
+    unconfirmed: bool = False  # only its client has reported it, so the SUB may still be in a buffer
+    confirmed: int = 0  # event number at which that ended
+    denied: bool = False  # the server has refused it
+    consumer: str = ""  # "STREAM/name", if it stands for a client of that consumer
+    seqs: list[int] = []  # the stream sequences of the latest deliveries from there
 
     @property
     def received(self) -> int:
@@ -59,7 +66,7 @@ class Subscription(msgspec.Struct, omit_defaults=True):
     @property
     def key(self) -> str:
         """The key of its mark: `sub/<client>/<sid>`."""
-        return f"sub/{self.client}/{self.sid}" + (f"/{self.was}" if self.was else "")
+        return f"sub/{self.client}/{self.consumer or self.sid}" + (f"/{self.was}" if self.was else "")
 
     @property
     def open(self) -> bool:
@@ -89,6 +96,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     torn: bool = False  # a part of its trace is missing
     passed_on: bool = False  # the rest of its trace belongs to another message
     receipts: list[str] = []  # keys of the subscriptions whose clients have reported it
+    seqs: dict[str, int] = {}  # stream -> its sequence there
 
     @property
     def subject(self) -> str:
@@ -204,6 +212,7 @@ class Burst(msgspec.Struct, omit_defaults=True):
     bulk: bool = False  # too fast to trace individually
     streams: dict[str, tuple[int, int]] = {}  # always a StreamRanges, which msgspec cannot decode itself
     refused: dict[str, str] = {}  # stream -> why it rejected one of them
+    readers: dict[str, int] = {}  # key of a reader -> how many of them a consumer delivered to it
 
     def __post_init__(self) -> None:
         """Convert `streams`, a dict or a list of stream names, to a StreamRanges."""
@@ -234,6 +243,15 @@ class Arrival(msgspec.Struct, omit_defaults=True):
     copies: dict[str, int] = {}  # key of a subscription -> how many of them it received
 
 
+class Series(msgspec.Struct, omit_defaults=True):
+    """The latest traced messages, back to a pause or a change of subscriptions."""
+
+    t: float = -10.0
+    count: int = 0
+    undelivered: int = 0
+    shares: dict[str, int] = {}  # by client
+
+
 class State(ViewState, kw_only=True):
     """The state of the routing view.
 
@@ -255,6 +273,10 @@ class State(ViewState, kw_only=True):
 
     traffic: Traffic = msgspec.field(default_factory=Traffic)  # of an attached NATS
     subs: dict[str, Subscription] = {}
+    readers: dict[str, Subscription] = {}  # the clients of JetStream consumers
+    consumers: Consumers = msgspec.field(default_factory=Consumers)
+    unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
+    series: Series = msgspec.field(default_factory=Series)
     asked: dict[str, list[str]] = {}  # client, pattern and queue group -> keys of `subs`
     forgotten: list[str] = []  # `asked` keys of closed lab subscriptions that were pruned from `subs`
     received: dict[str, int] = {}

@@ -9,6 +9,7 @@ from natslab.drawing.text import fit, sanitize_text, short_name, text_width
 from natslab.tape.subject import example
 from natslab.views._accounts import stream_account
 from natslab.views._contract import Table
+from natslab.views._unobserved import REMEDY
 from natslab.views.routing.counters import build_chart
 from natslab.views.routing.plan import build_plan
 from natslab.views.routing.rules import shown_rules
@@ -40,14 +41,19 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     if shown.message is None and shown.burst is None:
         n = len(shown.verdicts)
         about = f" to {fit(join_names(list(state.of)), 240, 't16')}" if state.of else ""
-        external = [short_name(name, 24) for name in state.sent]
-        senders = join_names([*external[:2], "others"] if len(external) > 3 else external)
-        if not n and external:
-            if about:
-                return [
-                    (f"There are no subscriptions yet, and no client in this lab has published{about}.", "")
-                ]
-            return [(f"{senders} sent messages, but there are no subscriptions yet.", "")]
+        if (
+            state.unobserved
+            and not about
+            and (not n or any(state.unobserved.clients.values()))
+            and not any(v.sub.received for v in shown.verdicts)
+        ):
+            return [(state.unobserved.describe(), "")]
+        if not n and (
+            state.unobserved
+            or state.streams
+            or any(state.wants(m.published_as) for m in state.pending.values())
+        ):
+            return [(_describe_silence(state, about) + ".", "")]
         if not n:
             return [(f"There are no subscriptions yet, and nothing has been published{about}.", "")]
         received = sum(v.sub.received for v in shown.verdicts)
@@ -64,13 +70,15 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
                 return [(f"{quantity} arrived, but no client in this lab has reported publishing yet.", "")]
             return [(f"{quantity} arrived from external clients.", "")]
         waits = "subscription is waiting" if n == 1 else "subscriptions are waiting"
-        if external:
-            return [(f"No client in this lab has published{about} yet; {format_int(n)} {waits}.", "")]
-        return [(f"Nothing has been published{about} yet; {format_int(n)} {waits}.", "")]
+        if state.pending and received:
+            return [(_describe_silence(state, about) + ".", "")]
+        return [(f"{_describe_silence(state, about)}; {format_int(n)} {waits}.", "")]
     if shown.burst is not None:
         burst = shown.burst
+        if outcome := describe_untraced(state, shown, burst):
+            return outcome
         if burst.count == 1:
-            return _describe_reach(shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
+            return _describe_reach(state, shown, (fit(shown.subject, 330, "t15 mono"), "mono"), "reached")
         runs = [(f"{pluralize(burst.count, 'message')} to ", "")]
         if len(burst.subjects) == 1:
             runs.append((fit(shown.subject, 330, "t15 mono"), "mono"))
@@ -90,13 +98,81 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
     verb = "would reach" if message.dry else "reached"
     if state.foreign and not shown.there:
         return [subject, (f" {verb} no subscriptions.", "")]
-    return _describe_reach(shown, subject, verb)
+    if not shown.reached and message.stored_in:
+        return [subject, (f" was stored in {_list_streams(message.stored_in)}.", "")]
+    if not shown.reached and message.torn:
+        return [subject, (" has an incomplete trace, which shows no delivery.", "")]
+    return _describe_reach(state, shown, subject, verb)
 
 
-def _describe_reach(shown: Shown, subject: Run, verb: str) -> list[Run]:
+def _describe_silence(state: State, about: str) -> str:
+    """Return a clause on why no message is shown. `about` names the view's subjects, as in " to orders"."""
+    if any(state.wants(message.published_as) for message in state.pending.values()):
+        return "A message was sent, and its trace is awaited"
+    if state.unobserved or state.streams:
+        return f"No publish{about} has been observed"
+    return f"Nothing has been published{about} yet"
+
+
+def _list_streams(names: list[str]) -> str:
+    """Return the name of one or two streams, or else "several streams"."""
+    return "several streams" if names[2:] else join_names([short_name(name, 20) for name in names])
+
+
+def _find_capturing(state: State) -> list[str]:
+    """Return the sorted streams whose subjects match the current burst."""
+    streams = state.streams.items()
+    return sorted(name for name, s in streams if state.burst_reaches(stream_account(state, name), s.subjects))
+
+
+def describe_untraced(state: State, shown: Shown, burst: Burst) -> list[Run]:
+    """Return the headline for a burst that went to a stream, or whose outcome is open; else []."""
+    is_one = burst.count == 1
+    subject = fit(shown.subject, 240, "t15 mono"), "mono"
+    lead = [] if is_one else [(f"{pluralize(burst.count, 'message')} to ", "")]
+    lead.append(subject if len(burst.subjects) == 1 else ("several subjects", ""))
+    was = "was" if is_one else "were"
+    if is_one and shown.reached and not burst.readers:
+        return []
+    if burst.streams:
+        verb = f"{was} stored in" if sum(burst.stored.values()) >= burst.count else "went to"
+        stored = f" {verb} {_list_streams(list(burst.stored))}"
+        names = join_names(sorted({short_name(v.sub.client) for v in shown.verdicts if v.got}))
+        joint = " and reached" if is_one else ", with deliveries to"
+        endings = [f"{stored}{joint} {who}." for who in (names, "subscribers") if names] + [f"{stored}."]
+    elif shown.reached or shown.unknown:
+        return []
+    elif burst.refused:
+        endings = [f" {was} not stored."]
+    elif capturing := _find_capturing(state):
+        endings = [f" {was} published for {_list_streams(capturing)}."]
+    elif state.unobserved or any(v.matched for v in shown.verdicts):
+        endings = [f" {was} published; no receipt has been observed."]
+    else:
+        return []
+    room = 846 - sum(text_width(text, "t15 mono" if mono else "t16") for text, mono in lead)
+    ending = next((text for text in endings if text_width(text, "t16") <= room), endings[-1])
+    return [*lead, (fit(ending, room, "t16"), "")]
+
+
+def _describe_consumers(shown: Shown, burst: Burst) -> list[str]:
+    """Return a sentence for each consumer that has delivered messages of a burst."""
+    shares: dict[str, list[str]] = {}
+    for v in shown.verdicts:
+        if count := burst.readers.get(v.sub.key):
+            share = f"{format_int(count) if burst.count > 1 else 'it'} to {short_name(v.sub.client)}"
+            shares.setdefault(v.sub.consumer, []).append(share)
+    return [
+        f"Consumer {short_name(key.rpartition('/')[2])} delivered {_abridge(texts, min(3, len(texts)))}."
+        for key, texts in shares.items()
+    ]
+
+
+def _describe_reach(state: State, shown: Shown, subject: Run, verb: str) -> list[Run]:
     """Return headline runs that say how many subscriptions the subject reached, and which."""
     if not shown.there:
-        return [subject, (f" {verb} no subscribers, because there are no subscriptions.", "")]
+        cause = "" if state.of or shown.verdicts else ", because there are no subscriptions"
+        return [subject, (f" {verb} no subscribers{cause}.", "")]
     unknown = shown.unknown
     if not shown.reached:
         if unknown and shown.message:
@@ -137,42 +213,40 @@ def build_note(state: State, shown: Shown) -> list[Run]:
     ]
     if down:
         pieces.append([(f"Currently, {join_names(down)}.", "")])
+    latest = message or shown.burst
+    if state.unobserved and latest and state.unobserved.since > latest.t and not shown.unknown:
+        pieces.append([("A client that connected later was not observed; see %natslab instrument.", "")])
     if not state.servers and not state.subs and not state.published:
         pieces.append([("To start one: ", ""), ("%natslab up", "mono")])
-    elif message is None and shown.burst is None:
-        if state.sent:
-            pieces.append([("Messages from external clients are only counted, not traced.", "")])
-        else:
-            pieces.append([("This view follows each message from its publisher to its subscribers.", "")])
+    elif latest is None and state.unobserved:
+        pieces.append([(REMEDY, "")])
+    elif latest is None:
+        pieces.append([("This view follows each message from its publisher to its subscribers.", "")])
         subject = sanitize_text(example(state.of[0])) if state.of else "orders.new"
         pieces.append([("To publish a message: ", ""), (command("%nats pub", subject, "hello"), "mono")])
     elif shown.unreported:
         pieces += [[(text, "")] for text in describe_arrival(state)]
     elif shown.burst is not None:
         stored = _describe_stored(shown.burst)
+        for stream, error in sorted(shown.burst.refused.items()):
+            it = "it" if shown.burst.count == 1 else "every message"
+            pieces.append([(f"{sanitize_text(stream)} did not store {it}: {sanitize_text(error)}.", "")])
+        pieces += [[(text, "")] for text in _describe_consumers(shown, shown.burst)]
         if shown.burst.bulk:
             pieces.append(
                 [("Tracing every message would be too slow, so these are the clients' exact counts.", "")]
             )
+        elif shown.burst.readers:
+            pass
         elif stored:
             pieces.append([(f"{stored}. Messages that a stream stores are counted, not traced.", "")])
         elif not shown.burst.refused:
             pieces.append([("The server did not trace this, so the counts come from the clients.", "")])
         if stored and shown.burst.bulk:
             pieces.append([(f"{stored}.", "")])
-        for stream, error in sorted(shown.burst.refused.items()):
-            it = "it" if shown.burst.count == 1 else "every message"
-            pieces.append([(f"{sanitize_text(stream)} did not store {it}: {sanitize_text(error)}.", "")])
-        if not shown.reached and not shown.burst.streams and not shown.unknown:
-            capturing = sorted(
-                name
-                for name, info in state.streams.items()
-                if state.burst_reaches(stream_account(state, name), info.subjects)
-            )
-            text = join_names([short_name(name, 24) for name in capturing[:3]])
-            pieces.append([("No client received anything.", "")])
-            if capturing and not shown.burst.refused:
-                pieces.insert(0, [(f"The subject matches {text}, but nothing has been stored yet.", "")])
+        if not (shown.burst.streams or shown.burst.refused) and (capturing := _find_capturing(state)):
+            text = f"The subject matches {_list_streams(capturing)}, but storing has not been observed yet."
+            pieces.insert(0, [(text, "")])
         if shown.unknown:
             clients = [sanitize_text(name) for name in shown.unknown]
             text = join_names(clients) if len(clients) < 4 else "external clients"
@@ -248,6 +322,11 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
                 )
             ]
         )
+    if unflushed := next((v for v in shown.verdicts if v.unflushed), None):
+        client = short_name(unflushed.sub.client)
+        pieces.append(
+            [(f"The SUB from {client} had not reached the server. Call flush() after subscribing.", "")]
+        )
     if message.dry:
         pieces.append([("This was a dry run, so nothing was delivered or stored.", "")])
     isolated = next((v for v in shown.verdicts if v.account), None) if not shown.reached else None
@@ -272,11 +351,15 @@ def _explain_message(state: State, shown: Shown, message: Message) -> list[list[
     if not shown.reached and not shown.unknown:
         if copy:
             if not message.mapped_to:
-                pieces.append([(f"No subscriber received it, but {copy}.", "")])
-        elif message.dry or isolated is not None:
+                pieces.append([(f"No core subscriber received it, but {copy}.", "")])
+        elif message.dry or message.torn or isolated or unflushed:
             pass
         elif state.foreign:  # a trace does not say whether it was a request
             pieces.append([("Its trace lists no recipients.", "")])
+        elif missed := next((v for v in shown.verdicts if v.matched and v.why), None):
+            pieces.append(
+                [(f"{short_name(missed.sub.client)} missed it: {sanitize_text(missed.reason)}.", "")]
+            )
         elif message.reply:
             pieces.append(
                 [
@@ -317,10 +400,12 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
     missed = join_names([short_name(name, 24) for name in shown.missed[:3]]) if shown.missed else ""
     end = f"; {missed} did not receive it." if missed else "."
     onward = [h for h in message.hops if h.step == "egress" and h.via in LINKS and not h.error]
+    if not onward and not missed and any(v.got and v.sub.queue for v in shown.verdicts):
+        return f"{start} and stayed there."  # members elsewhere may have interest too
     if not onward:
         return (
             f"{start} and stayed "
-            f"there{end if missed else ', because no other server has interest in the subject.'}"
+            f"there{end if missed else ', because it knew of no interest on other servers.'}"
         )
     parts: list[str] = []
     for place in dict.fromkeys(h.place for h in onward):

@@ -9,10 +9,13 @@ from __future__ import annotations
 from collections import Counter
 from dataclasses import dataclass, field
 
+from msgspec.structs import replace
+
 from natslab._util.text import format_int, pluralize
 from natslab.tape.event import Hop
 from natslab.tape.subject import matches, tokens
 from natslab.views._accounts import client_account, has_interest
+from natslab.views._consumers import Consumer
 from natslab.views.routing.state import LINKS, MAX_MESSAGES, Burst, Message, State, Subscription
 
 Run = tuple[str, str]
@@ -40,6 +43,7 @@ class Verdict:
     missed: str = ""  # its server, if the message never got there
     account: str = ""  # its account, if that alone kept the message from it
     unknown: bool = False  # it may have got it: deliveries to this client are not observable
+    unflushed: bool = False  # its client had subscribed, but the server did not know yet
 
     @property
     def reason(self) -> str:
@@ -78,7 +82,9 @@ class Shown:
     @property
     def reached(self) -> int:
         """The number of deliveries of the message; for a burst, of subscriptions that got any of it."""
-        return self.message.deliveries if self.message else sum(v.got for v in self.verdicts)
+        if self.message:
+            return self.message.deliveries + sum(v.got for v in self.verdicts if v.sub.consumer)
+        return sum(v.got for v in self.verdicts)
 
     @property
     def unknown(self) -> list[str]:
@@ -106,6 +112,57 @@ def select_shown(state: State) -> Shown:
 
     If there is none, the result has only a verdict for each open subscription.
     """
+    shown = _select_core(state)
+    readers: dict[str, list[Subscription]] = {}
+    for reader in state.readers.values():
+        readers.setdefault(reader.consumer, []).append(reader)
+    for key, consumer in state.consumers.by_key.items():
+        if verdicts := _judge_readers(state, shown, consumer, readers.get(key, [])):
+            others = [
+                v for v in shown.verdicts if v.sub.consumer or v.sub.subject != consumer.deliver_subject
+            ]
+            shown.verdicts = others + verdicts
+    return shown
+
+
+def _judge_readers(
+    state: State, shown: Shown, consumer: Consumer, readers: list[Subscription]
+) -> list[Verdict]:
+    """Return the verdicts on a consumer's clients, or on the consumer itself if it has none to show."""
+    message, burst = shown.message, shown.burst or Burst()
+    is_stored = consumer.stream in (message.seqs if message else burst.streams)
+    patterns = [p for p in state.consumers.patterns(consumer) if state.concerns(p) and not state.hides(p)]
+    if not patterns or (consumer.reads_bucket and not is_stored):
+        return []
+    matching = [p for p in patterns if any(matches(p, s) for s in burst.subjects or [shown.subject])]
+    pattern, verdicts = (matching or patterns)[0], []
+    for reader in readers:
+        got = message.seqs.get(consumer.stream) in reader.seqs if message else reader.key in burst.readers
+        if got or (reader.open and not consumer.deleted):
+            sub = replace(reader, subject=pattern, queue=consumer.deliver_group)
+            sub.burst = burst.readers.get(reader.key, 0)
+            verdicts.append(Verdict(sub, is_stored, got, got, note=f"via consumer {consumer.name}"))
+    if not verdicts and is_stored and not consumer.deleted:
+        sub = Subscription(f"consumer {consumer.name}", 0, pattern, consumer=consumer.key, spans=[(0, 0)])
+        verdicts.append(Verdict(sub, True, False, False))
+    is_served = any(v.got for v in verdicts)
+    for v in verdicts:
+        if v.got or not shown.subject:
+            continue
+        if not matching:
+            _explain_mismatch(v, shown.subject)
+        elif consumer.unattributed and is_stored:
+            v.unknown, v.note = True, "receiver not observed"
+        else:
+            v.matched, v.why = (
+                is_stored,
+                [("went to another client" if is_served else "no delivery seen", "")],
+            )
+    return verdicts
+
+
+def _select_core(state: State) -> Shown:
+    """Return what `select_shown` does, without the clients of consumers."""
     message, burst = state.last, None
     chosen = next((m for m in state.messages if f"msg/{m.id}" == state.selection), None)
     if chosen is not None:
@@ -138,6 +195,8 @@ def select_shown(state: State) -> Shown:
                 v.note = f"+{format_int(sub.burst)}"
             elif not v.matched:
                 _explain_mismatch(v, subject)
+            elif not sub.foreign and sub.since > burst.t:
+                v.there, v.matched, v.why = False, False, [("subscribed later", "")]
             elif not sub.foreign and (account := state.account_of(sub)):
                 accounts = {state.accounts.get(name, account) for name in burst.publishers}
                 if account not in accounts:
@@ -340,8 +399,8 @@ class _Trace:
         alive = sum(v.there for v in members)
         served = any(v.got or (v.why and v.matched) for v in members)
         for v in members:
-            if v.matched and not served and not v.why and self.began - v.sub.since < RACE:
-                v.why = [("subscribed at the same time", "")]
+            if v.matched and not served and not v.why:
+                self._explain_unregistered(v)
             if v.got:
                 v.note = f"chosen, 1 of {alive}" + (f", {v.note}" if v.note else "")
             if self.complete and not self.message.dry:
@@ -352,9 +411,20 @@ class _Trace:
         if v.matched and not v.got and not v.why:
             if 0 < v.sub.limit <= v.sub.received:
                 v.why = [(f"reached its limit of {format_int(v.sub.limit)}", "")]
-            elif self.began - v.sub.since < RACE:
-                v.why = [("subscribed at the same time", "")]
+            else:
+                self._explain_unregistered(v)
         v.differs = v.got if not v.matched else not v.got and not v.why
+
+    def _explain_unregistered(self, v: Verdict) -> None:
+        """Set `why` if there is reason to think that the server did not have a matching subscription."""
+        sub = v.sub
+        is_local = self.complete and self.state.places.get(sub.client) in self.visited
+        if sub.denied:
+            v.why = [("not permitted", "")]
+        elif is_local and not self.crossed and (sub.unconfirmed or sub.confirmed > self.message.n):
+            v.unflushed, v.why = True, [("SUB had not arrived", "")]
+        elif self.began - sub.since < RACE:
+            v.why = [("subscribed at the same time", "")]
 
 
 def _explain_mismatch(v: Verdict, subject: str) -> None:

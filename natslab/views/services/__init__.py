@@ -7,9 +7,23 @@ For lessons:
     instance.endpoints["tea.brew"]   Endpoint: .requests, .errors, .unanswered, .latency (seconds)
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.services.fold import fold
 from natslab.views.services.picture import SOURCES, TITLE, draw
 from natslab.views.services.state import Endpoint, Instance, State, start
-from natslab.views.services.summary import describe, table
+from natslab.views.services.summary import concerns, describe, table
 
-__all__ = ["SOURCES", "TITLE", "Endpoint", "Instance", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SOURCES",
+    "TITLE",
+    "Endpoint",
+    "Instance",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

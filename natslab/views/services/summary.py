@@ -7,7 +7,9 @@ from statistics import median
 
 from natslab._util.text import format_int, format_wait, pluralize
 from natslab.drawing.text import first_fitting, join_note, short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.services.state import (
     Endpoint,
     Instance,
@@ -186,3 +188,11 @@ def _count_cells(stats: list[Endpoint]) -> list[str]:
     """Return the total requests, errors and unanswered requests as table cells; "" where unknown."""
     requests, errors, unanswered = map(format_int, _sum_counts(stats)) if stats else ("", "", "")
     return [requests, errors, unanswered if any(e.sid for e in stats) else ""]
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a failed request or a fault."""
+    instances = (each for each in state.instances.values() if not state.of or each.service in state.of)
+    if observation.kind in ("timeout", "no responders", "error reply"):
+        return any(subject in each.endpoints for each in instances for subject in observation.subjects)
+    return is_fault(observation, (instance.name for instance in instances))

@@ -9,9 +9,22 @@ For lessons:
     lane.cut                  the server's reason, e.g. "Slow Consumer (Pending Bytes)"; else ""
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.slow.fold import fold
 from natslab.views.slow.picture import SOURCES, TITLE, draw
 from natslab.views.slow.state import Lane, State, start
-from natslab.views.slow.summary import describe, table
+from natslab.views.slow.summary import concerns, describe, table
 
-__all__ = ["SOURCES", "TITLE", "Lane", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "SOURCES",
+    "TITLE",
+    "Lane",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import first_fitting, join_note, short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.slow.state import Lane, State, select_lanes
 
 
@@ -38,7 +40,7 @@ def describe_reader(lane: Lane) -> str:
     if lane.lost:
         return f"{name} dropped {pluralize(lane.lost, 'message')}"
     if not lane.waiting:
-        return f"{name} has caught up"
+        return f"{name} fell behind and has caught up"
     return (
         f"{name} is no longer active"
         if lane.ended
@@ -90,7 +92,7 @@ def explain_lane(lane: Lane) -> str:
     if lane.cut:
         return "The server closes a connection that reads too slowly."
     if lane.dropped:
-        return "When its buffer is full, the client drops new messages and reports this only to error_cb."
+        return f"At {' '.join(format_limit(lane))}, the client drops new messages and tells only error_cb."
     if lane.lost:
         return "Pending messages are lost when a subscription ends without draining."
     return {
@@ -147,3 +149,8 @@ def table(state: State) -> Table:
         result.keys.append("more")
         result.apart.append("more")
     return result
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault."""
+    return is_fault(observation, (lane.reader for lane in state.lanes.values()))

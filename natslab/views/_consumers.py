@@ -1,0 +1,167 @@
+"""Find out which clients read from which JetStream consumers, for the views of subscriptions.
+
+A push consumer's clients subscribe to its deliver subject. A pull consumer's are known only once it has
+delivered to them.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import NamedTuple
+
+import msgspec
+
+from natslab.tape.event import Conn, Deliver, Event, Many, Snap, Sub, numeric_sid
+from natslab.views._accounts import client_account, stream_account
+from natslab.views._contract import ViewState
+
+MAX_CONSUMERS, MAX_INBOXES = 200, 1_000
+
+
+class Consumer(msgspec.Struct, omit_defaults=True):
+    """A JetStream consumer."""
+
+    stream: str
+    name: str
+    filters: list[str] = []
+    deliver_subject: str = ""
+    deliver_group: str = ""
+    has_heartbeats: bool = False
+    delivered: int = 0  # its consumer sequence
+    attributed: int = 0  # deliveries whose client is known
+    deleted: bool = False
+
+    @property
+    def key(self) -> str:
+        """Its stream and name, as in "ORDERS/billing"."""
+        return f"{self.stream}/{self.name}"
+
+    @property
+    def unattributed(self) -> int:
+        """The number of its deliveries whose client is unknown."""
+        return max(0, self.delivered - self.attributed)
+
+    @property
+    def reads_bucket(self) -> bool:
+        """Whether it belongs to a key-value or object store."""
+        return self.stream.startswith(("KV_", "OBJ_"))
+
+
+class Inbox(msgspec.Struct, omit_defaults=True):
+    """An open subscription, to which a consumer may deliver."""
+
+    client: str
+    sid: int
+    subject: str = ""
+    is_external: bool = False
+    consumer: str = ""  # its key, once that is known
+    counted: int = 0  # messages, by the server
+
+
+class Receipt(NamedTuple):
+    """A subscription got this many `messages` from a consumer; with 0, it has begun to listen."""
+
+    consumer: Consumer
+    inbox: Inbox
+    messages: int = 0
+
+
+class Consumers(msgspec.Struct, omit_defaults=True):
+    """A lab's consumers by key, and the subscriptions by client and sid."""
+
+    by_key: dict[str, Consumer] = {}
+    inboxes: dict[str, Inbox] = {}
+    subjects: dict[str, list[str]] = {}  # by stream
+
+    def patterns(self, consumer: Consumer) -> list[str]:
+        """Return a consumer's filters, or else the subjects of its stream."""
+        return consumer.filters or self.subjects.get(consumer.stream) or [">"]
+
+    def find(self, client: str, sid: int) -> Consumer | None:
+        """Return the consumer that delivers to an open subscription, or None."""
+        inbox = self.inboxes.get(f"{client}/{sid}")
+        return self.by_key.get(inbox.consumer) if inbox else None
+
+    def fold(self, state: ViewState, event: Event) -> Iterator[Receipt]:
+        """Apply an event, and yield what it shows about the consumers' clients."""
+        if type(event) is Deliver:
+            consumer = self._ensure(event.stream, event.consumer)
+            consumer.delivered = max(consumer.delivered, event.cseq)
+            if event.client:
+                inbox = self.inboxes.get(f"{event.client}/{event.sid}") or Inbox(event.client, event.sid)
+                yield _attribute(consumer, inbox, 1)
+        elif type(event) is Many and event.way == "recv":
+            source = self.find(event.client, event.sid)
+            # A shared inbox also receives replies.
+            if source and not all(subject.startswith("_INBOX.") for subject in event.first):
+                yield _attribute(source, self.inboxes[f"{event.client}/{event.sid}"], event.count)
+        elif type(event) is Sub:
+            key = f"{event.client}/{event.sid}"
+            if event.state == "closed":
+                self.inboxes.pop(key, None)
+            elif key not in self.inboxes and len(self.inboxes) < MAX_INBOXES:
+                self.inboxes[key] = Inbox(event.client, event.sid, event.subject, event.source == "monitor")
+                yield from _bind(state, list(self.by_key.values()), [self.inboxes[key]])
+        elif type(event) is Conn and event.state == "closed":
+            self.inboxes = {key: each for key, each in self.inboxes.items() if each.client != event.client}
+        elif type(event) is Snap:
+            yield from self._on_report(state, event)
+
+    def _ensure(self, stream: str, name: str) -> Consumer:
+        """Return a consumer. A new one replaces the oldest beyond MAX_CONSUMERS, preferably a deleted one."""
+        key = f"{stream}/{name}"
+        if key not in self.by_key and len(self.by_key) >= MAX_CONSUMERS:
+            del self.by_key[max(self.by_key.values(), key=lambda each: each.deleted).key]
+        return self.by_key.setdefault(key, Consumer(stream, name))
+
+    def _on_report(self, state: ViewState, event: Snap) -> Iterator[Receipt]:
+        data = event.data
+        if event.what == "stream" and data.get("gone"):
+            self.subjects.pop(str(data.get("name")), None)
+            for consumer in self.by_key.values():
+                consumer.deleted |= consumer.stream == data.get("name")
+        elif event.what == "stream":
+            self.subjects[str(data.get("name"))] = list((data.get("config") or {}).get("subjects") or [])
+        elif event.what == "consumer":
+            consumer = self._ensure(str(data.get("stream")), str(data.get("name")))
+            was_deleted, consumer.deleted = consumer.deleted, bool(data.get("gone"))
+            if consumer.deleted:
+                return
+            config = data.get("config") or {}
+            consumer.delivered = int((data.get("delivered") or {}).get("consumer_seq", 0))
+            if was_deleted and not consumer.delivered:
+                consumer.attributed = 0
+            consumer.filters = [
+                *filter(None, config.get("filter_subjects") or [config.get("filter_subject")])
+            ]
+            consumer.deliver_subject = str(config.get("deliver_subject") or "")
+            consumer.deliver_group = str(config.get("deliver_group") or "")
+            consumer.has_heartbeats = bool(config.get("idle_heartbeat"))
+            yield from _bind(state, [consumer], list(self.inboxes.values()))
+        elif event.what == "connz" and self.by_key:
+            yield from self._count_external(event)
+
+    def _count_external(self, event: Snap) -> Iterator[Receipt]:
+        """Yield what the server counted for external push subscribers, unless that includes heartbeats."""
+        for connection in event.data.get("connections") or []:
+            for sub in connection.get("subscriptions") or []:
+                inbox = self.inboxes.get(f"{connection.get('client')}/{numeric_sid(sub.get('sid'))}")
+                consumer = self.by_key.get(inbox.consumer) if inbox and inbox.is_external else None
+                if inbox and consumer and not consumer.has_heartbeats and sub.get("msgs", 0) > inbox.counted:
+                    count, inbox.counted = sub["msgs"] - inbox.counted, sub["msgs"]
+                    yield _attribute(consumer, inbox, count)
+
+
+def _bind(state: ViewState, consumers: list[Consumer], inboxes: list[Inbox]) -> Iterator[Receipt]:
+    """Assign the subscriptions on deliver subjects to their consumers, and yield each new pair."""
+    for consumer in consumers:
+        for inbox in inboxes if consumer.deliver_subject and not consumer.deleted else ():
+            is_new = inbox.subject == consumer.deliver_subject and not inbox.consumer
+            if is_new and client_account(state, inbox.client) == stream_account(state, consumer.stream):
+                yield _attribute(consumer, inbox, 0)
+
+
+def _attribute(consumer: Consumer, inbox: Inbox, count: int) -> Receipt:
+    inbox.consumer = consumer.key
+    consumer.attributed += count
+    return Receipt(consumer, inbox, count)
