@@ -44,6 +44,8 @@ class Session:
     --------
     namespace: returns the notebook's variables, for `{=expr}` in a command; None outside of a notebook.
     cells: returns the source of the cells run so far, as typed; the last one is running now.
+    cell_errors: by the stripped source of each cell whose latest run failed, the error's type, a colon, and
+        the message if the error is natslab's.
     stopped_labs: for each earlier lab that is still referenced, the slice of `cells()` during which it ran.
 
     Examples
@@ -60,6 +62,7 @@ class Session:
         self.recording: Recording | None = None
         self.namespace: Callable[[], Mapping[str, Any]] | None = None
         self.cells: Callable[[], list[str]] = list
+        self.cell_errors: dict[str, str] = {}
         self.stopped_labs: weakref.WeakKeyDictionary[Lab, slice] = weakref.WeakKeyDictionary()
         self._first_cell = 0  # the index in `cells()` at which `lab` started
         self.start_lock = threading.Lock()  # a cell and the workbench may start a lab at the same time

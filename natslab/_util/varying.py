@@ -11,9 +11,14 @@ import json
 import os
 from typing import Literal
 
-FILE_VARIABLE = "NATSLAB_VARYING"  # environment variable: the existing file to append to
+FILE_VARIABLE = "NATSLAB_VARYING"  # environment variable: the existing file to append to; "" while storing
 
-Kind = Literal["view", "elected server", "measured", "exploration", "close reason"]
+Kind = Literal["view", "elected server", "measured", "exploration", "close reason", "in band"]
+
+
+def is_storing_or_testing() -> bool:
+    """Return whether this kernel runs a notebook in order to store or compare its outputs."""
+    return FILE_VARIABLE in os.environ
 
 
 def mark_varying(kind: Kind, text: str) -> str:

@@ -78,20 +78,47 @@ class Answer:
         """Whether the guess matches the result, or is within `band`; False without a guess."""
         guess = self.bet.guess
         if self.band is not None:
-            low, high = self.band
-            return len(guess) == 1 and low <= _parse_number(guess[0]) <= high
+            return len(guess) == 1 and self._is_in_band(guess[0])
         if self.bet.kind == "several":
             return bool(guess) and set(guess) == set(self.seen)
         return bool(guess) and [normalize_answer(s) for s in guess] == [
             normalize_answer(s) for s in self.seen
         ]
 
+    @property
+    def is_outside_band(self) -> bool:
+        """Whether the bet has a `band`, and the result is not within it."""
+        return self.band is not None and not all(map(self._is_in_band, self.seen))
+
+    @property
+    def actual_choices(self) -> list[str]:
+        """The options that the result confirms: those within the same `band`, or else the result itself."""
+        in_band = [] if self.is_outside_band else list(filter(self._is_in_band, self.bet.options))
+        return in_band or self.seen
+
+    @property
+    def template(self) -> str:
+        """The sentence about the result, with {} in place of the value."""
+        return self.sentence or "It was {}."
+
+    def _is_in_band(self, value: str) -> bool:
+        """Return whether a result or an option, such as "250" or "about 250", is within `band`."""
+        number = _parse_number(value.removeprefix("about "))
+        return self.band is not None and self.band[0] <= number <= self.band[1]
+
     def describe_result(self) -> str:
-        """Return the result as a sentence that is the same in every run; a band replaces a random value."""
-        seen = f"{self.band[0]:g} to {self.band[1]:g}" if self.band else join_names(self.seen) or "nothing"
-        if "{}" in self.sentence:
-            return self.sentence.replace("{}", seen)
-        return self.sentence or f"It was {seen}."
+        """Return a sentence with the observed result."""
+        return self.template.replace("{}", join_names(self.seen) or "nothing")
+
+    def describe_band(self) -> str:
+        """Return a sentence that compares the result with `band`; "" without a band."""
+        if self.band is None:
+            return ""
+        low, high = self.band
+        place = "outside" if self.is_outside_band else "within"
+        return (
+            f"This run measured {join_names(self.seen)}, {place} the expected range of {low:g} to {high:g}."
+        )
 
     def verdict(self) -> str:
         """Return the guess, if any, and the result: "You predicted 1. The server sent 5."."""
@@ -101,12 +128,19 @@ class Answer:
         return f"You predicted {guess}. {self.describe_result()}" if guess else self.describe_result()
 
     def explanations(self) -> list[str]:
-        """Return up to two explanations: of the wrong choices or, without any, of the actual result."""
+        """Return up to two explanations: of the wrong choices or, without any, of the actual result.
+
+        A result that the author has not foreseen gets none of those that were written for other results.
+        """
+        foreseen = set(map(normalize_answer, [*self.bet.options, *self.reasons]))
+        is_listed = foreseen.issuperset(map(normalize_answer, self.seen))
+        if self.is_outside_band or (self.bet.kind == "one" and self.band is None and not is_listed):
+            return []
         if self.bet.kind == "several" and self.bet.guess and not self.right:
             wrong = [o for o in self.bet.options if (o in self.bet.guess) != (o in self.seen)]
             reasons = [f"{o}: {self.reasons[o]}" for o in wrong if o in self.reasons]
         else:
-            choices = self.bet.guess if self.bet.guess and not self.right else self.seen
+            choices = self.bet.guess if self.bet.guess and not self.right else self.actual_choices
             reasons = [self.reasons[choice] for choice in choices if choice in self.reasons]
         return reasons[:_MAX_REASONS]
 

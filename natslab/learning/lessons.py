@@ -165,6 +165,12 @@ def read_author_edition(name: str, folder: Path | None = None) -> dict[str, Any]
         return None
 
 
+def shipped_lessons_with_bet(bet: str) -> list[dict[str, Any]]:
+    """Return the author's editions of the shipped lessons that have a bet with the name `bet`."""
+    line = f"%%natslab predict {bet}\\n".encode()  # as JSON has it; parsing every lesson would be slow
+    return [notebook_file.read(path) for path in shipped().glob("*.ipynb") if line in path.read_bytes()]
+
+
 def lesson_with_bet(number: str, bet: str, folder: Path | None = None) -> dict[str, Any]:
     """Return the author's edition of the lesson `number` that has `bet`; a notebook without cells if none."""
     for name in catalogue(folder):

@@ -201,6 +201,7 @@ class Loaded:
         self._matcher: Callable[..., Any] | None = None
         self._comm_targets: CommTargets | None = None
         self._restore_interrupts: Callable[[], None] | None = None
+        self._cell_errors: dict[str, str] = {}
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
@@ -233,9 +234,20 @@ class Loaded:
         with contextlib.suppress(OSError, NatslabError):  # the first `up` reports the error
             supervisor()  # start it now, so that the first server need not wait for it
         ip.events.register("post_run_cell", display.print_warnings)
+        ip.events.register("post_run_cell", self._record_error)
         ip.events.register("pre_run_cell", self._wait_for_imports)
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
+
+    def _record_error(self, result: Any) -> None:
+        """Store or clear the error of the cell in IPython's ExecutionResult, for `Session.cell_errors`."""
+        if result is None:  # the cell was cancelled
+            return
+        source = result.info.raw_cell.strip()
+        self._cell_errors.pop(source, None)
+        if not result.success:
+            error = result.error_before_exec or result.error_in_exec
+            self._cell_errors[source] = f"{type(error).__name__}: {getattr(error, 'what', '')}"
 
     def _wait_for_imports(self, info: Any) -> None:
         """Wait for the warm-up's imports if the cell of IPython's ExecutionInfo `info` may import anything.
@@ -301,6 +313,7 @@ class Loaded:
         if _loaded is self:
             DEFAULT_SESSION.namespace = lambda: self.ip.user_ns
             DEFAULT_SESSION.cells = lambda: list(self.ip.history_manager.input_hist_raw)
+            DEFAULT_SESSION.cell_errors = self._cell_errors
             targets = self._comm_targets
             run_command = targets.run_action if targets is not None else run_action
             dock = targets.dock if targets is not None else None
@@ -343,6 +356,7 @@ class Loaded:
             self._tick.stop()
         with contextlib.suppress(ValueError):  # not registered
             ip.events.unregister("post_run_cell", display.print_warnings)
+            ip.events.unregister("post_run_cell", self._record_error)
             ip.events.unregister("pre_run_cell", self._wait_for_imports)
         from natslab import frontend
         from natslab.clients.instrumented import Instrumentation

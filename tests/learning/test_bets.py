@@ -104,7 +104,7 @@ def test_random_result_is_checked_against_its_band() -> None:
     bet = bets.parse_bet("share", "How many of 100 does one worker of two get?")
     bet.choose("48")
     answer = bets.parse_answer(bet, ["53"], "It got {}.", "35-65")
-    assert answer.right and answer.describe_result() == "It got 35 to 65."  # not a message
+    assert answer.right and answer.describe_result() == "It got 53."  # not a message
     bet.choose("100")
     assert not answer.right
     with pytest.raises(CommandError):

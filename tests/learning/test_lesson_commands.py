@@ -4,6 +4,7 @@ import shutil
 
 import pytest
 
+from natslab.authoring.masks import open_masks
 from natslab.commands import parse
 from natslab.commands.learning import bet, task
 from natslab.errors import CommandError
@@ -188,3 +189,60 @@ def test_command_without_its_context_is_refused(command, monkeypatch, snapshot):
     error = refusal(f"natslab {command}")
     assert isinstance(error, CommandError)
     assert stable(error) == snapshot
+
+
+@pytest.mark.parametrize(("value", "right"), [("268", True), ("39", None)])
+def test_card_with_a_band_shows_the_measured_value(value, right):
+    go("natslab predict busiest", "How many?\n- about 270\n- 500").say("about 270")
+    card = go(f"natslab answer busiest {value} --band 251-305", "It got {}.\nabout 270: Chance.")
+    assert card.json()["right"] is right
+    for shown in (card.text(), card.html(True), card.html(False)):
+        assert value in shown and ("Chance" in shown) == bool(right)
+
+
+def test_only_a_result_within_its_band_matches_the_stored_one(monkeypatch):
+    def passes(value, stored):
+        go("natslab predict busiest", "How many?")
+        fresh = repr(go(f"natslab answer busiest {value} --band 251-305", "It got {}."))
+        return len(set(masks.mask_text(fresh, stored))) == 1
+
+    with open_masks() as masks:
+        monkeypatch.setenv(*masks.environment.popitem())
+        for stored in ("It got 270.", "It got 251 to 305."):  # earlier releases stored the band
+            assert passes(268, stored) and not passes(39, stored)
+        assert not passes(268, "It lost 270.")
+
+
+def test_unforeseen_result_gets_no_explanation():
+    go("natslab predict copies", BET).say("1")
+    assert "Fan-out" in go("natslab answer copies 5", "1: Fan-out.").text()
+    assert "Fan-out" not in go("natslab answer copies 0", "1: Fan-out.").text()
+
+
+def test_shipped_lesson_is_recognised_without_its_name(monkeypatch):
+    monkeypatch.delenv("JPY_SESSION_NAME")
+    question, explanations, _ = editions.find_bet(lessons.read_author_edition(LESSON), "copies")
+    go("natslab predict copies", question)
+    assert go("natslab answer copies 1", explanations).json()["right"] is None
+
+
+def test_only_the_expected_error_gives_a_result(lesson_folder, monkeypatch):
+    name = "11-your-first-stream.ipynb"
+    monkeypatch.setenv("JPY_SESSION_NAME", str(lesson_folder / name))
+    cells = {cell["id"]: editions.source_of(cell) for cell in lessons.read_author_edition(name)["cells"]}
+    original, bet_name, ran, errors = cells["11-36"], cells["11-36b"].split()[2], [], {}
+    monkeypatch.setattr(current_session(), "cells", lambda: ran)
+    monkeypatch.setattr(current_session(), "cell_errors", errors)
+
+    def judge(source, error):
+        ran.append(source)
+        errors[source] = error
+        go(f"natslab predict {bet_name}", BET).bet.replace_guess(["5"])
+        return go(f"natslab answer {bet_name} 5").json()["right"]
+
+    for error in ("CommandError: a typo", "JetStreamError: in use (error 10058)"):
+        with pytest.raises(CommandError):
+            judge(original.replace("EUROPE", "ORDERS"), error)
+    assert judge(original.replace("orders.eu", "eu"), "") is None
+    assert judge(original, "JetStreamError: overlap (error 10065)") is True
+    assert judge("unrelated()", "NameError: ") is True

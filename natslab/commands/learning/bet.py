@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import html
+import json
 import re
 from typing import TYPE_CHECKING
 
 import click
 
 from natslab._util.files import load_json
+from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
 from natslab.commands.common.registry import NATSLAB
@@ -42,6 +44,11 @@ _INSTRUCTIONS = {
     "order": "Select the options in the order that you expect, then run the next cell.",
     "number": "Type a number, then run the next cell.",
 }
+
+
+def _paragraphs_html(*lines: str) -> str:
+    """Return an HTML paragraph for each of the lines that is not empty."""
+    return "".join(f"<p>{inline_markdown(line)}</p>" for line in lines if line)
 
 
 class BetCard(Card):
@@ -116,7 +123,7 @@ class BetCard(Card):
             if bet.guess:
                 outcome, state = ("Correct.", "right") if answer.right else ("Incorrect.", "wrong")
                 mark = f'<strong class="nl-outcome nl-{state}">{outcome}</strong> '
-            footer = "".join(f"<p>{inline_markdown(reason)}</p>" for reason in answer.explanations())
+            footer = _paragraphs_html(answer.describe_band(), *answer.explanations())
         else:
             intro, headline = bet.setting, bet.question
             footer = f'<p class="nl-soft nl-how">{self._instructions()}</p>' if live else ""
@@ -157,7 +164,7 @@ class BetCard(Card):
         """Return the HTML button for option `i`, marked if it was predicted or observed."""
         bet, answer, option = self.bet, self.answer, self.bet.options[i]
         all_numeric = all(text.isdecimal() for text in bet.options)  # a number is its own shortcut key
-        chosen, observed = option in bet.guess, answer is not None and option in answer.seen
+        chosen, observed = option in bet.guess, answer is not None and option in answer.actual_choices
         missed = answer is not None and chosen and not observed and not answer.right
         if answer is not None and bet.kind == "order" and chosen:  # every option occurs, so compare positions
             missed = answer.seen[bet.guess.index(option) :][:1] != [option]
@@ -204,9 +211,9 @@ class AnswerCard(Card):
         """Return the card's HTML. Without a kernel the answer is collapsed, so a reader can still guess."""
         if live:
             return self.bet_card.without_votes(True, heading_html("Result")) + self._picture_html()
-        paragraphs = "".join(
-            f"<p>{inline_markdown(line)}</p>"
-            for line in (self.answer.describe_result(), *self.answer.explanations())
+        answer = self.answer
+        paragraphs = _paragraphs_html(
+            answer.describe_result(), answer.describe_band(), *answer.explanations()
         )
         return f"<details><summary>Answer</summary>{paragraphs}</details>"
 
@@ -225,7 +232,7 @@ class UnscoredCard(AnswerCard):
     def __init__(self, bet_card: BetCard, answer: Answer, cause: str) -> None:
         """Create the card; `cause` is a sentence about what may have interfered."""
         super().__init__(bet_card, answer)
-        self.reason = f"The lab was not in the state that the question assumes. {cause}"
+        self.reason = f"The experiment did not run as the question assumes. {cause}"
 
     def text(self) -> str:
         """Return the verdict, and why it does not count."""
@@ -338,6 +345,8 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
         )  # fmt: skip
         if problem := progress.append_record(lesson.parent, note):
             result.warn(problem)
+    if observed.band is not None:
+        mark_varying("in band", json.dumps([repr(result), observed.template]))
     return result
 
 

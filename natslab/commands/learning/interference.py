@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import weakref
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
+from natslab._util.varying import is_storing_or_testing
 from natslab.commands.learning.lessons import current_author_edition
-from natslab.learning import again, tasks
+from natslab.errors import CommandError
+from natslab.learning import again, experiments, lessons, tasks
 from natslab.learning.bets import Answer
 from natslab.session import Session
 
@@ -32,11 +34,35 @@ def explain_unscored(session: Session, answer: Answer) -> str:
     """Return the likely reason why `answer` is not the result that its question is about; "" if it is.
 
     The result stored in the author's edition decides, so that a harmless click costs nothing. Without one, a
-    wrong guess gets the benefit of the doubt after any interference.
+    wrong guess gets the benefit of the doubt after any interference. Raises CommandError if the experiment
+    failed with another error than the author's, since `answer` then describes some earlier cell.
     """
-    if answer.band is not None:  # only the guess is compared with it
-        return ""
-    if stored := again.stored_verdict(current_author_edition(), answer):
+    lesson = _find_lesson(answer)
+    if ending := experiments.find_other_ending(lesson, answer.bet.id, session.cells(), session.cell_errors):
+        actual, expected = ending
+        if actual:
+            instead = f" instead of {expected}" if expected else ""
+            raise CommandError(
+                f"There is no result to compare, because the experiment failed with {actual}{instead}.",
+                "Correct the cell that failed and run it again, then run this cell.",
+            )
+        return f"The experiment succeeded, but the lesson expects it to fail with {expected}."
+    if answer.band is not None:
+        cause = find_interference(session) or UNKNOWN_CAUSE
+        return f"{answer.describe_band()} {cause}" if answer.is_outside_band else ""
+    if stored := again.stored_verdict(lesson, answer):
         is_usual = f". {stored}".endswith(f". {answer.describe_result()}")  # after any guess of the author
         return "" if is_usual else find_interference(session) or UNKNOWN_CAUSE
     return find_interference(session) if answer.bet.guess and not answer.right else ""
+
+
+def _find_lesson(answer: Answer) -> dict[str, Any]:
+    """Return the author's edition of the running lesson; a notebook without cells if there is none.
+
+    Where the notebook's name is unknown, as in Colab, a shipped lesson is recognised by the bet's wording.
+    """
+    lesson = current_author_edition()
+    if lesson["cells"] or is_storing_or_testing():  # new outputs must not depend on the stored ones
+        return lesson
+    candidates = lessons.shipped_lessons_with_bet(answer.bet.id)
+    return next((other for other in candidates if again.stored_verdict(other, answer)), lesson)
