@@ -22,9 +22,24 @@ const lesson = [
 
 test('a cell gets the next picture of its section, or else the nearest', () => {
   const views = lesson.map((_, i) => cueAt(lesson, i)?.view);
-  assert.deepEqual(views, [...Array(5).fill('routing'), ...Array(5).fill('queue'), 'acks', 'acks']);
+  assert.deepEqual(views, [...Array(6).fill('routing'), ...Array(4).fill('queue'), 'acks', 'acks']);
   assert.deepEqual([7, 9].map(i => cueAt(lesson, i)?.of), [['jobs'], []]);
   assert.equal(cueAt([text('%natslab picture routing'), code('# %natslab picture routing')], 0), null);
+});
+
+const describeCues = (cells: ICell[]) => cells.map((_, i) => cueAt(cells, i)).map(cue => [cue?.view, ...(cue?.of ?? [])].join(' '));
+
+test('no picture is taken across a heading of any level', () => {
+  const cells = [code('%natslab up'), text('### One'), code('%natslab picture mirrors A'), code('promote()'), text('### Two'), code('%natslab picture raft B')];
+  assert.deepEqual(describeCues(cells), ['mirrors', 'mirrors A', 'mirrors A', 'mirrors A', 'raft B', 'raft B']);
+  assert.ok(selectionLeads(cells, 4, -1));
+});
+
+test('a view in the metadata applies to its experiment, and to later ones that have no picture', () => {
+  const named = { ...code('put()'), metadata: { natslab: { view: "kv 'A'" } } } as ICell;
+  const picture = code('%natslab picture raft');
+  const cells = [code('%%natslab predict it'), named, code('%%natslab answer it 1'), code('kill()'), picture, code('heal()'), named, code('get()')];
+  assert.deepEqual(describeCues(cells), ['kv A', 'kv A', 'kv A', 'raft', 'raft', 'raft', 'kv A', 'kv A']);
 });
 
 test('filters are read as the kernel reads them', () => {

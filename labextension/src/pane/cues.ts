@@ -2,9 +2,9 @@
 
 import type { ICell } from '@jupyterlab/nbformat';
 import { splitWords } from '../editor/tokenizer';
-import { roleOf } from '../lesson/roles';
+import { experimentIndex, roleOf } from '../lesson/roles';
 import { sourceOf } from '../panel/progress';
-import { beginsSection } from '../resume/plan';
+import { hasHeading } from '../resume/plan';
 
 /** A view that a cell shows. */
 export interface Cue {
@@ -26,35 +26,45 @@ export function asksForDetail(cell: ICell): boolean {
   return hasTag(cell, 'more-detail');
 }
 
-/** Return the view that `pattern` finds in a cell, as a list of at most one. */
-function findCue(cell: ICell, pattern: RegExp): Cue[] {
-  const words = splitWords(pattern.exec(sourceOf(cell))?.[1] ?? '').words.map(({ text }) => text);
+/** Return the view that the arguments of a `picture` command name, as a list of at most one. */
+function parseCue(cell: ICell, args = ''): Cue[] {
+  const words = splitWords(args).words.map(({ text }) => text);
   const [view, ...filters] = words.filter((word, i) => !word.startsWith('-') && words[i - 1] !== '--dock');
   // Only the kernel knows the value of a Python expression.
   const known = filters.some(word => word.includes('{=')) ? [] : filters;
   return /^[\w-]+$/.test(view ?? '') ? [{ view, of: known, detail: asksForDetail(cell) }] : [];
 }
 
-function picturesIn(cells: ICell[]): Cue[] {
-  return cells.flatMap(cell => (cell.cell_type === 'code' ? findCue(cell, COMMAND) : []));
+function pictureOf(cell: ICell): Cue[] {
+  return cell.cell_type === 'code' ? parseCue(cell, COMMAND.exec(sourceOf(cell))?.[1]) : [];
+}
+
+/** Return the view in a cell's metadata `natslab.view`, or else that of its picture, as a list of at most one. */
+function viewOf(cell: ICell): Cue[] {
+  const view = (cell.metadata.natslab as { view?: unknown } | undefined)?.view;
+  return typeof view === 'string' ? parseCue(cell, view) : pictureOf(cell);
 }
 
 /**
- * Return the view for the cell at `index`: its section's next picture, else the section's last picture or one that it
- * mentions, else the previous view without its filters, else the first. Return null if the lesson has no picture.
+ * Return the view for the cell at `index`, or null if the lesson has none. A result or a proof shares the view of its
+ * experiment, and text or a prediction that of the next one.
+ *
+ * Under the same heading, that is the experiment's own view, else the next picture, else the previous view, else one that
+ * is mentioned. Filters never cross a heading: without any of those, it is the nearest view, unfiltered.
  */
 export function cueAt(cells: ICell[], index: number): Cue | null {
-  const headings = cells.map(beginsSection);
+  const headings = cells.map(hasHeading);
   const start = Math.max(0, headings.lastIndexOf(true, index));
   const end = [...headings, true].indexOf(true, index + 1);
-  const section = cells.slice(start, end);
+  const position = !cells[index] || isExperiment(cells[index]) ? index : experimentIndex(cells, index);
+  const following = cells.slice(position, end);
+  const nearest = cells.slice(0, start).flatMap(viewOf).pop() ?? cells.flatMap(viewOf).shift();
   return (
-    picturesIn(cells.slice(index, end)).shift() ??
-    picturesIn(section).pop() ??
-    section.flatMap(cell => findCue(cell, MENTION)).shift() ??
-    picturesIn(cells.slice(0, start)).map(({ view }) => ({ view, of: [], detail: false })).pop() ??
-    picturesIn(cells).shift() ??
-    null
+    following.filter(isExperiment).slice(0, 1).flatMap(viewOf).shift() ??
+    following.flatMap(pictureOf).shift() ??
+    cells.slice(start, position).flatMap(viewOf).pop() ??
+    cells.slice(start, end).flatMap(cell => parseCue(cell, MENTION.exec(sourceOf(cell))?.[1])).shift() ??
+    (nearest ? { view: nearest.view, of: [], detail: false } : null)
   );
 }
 
@@ -69,7 +79,7 @@ export function isExperiment(cell: ICell): boolean {
  */
 export function selectionLeads(cells: ICell[], index: number, lastRun: number): boolean {
   const arrived = lastRun >= 0 && index >= lastRun && cells.slice(lastRun, index).every(({ cell_type }) => cell_type === 'code');
-  return !arrived && (cells[index].cell_type === 'code' || beginsSection(cells[index]));
+  return !arrived && (cells[index].cell_type === 'code' || hasHeading(cells[index]));
 }
 
 /** Return the cell that starts the lab for the cell at `index`, with its command; null if none is recognised. */

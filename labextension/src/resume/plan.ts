@@ -14,6 +14,11 @@ export function beginsSection(cell: ICell): boolean {
   return cell.cell_type === 'markdown' && /^#{1,2} +\S/m.test(sourceOf(cell).replace(FENCED, ''));
 }
 
+/** Return whether a cell has a heading of any level. */
+export function hasHeading(cell: ICell): boolean {
+  return cell.cell_type === 'markdown' && /^#{1,6} +\S/m.test(sourceOf(cell).replace(FENCED, ''));
+}
+
 /** Return whether a cell holds a task's gap or solution. */
 export function isSolution(cell: ICell): boolean {
   return cell.cell_type === 'code' && (cell.metadata.nbgrader as { solution?: unknown } | undefined)?.solution === true;
