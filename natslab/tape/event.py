@@ -464,6 +464,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     traffic: the counters of an attached NATS, whose connz lists only connections that fell behind. `grown` is
         a flat list of cid, sid, messages, cid, ... within `seconds` (0: since each began); `left_out` counts
         the subscriptions that are not tracked.
+    disconnect: an external client that has left: its `name`, `in_msgs`, `out_msgs`, and `since` when.
     login: a login attempt whose outcome differs from that user's last: id, user, account, method, the
         server's `answer` ("" if accepted), and the `fault` that natslab diagnosed: label, why, fix.
     trust: the `users` that `server` would accept; in operator mode `operator` and `accounts`, with faults.

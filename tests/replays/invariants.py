@@ -53,7 +53,7 @@ def _check_acks(state, before):
         if consumer.limit > 0 and consumer.pending > max(consumer.limit, earlier.pending if earlier else 0):
             yield f"{key} has {consumer.pending} ack pending, with a limit of {consumer.limit}"
         if consumer.floor > consumer.delivered:
-            yield f"the ack floor of {key} is above its last delivery"
+            yield f"{key} has acks beyond its last delivery"
         if 0 < consumer.max_deliver < max((cell.attempt for cell in consumer.cells.values()), default=0):
             yield f"{key} exceeds max_deliver"
 

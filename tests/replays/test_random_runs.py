@@ -192,3 +192,18 @@ def _read_replies(lab):
         elif frame.startswith('MSG_PAYLOAD: ["+'):
             final.add(subjects[cid])
     return final
+
+
+def test_message_that_crosses_an_unsub_is_not_lost(traced):
+    async def script(connect, r):
+        client = await connect("w0")
+        subscription = await client.subscribe("x", "q")
+        await client.publish("x")
+        draining = asyncio.create_task(subscription.drain())
+        await subscription.next_msg(TIMEOUT)
+        await draining
+        await client.close()
+
+    (queue,) = run_watched(traced, 1, script, "queue")
+    group = queue.at().groups["q"]
+    assert (group.total, group.losses) == (1, 0)

@@ -28,6 +28,7 @@ if TYPE_CHECKING:
     from natslab.servers.programs.endpoint import Endpoint
 
 MAX_PAYLOAD = 256  # bytes of a payload that are reported
+MAX_DRAINING = 100  # ended subscriptions that are remembered
 MAX_CAPTURED, MAX_CAPTURED_SIZE = 200, 4000  # frames per direction for the wire view, and bytes of each
 
 _EMPTY_BLOCK = b"NATS/1.0\r\n\r\n"
@@ -70,6 +71,7 @@ class Observer:
         self._endpoint, self._shared = endpoint, endpoint.shared
         self._send = endpoint.shared.send
         self._subscriptions: dict[bytes, _Subscription] = {}
+        self._draining: dict[bytes, _Subscription] = {}  # messages may still arrive after their UNSUB
         self._push_subjects: set[str] = set()  # the delivery subjects of push consumers that it looked up
         self._message_ids = itertools.count(1)
         self._substitute_sids = itertools.count(10**9)  # for those that are not small numbers
@@ -151,6 +153,9 @@ class Observer:
             self._report_subscription(subscription, "open")
         else:
             self._report_subscription(self._subscriptions.pop(args[0]), "closed")
+            self._draining[args[0]] = subscription
+            if len(self._draining) > MAX_DRAINING:
+                del self._draining[next(iter(self._draining))]
 
     def _report_subscription(self, subscription: _Subscription, state: Any) -> None:
         """Report a subscription's state and limit, after any pending counts."""
@@ -257,6 +262,8 @@ class Observer:
             self._report_delivery(frame, subscription, message_id)
             if awaited is not None and (not awaited.responses or "*" not in subscription.subject):
                 self._report_outcome(frame, awaited)  # a shared inbox accepts only the first reply
+        elif awaited is None and frame.sid in self._draining:
+            self._report_delivery(frame, self._draining[frame.sid], message_id)
         if subscription is not None:
             subscription.parsed += 1
             if subscription.received == subscription.limit:
