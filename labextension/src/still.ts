@@ -19,10 +19,11 @@ import { IWorkbench } from './tokens';
 const VIEW_MIME = 'application/vnd.natslab.view+json';
 const CARD_MIME = 'application/vnd.natslab.card+json';
 const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';
+const SVG_MIME = 'image/svg+xml';
 const SAVE_TIMEOUT_MS = 1500; // how long saving a notebook waits for the static images
 const POLL_INTERVAL_MS = 50; // between checks for the ipywidgets renderer
 
-/** A view's entry in an output: its name, its filters (`of`) and, once the notebook has been saved, its image. */
+/** A view's entry in an output: its name and its filters (`of`). Earlier releases also saved its image here. */
 interface SavedView {
   view: string;
   of: string[];
@@ -74,7 +75,7 @@ class OutputRenderer extends Panel implements IRenderMime.IRenderer {
     return this.context.panel.context === notebook;
   }
 
-  /** Store the card's current HTML or the view's current SVG in the output, for readers without the kernel. */
+  /** Store the card's current HTML or the view's SVG and text in the output, for readers without the kernel. */
   async saveSnapshot(): Promise<void> {
     const { card, savedView, liveWidget, model, widgetId } = this;
     const html = card && liveWidget ? serializeCard(liveWidget.node) : '';
@@ -83,9 +84,9 @@ class OutputRenderer extends Panel implements IRenderMime.IRenderer {
     }
     const link = this.context.links.linkFor(this.context.panel);
     if (savedView && model && this.phase === 'live' && link?.phase === 'live') {
-      const { svg } = await link.request('still', { model: widgetId });
-      if (svg !== savedView.svg && !this.isDisposed) {
-        model.setData({ data: { ...model.data, [VIEW_MIME]: { ...savedView, svg } } });
+      const { svg, text } = await link.request('still', { model: widgetId });
+      if (typeof text === 'string' && svg !== model.data[SVG_MIME] && !this.isDisposed) {
+        model.setData({ data: { ...model.data, [SVG_MIME]: svg, 'text/plain': text } });
       }
     }
   }
@@ -103,7 +104,8 @@ class OutputRenderer extends Panel implements IRenderMime.IRenderer {
       return;
     }
     const caption = trans.__('This live view stopped with its kernel. Run the cell to see it live again.');
-    const svg = savedView.svg?.replace('class="natslab', `class="natslab ${isDarkTheme() ? 'dark' : 'light'}`);
+    const saved = (this.model?.data[SVG_MIME] as string | undefined) ?? savedView.svg;
+    const svg = saved?.replace('class="natslab', `class="natslab ${isDarkTheme() ? 'dark' : 'light'}`);
     // Inside an <img> no script can run, so an untrusted notebook is safe.
     const picture = svg ? [h('img', { src: `data:image/svg+xml,${encodeURIComponent(svg)}`, alt: trans.__('The view %1, as it was saved', [savedView.view, ...savedView.of].join(' ')) })] : [];
     node.replaceChildren(...picture, ...(phase === 'ended' ? [h('figcaption', {}, caption)] : []));

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 import weakref
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -26,6 +27,7 @@ if TYPE_CHECKING:
 
 #: The MIME type that identifies the view an output shows; see labextension/src/still.ts.
 MIME = "application/vnd.natslab.view+json"
+DISPLAY_BUDGET = 0.05  # seconds that a live view's text may wait for the tape, and again spend on folding
 
 
 class View:
@@ -43,6 +45,7 @@ class View:
     tape: the event log.
     of: the filters that limit it, such as a subject.
     settle: waits until the tape is up to date.
+    settle_within: the same, for at most so many seconds.
     act: runs the command behind a button.
     watched: called with +1 when a live view opens and -1 when it closes.
 
@@ -62,12 +65,14 @@ class View:
         of: tuple[str, ...] = (),
         *,
         settle: Callable[[], None] | None = None,
+        settle_within: Callable[[float], None] | None = None,
         act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
         self.name = name
         self.player = Player(tape, name, of)
         self._settle = settle or (lambda: None)
+        self._settle_within = settle_within or (lambda seconds: None)
         self._act = act
         self._watched = watched
         self._widget: ViewWidget | None = None
@@ -228,6 +233,14 @@ class View:
         in_cell = [] if self._widget is None else [self._widget.frames]
         return [sender for sender in (*in_cell, *self._senders) if sender.is_open]
 
+    def _describe_for_output(self) -> str:
+        """Return the text of the live view's output, with its summary unless that would delay the cell."""
+        self._settle_within(DISPLAY_BUDGET)
+        head, deadline = self.player.tape.head, time.thread_time() + DISPLAY_BUDGET
+        if any(time.thread_time() > deadline for _ in self.player.approach(head)):
+            return repr(self)
+        return describe_moment(self.player, "as recorded when the cell ran")
+
     def __repr__(self) -> str:
         return mark_varying("view", f"[{self.name}] the live view")
 
@@ -238,10 +251,19 @@ class View:
         """
         bundle = self.widget()._repr_mimebundle_(**kwargs)
         data, meta = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
-        # Without a kernel, natslab's JupyterLab extension shows an image instead of the widget; other
-        # frontends show the text.
-        fallback = {MIME: {"view": self.name, "of": list(self.player.filters)}, "text/plain": repr(self)}
+        # Saving in JupyterLab renews the text and adds an image; see labextension/src/still.ts.
+        fallback = {
+            MIME: {"view": self.name, "of": list(self.player.filters)},
+            "text/plain": self._describe_for_output(),
+        }
         return {**data, **fallback, **html_page.register_output(self.player, settle=self._settle)}, meta
+
+
+def describe_moment(player: Player, moment: str) -> str:
+    """Return a live view's newest summary and table, under a line that names the `moment`."""
+    summary = " ".join(filter(None, player.describe()))
+    text = f"[{player.name}] the live view, {moment}:\n{summary}\n\n{player.table().text()}"
+    return mark_varying("view", escape_controls(text.rstrip()))
 
 
 class Picture:

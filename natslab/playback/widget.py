@@ -10,10 +10,12 @@ from typing import Any
 import anywidget
 import traitlets
 
+from natslab.drawing.pen import label
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import FrameSender
+from natslab.playback.view import describe_moment
 
 
 @cache
@@ -25,8 +27,8 @@ def _stylesheets() -> str:
 _widgets: weakref.WeakValueDictionary[str, ViewWidget] = weakref.WeakValueDictionary()
 
 
-def current_svg(model: str) -> str:
-    """Return the newest scene of the widget with this model id as SVG, even if its lab has stopped.
+def take_snapshot(model: str) -> dict[str, str]:
+    """Return the "svg" and "text" to save for the widget with this model id, even if its lab has stopped.
 
     Raises CommandError if this kernel has no such widget.
     """
@@ -36,7 +38,10 @@ def current_svg(model: str) -> str:
             "This live view belongs to an earlier kernel session.",
             "Run the cell that created the view again.",
         )
-    return to_svg(widget.player.scene(mode="paused"), patterns=False)
+    scene, moment = widget.player.scene(mode="paused"), "as it was when the notebook was saved"
+    scene.height += 24
+    scene.marks = [*scene.marks, label("moment", 24, scene.height - 8, f"A live view, {moment}.", "t11 ink3")]
+    return {"svg": to_svg(scene, patterns=False), "text": describe_moment(widget.player, moment)}
 
 
 class ViewWidget(anywidget.AnyWidget):
@@ -55,7 +60,7 @@ class ViewWidget(anywidget.AnyWidget):
         act: Callable[[str], object] | None = None,
         watched: Callable[[int], None] | None = None,
     ) -> None:
-        """Open the widget's comm, create its `FrameSender`, and register it for `current_svg`."""
+        """Open the widget's comm, create its `FrameSender`, and register it for `take_snapshot`."""
         attached = player.tape.lab if player.tape.foreign else ""
         super().__init__(view=player.name, of=list(player.filters), attached=attached, _css=_stylesheets())
         # Newer ipykernels reply on the shell that last published on a comm. That is the main one, which a

@@ -17,7 +17,7 @@ from natslab.errors import CommandError, LabError
 from natslab.playback import html_page
 from natslab.playback.player import Player
 from natslab.playback.recording import Recording
-from natslab.tape.event import Pub, Sub
+from natslab.tape.event import Pub, Server, Sub
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views
 from tests.kit import lives
@@ -189,6 +189,14 @@ def test_kernel_records_scenes_only_during_export(
     told = json.loads(note.read_text())
     assert set(told["carried"]) == {place["reel"], *(f"{place['tape']}-{n}" for n in (then, then + 1))}
     assert [told["ends"][n] for n in live] == [then, then + 1], "each goes to the end of its section"
+
+
+def test_page_names_every_server_version(tmp_path: Path) -> None:
+    tape = Tape()
+    for version in ("2.11.9", "2.12.1<b>"):
+        tape.append(Server(name="n1", state="up", version=version))
+    page = html_page.export(tmp_path / "page.html", tape, [Player(tape, "queue")], Player, None)
+    assert mentions(page.read_text().partition("<figure>")[0], "2.11.9", "2.12.1&lt;b&gt;")
 
 
 def test_a_page_over_its_budget_has_fewer_pictures(tape: Tape, monkeypatch: pytest.MonkeyPatch) -> None:

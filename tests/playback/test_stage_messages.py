@@ -7,7 +7,7 @@ from natslab.loop import run
 from natslab.playback import scene_diff
 from natslab.playback.card import CardWidget
 from natslab.playback.view import View
-from natslab.playback.widget import current_svg
+from natslab.playback.widget import take_snapshot
 from natslab.tape.event import Sub
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions
@@ -164,12 +164,23 @@ def test_marks_that_do_not_fit_a_frame_follow_in_the_next(open_stage, tape, monk
     assert expected <= first | {mark["key"] for mark in browser.wait("delta")["set"]}
 
 
+def test_live_view_has_its_summary_as_text_unless_that_takes_long(tape, monkeypatch):
+    view = View(tape, "raft")
+    monkeypatch.setattr("natslab.playback.player.APPROACH_BATCH", 1)
+    monkeypatch.setattr("natslab.playback.view.DISPLAY_BUDGET", -1)
+    assert view._repr_mimebundle_()[0]["text/plain"] == repr(view)
+    assert view.describe() in view._repr_mimebundle_()[0]["text/plain"]
+    view.widget().close()
+
+
 def test_a_widget_is_reused_and_gives_its_picture_as_svg(tape, wait_for):
     view = View(tape, "raft")
     widget = view.widget()
-    assert view.widget() is widget and current_svg(widget.model_id) == view.svg(patterns=False)
+    assert view.widget() is widget
+    saved = take_snapshot(widget.model_id)
+    assert view.describe() in saved["text"] and view.player.describe()[0] in saved["svg"]
     with pytest.raises(CommandError):
-        current_svg("unknown-model")
+        take_snapshot("unknown-model")
     widget.frames.receive({"op": "hello"})
     wait_for(lambda: view.stages == 1)
     widget.close()

@@ -211,7 +211,7 @@ export interface Help {
 export interface Requests {
   run: { needs: { line: string; on?: number }; gets: { said: string; lab: number } };
   inspect: { needs: { kind: string; name: string; of: string }; gets: { facts: [string, string][] } };
-  still: { needs: { model: string }; gets: { svg: string } };
+  still: { needs: { model: string }; gets: { svg: string; text?: string } };
   complete: { needs: CellPosition; gets: { items: { text: string; says: string }[]; from: number } };
   help: { needs: CellPosition; gets: { help: Help | null } };
   check: { needs: { cell: string }; gets: { found: CommandProblem[] } };

@@ -393,10 +393,10 @@ class PanelSession:
         return {"facts": inspect_entity(source, kind, name, parent) if source is not None else []}
 
     def _handle_still(self, data: Mapping[str, Any]) -> dict[str, Any]:
-        """Return the current image of the live view that a request names, under "svg"."""
-        from natslab.playback.widget import current_svg  # already loaded, since a widget was shown
+        """Return the current "svg" and "text" of the live view that a request names."""
+        from natslab.playback.widget import take_snapshot  # already loaded, since a widget was shown
 
-        return {"svg": current_svg(str(data.get("model", "")))}
+        return take_snapshot(str(data.get("model", "")))
 
     def _handle_complete(self, data: Mapping[str, Any]) -> dict[str, Any]:
         """Return the completions at the request's position in a cell, under "items" and "from"."""

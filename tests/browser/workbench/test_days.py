@@ -22,7 +22,6 @@ CELLS = [
     "%natslab view requests --dock right",
     "%nats pub orders.new hello",
 ]
-SVG = "application/vnd.natslab.view+json"
 
 
 def test_saved_views_are_static_until_the_cell_is_rerun(
@@ -54,7 +53,7 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     b.nb.command("docmanager:save")
     page.wait_for_function("() => !window.jupyterapp.shell.currentWidget.context.model.dirty")
     outputs = json.loads((jupyter.docs / "days.ipynb").read_text())["cells"][2]["outputs"]
-    assert "orders" in outputs[0]["data"][SVG]["svg"]
+    assert all("orders" in "".join(outputs[0]["data"][mime]) for mime in ("image/svg+xml", "text/plain"))
     expect(sentence).to_be_visible()
     expect(page.locator(".natslab-docked .nl-pill")).to_have_text("LIVE")
     page.evaluate(
