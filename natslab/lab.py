@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import concurrent.futures
 import contextlib
 import dataclasses
 import functools
@@ -780,6 +781,7 @@ class Lab(metaclass=_LabType):
         source: str | None = None,
         copies: int = 1,
         env: Mapping[str, str] | None = None,
+        secrets: Mapping[str, str] | None = None,
         cwd: str | Path | None = None,
         user: str = "app",
         port: int = 0,
@@ -799,6 +801,8 @@ class Lab(metaclass=_LabType):
         source: Python code to run instead of a command.
         copies: how many processes to start, 1 to 16. Several are shown as NAME#1, NAME#2 and so on.
         env: additional environment variables. In them and in the arguments, `$NATS_URL` becomes its address.
+            Recognised secrets are masked in its output and on the tape.
+        secrets: like `env`, but their values are always masked.
         cwd: its working directory; by default the current one.
         user: the lab user that it logs in as, unless it brings its own credentials.
         port: the port of its address on 127.0.0.1; by default a free one.
@@ -817,7 +821,7 @@ class Lab(metaclass=_LabType):
         self.hub.push()
         return add_program(
             self.program_manager, name, command, source=source, copies=copies, env=env, cwd=cwd, user=user,
-            port=port, timeout=timeout if wait else None,
+            secrets=secrets, port=port, timeout=timeout if wait else None,
         )  # fmt: skip
 
     @property
@@ -977,6 +981,12 @@ class Lab(metaclass=_LabType):
         self.hub.push()  # clients on the caller's loop cannot write while it blocks here
         run(self.catch_up(timeout))
 
+    def _settle_within(self, seconds: float) -> None:
+        """Begin to settle the tape, and wait at most `seconds`, without cutting short a client's flush."""
+        if self.running and not loop().inside():
+            self.hub.push()
+            concurrent.futures.wait([loop().submit(self.catch_up(1.0))], seconds)
+
     def _frozen_servers(self) -> list[str]:
         """Return the names of the servers that are frozen."""
         return [name for name, server in self.fleet.servers.items() if server.state == "frozen"]
@@ -1050,6 +1060,7 @@ class Lab(metaclass=_LabType):
                 name,
                 of,
                 settle=settle,
+                settle_within=self._settle_within,
                 act=self.session.button_handler(None),
                 watched=self._monitor.watch,
             )
