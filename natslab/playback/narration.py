@@ -54,8 +54,8 @@ def _fits(text: str, font: str, width: int) -> bool:
     """Return whether a headline or note is drawn whole in a scene of this width."""
     if width == WIDTH:
         return shorten(text, WIDTH - 48, _WIDE[font]) == text
-    lines = wrap_runs([(text, font)], NARROW - 48, 3)
-    return len(lines) <= 2 and sum(part.count("…") for line in lines for part, _ in line) == text.count("…")
+    drawn = "".join(part for line in wrap_runs([(text, font)], NARROW - 48, 2) for part, _ in line)
+    return drawn.replace(" ", "") == text.replace(" ", "")
 
 
 def _split(sentences: tuple[str, ...], width: int = NARROW) -> tuple[str, str] | None:

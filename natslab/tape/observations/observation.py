@@ -226,7 +226,7 @@ def _unite(a: tuple[str, ...], b: tuple[str, ...]) -> tuple[str, ...]:
 
 
 def _list_names(names: tuple[str, ...]) -> str:
-    shown = [clip(name, 32 if names[1:] else 60) for name in names[: MAX_LISTED + 1]]
+    shown = [clip(name, 32 if names[1:] else 48) for name in names[: MAX_LISTED + 1]]
     return join_names(shown if len(shown) == len(names) else [*shown[:2], "others"])
 
 
