@@ -151,6 +151,11 @@ class Lab(metaclass=_LabType):
         self._acks = AckSource(fleet, hub, tape, self._monitor)
         self._advisories = AdvisorySource(fleet, hub, tape, self._acks, self._monitor)
         self._client_source.delivery_hooks = (self._streams.before_delivery, self._acks.before_delivery)
+        self._client_source.before_frame = (
+            self._advisories.flush,
+            self._acks.flush_unsampled,
+            self._streams.apply_limits,
+        )
         self._taps = Taps(fleet, hub, tape)
         self.program_manager = Programs(fleet, hub)
         self._survey: Survey | None = None

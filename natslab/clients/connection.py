@@ -181,6 +181,7 @@ class LabConnection(BaseClient):
         self._severed = False
         self._failed_attempts = 0
         self._disconnect_reason = ""
+        self._earlier_error: Exception | None = None  # nats-py keeps it after a successful reconnect
 
     def __repr__(self) -> str:
         state = "closed" if self.is_closed else "open" if self.is_connected else "not connected"
@@ -299,6 +300,7 @@ class LabConnection(BaseClient):
         if not self.no:
             self._register()
         self._time_writes(self._transport)
+        self._earlier_error = self._err
         self._report_state("open")
 
     def _time_writes(self, transport: Any) -> None:
@@ -410,7 +412,8 @@ class LabConnection(BaseClient):
         """Report "closed" and unregister the client, unless that is done already or it never connected."""
         if self.no and self._phase != "closed":
             self._phase = "closed"
-            self._report_state("closed", reason or (format_error(self._err) if self._err else ""))
+            error = self._err if self._err is not self._earlier_error else None
+            self._report_state("closed", reason or (format_error(error) if error else ""))
             self.hub.unregister(self)
 
     def _report_state(self, state: Any, reason: str = "") -> None:

@@ -14,6 +14,7 @@ from natslab.drawing.scene import Scene
 from natslab.drawing.svg import limit_height, to_svg
 from natslab.playback import html_page
 from natslab.playback.filmstrip import build_filmstrip
+from natslab.playback.moment import describe_moment
 from natslab.playback.player import Player
 from natslab.playback.presence import PRESENCE
 from natslab.playback.stage_protocol import FrameSender
@@ -257,13 +258,6 @@ class View:
             "text/plain": self._describe_for_output(),
         }
         return {**data, **fallback, **html_page.register_output(self.player, settle=self._settle)}, meta
-
-
-def describe_moment(player: Player, moment: str) -> str:
-    """Return a live view's newest summary and table, under a line that names the `moment`."""
-    summary = " ".join(filter(None, player.describe()))
-    text = f"[{player.name}] the live view, {moment}:\n{summary}\n\n{player.table().text()}"
-    return mark_varying("view", escape_controls(text.rstrip()))
 
 
 class Picture:

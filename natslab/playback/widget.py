@@ -13,9 +13,9 @@ import traitlets
 from natslab.drawing.pen import label
 from natslab.drawing.svg import STATIC, to_svg
 from natslab.errors import CommandError
+from natslab.playback.moment import describe_moment
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import FrameSender
-from natslab.playback.view import describe_moment
 
 
 @cache

@@ -11,7 +11,7 @@ _REMOVAL = re.compile(r"\$JS(?:\.[^.]+)?\.API\.STREAM\.(?:PURGE|MSG\.DELETE)\.([
 
 def find_stream(event: Event) -> str:
     """Return the name of the stream to whose ledger an event matters, else ""."""
-    name = removal_stream(event) or deleted_consumer_stream(event) or new_consumer_stream(event)
+    name = removal_stream(event) or deleted_consumer_stream(event) or described_stream(event)
     return name or getattr(event, "stream", "")
 
 
@@ -40,8 +40,8 @@ def deleted_consumer_stream(event: Event) -> str:
     return str(data.get("stream", "")) if deleted and data.get("consumer") else ""
 
 
-def new_consumer_stream(event: Event) -> str:
-    """Return the stream name if the event is the API's description of a new or changed consumer, else ""."""
-    if isinstance(event, Snap) and (event.source, event.what) == ("advisories", "consumer"):
-        return "" if event.data.get("gone") else str(event.data["stream"])
+def described_stream(event: Event) -> str:
+    """Return the stream name if the event is the API's description of a stream or consumer, else ""."""
+    if isinstance(event, Snap) and event.source == "advisories" and event.what in ("stream", "consumer"):
+        return "" if event.data.get("gone") else str(event.data.get("stream") or event.data["name"])
     return ""

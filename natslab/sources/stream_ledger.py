@@ -116,6 +116,8 @@ class StreamLedger:
         self._published: dict[
             int, MessageInfo
         ] = {}  # from PubAcks, for messages that go before they are read
+        self._updated_at = 0.0  # unix time of the latest update that the API has reported
+        self._updates: deque[tuple[float, dict[str, Any]]] = deque(maxlen=20)  # those not applied yet
         self._interests: list[Interest] = []  # only with interest retention
         self._causes: dict[int, Cause] = {}  # of the latest removals, by sequence
 
@@ -152,6 +154,31 @@ class StreamLedger:
             if new > 0 and (old <= 0 or new < old):
                 self._lowered[name] = time.time()
         self.config = config
+
+    def note_reported_config(self, config: dict[str, Any], requested: float) -> None:
+        """Apply the configuration of a poll from this unix time, unless the API's updates tell more."""
+        if not self._updates and requested > self._updated_at:
+            self.configure(config)
+
+    def note_update(self, config: dict[str, Any], at: float) -> None:
+        """Record that the stream has had this configuration since the unix time `at`."""
+        self._updated_at = at
+        self._updates.append((at, config))
+
+    def _apply_updates(self, until: float) -> list[Removal]:
+        """Apply the updates before a unix time, and return the removals that their limits have caused."""
+        removals = []
+        while self._updates and self._updates[0][0] < until:
+            at, config = self._updates.popleft()
+            self.configure(config)
+            lowered = [name for name, noticed in self._lowered.items() if noticed > at]
+            for info in {each.subject: each for each in self.tracked.values()}.values() if lowered else ():
+                removals += self._remove_gone_before(info._replace(at=at))
+                for removal in self._enforce_limits(info):
+                    self._causes[removal.seq] = Cause(at)
+                    removals.append(removal)
+            self._lowered |= dict.fromkeys(lowered, at)
+        return merge_removals(sorted(removals))
 
     def note_consumer(self, name: str, config: dict[str, Any], since: float) -> None:
         """Record a consumer that has existed since this unix time; its earlier filters still count."""
@@ -198,13 +225,15 @@ class StreamLedger:
         """
         if seq in self.tracked:
             return []
+        removals = self._apply_updates(info.at) if self._updates else []
         self.first = self.first or seq
         self.last = max(self.last, seq)
         self.messages += 1
         self.tracked[seq] = info
         self.bytes += info.length
         self._subjects.setdefault(info.subject, deque()).append(seq)
-        removals, displaced = self._remove_gone_before(info), self._enforce_limits(info)
+        removals += self._remove_gone_before(info)
+        displaced = self._enforce_limits(info)
         self._causes |= {each.seq: Cause(by=seq) for each in displaced if not each.why.startswith("new ")}
         removals += displaced
         if len(self.tracked) > MAX_TRACKED:
@@ -236,9 +265,14 @@ class StreamLedger:
         if seq in self.tracked or (len(self.tracked) < self.messages and self.first <= seq):
             self._erased.setdefault(seq, time.time())
 
-    def truncate(self, first: int) -> Removal:
-        """Remove the messages from sequence `first` on, which a crash has lost, and return that removal."""
+    def truncate(self, first: int, restarted: float = 0.0) -> Removal:
+        """Remove the messages from sequence `first` on, which a crash has lost, and return that removal.
+
+        `restarted` is the unix time at which the stream's server last started.
+        """
         lost = [seq for seq in self.tracked if seq >= first]
+        is_by_restart = lost and self.tracked[lost[0]].at < restarted
+        self._causes[self.last] = Cause(restarted if is_by_restart else 0.0)
         complete = len(self.tracked) == self.messages
         removal = Removal(
             first, self.last, len(lost) if complete else self.last - first + 1, LOST, "inferred"
@@ -255,7 +289,7 @@ class StreamLedger:
 
         One with only a tentative reason is held back for up to `grace` seconds.
         """
-        removals = []
+        removals = self._apply_updates(math.inf)
         now = time.time()
         for seq, at in tuple(self._erased.items()):
             why, how = self._reason(seq)
@@ -414,7 +448,7 @@ class StreamLedger:
 
     def _remove_gone_before(self, new: MessageInfo) -> list[Removal]:
         """Remove what had left before `new` arrived, so that no limit is blamed; return those removals."""
-        usage = self.messages, self.bytes, len(self._subjects[new.subject])
+        usage = self.messages, self.bytes, len(self._subjects.get(new.subject, ()))
         if not any(0 < int(self.config.get(k) or 0) < used for k, used in zip(_LIMITS, usage, strict=True)):
             return []
         is_purged = any(purge.remaining and new.at - purge.at < RECENT for purge in self._purges)

@@ -24,8 +24,8 @@ from natslab.sources.monitor import Monitor
 from natslab.sources.stream_events import (
     deleted_consumer_stream,
     deleted_stream,
+    described_stream,
     find_stream,
-    new_consumer_stream,
     removal_stream,
 )
 from natslab.sources.stream_files import (
@@ -301,7 +301,7 @@ class StreamSource:
         # its server restarted with an encryption key
         if tracked.blocks is not None and tracked.blocks.encrypted:
             tracked.stop_reading_files()
-        tracked.ledger.configure(data["config"])
+        tracked.ledger.note_reported_config(data["config"], self._tape.started + asset.requested)
         for key, each in present.items() if data["config"].get("retention") == "interest" else ():
             if key[0] == name and len(key) > 1:
                 tracked.ledger.note_consumer(key[1], each.info.get("config") or {}, unix_time(each.created))
@@ -328,7 +328,8 @@ class StreamSource:
 
     def _emit_lost(self, name: str, tracked: _TrackedStream, first: int) -> None:
         """Append a Drop "lost" for the messages from `first` on, whose sequences the stream will reuse."""
-        self._emit_drops(name, tracked, [tracked.ledger.truncate(first)])
+        restarted = self._tape.started + self._started_at.get(tracked.leader, 0.0)
+        self._emit_drops(name, tracked, [tracked.ledger.truncate(first, restarted)])
         tracked.last, tracked.base = min(tracked.last, first - 1), min(tracked.base, first - 1)
         tracked.start_seq = min(tracked.start_seq, first - 1)
         tracked.ahead = {seq for seq in tracked.ahead if seq < first}
@@ -548,7 +549,7 @@ class StreamSource:
                 tracked.blocks.seek(tracked.ledger.last)
 
     def _apply_events(self, events: list[Event], since: float = -math.inf) -> None:
-        """Apply clients' Stores, acks, new consumers and removal advisories to the ledgers, by their time.
+        """Apply clients' Stores, acks, API responses and removal advisories to the ledgers, by their time.
 
         This may append Drops. Events of streams that are not tracked yet are kept for later.
         """
@@ -563,7 +564,7 @@ class StreamSource:
             )
             advisory = isinstance(event, Snap) and event.what == "advisory"
             is_removal = advisory and (removal_stream(event) or deleted_consumer_stream(event))
-            if acked or is_removal or new_consumer_stream(event):
+            if acked or is_removal or described_stream(event):
                 evidence.append(event)
             if isinstance(event, Snap) and is_removal and ".MSG.DELETE." in event.data.get("subject", ""):
                 # Its audit can be dated after the next message, so the ledger must know of it in advance.
@@ -607,6 +608,8 @@ class StreamSource:
             if key in self._emitted and event.t > self._tape_time(self._created[key]):
                 self._deleted_at[key] = event.t
             tracked.ledger.note_consumer_deleted(str(event.data["consumer"]), self._tape.started + event.t)
+        elif isinstance(event, Snap) and event.what == "stream":
+            tracked.ledger.note_update(event.data["config"], self._tape.started + event.t)
         elif isinstance(event, Snap) and event.what == "consumer":
             tracked.ledger.note_consumer(
                 event.data["name"], event.data["config"], self._tape.started + event.t

@@ -239,7 +239,8 @@ class _Sorter:
         for removal in [entry] if entry.role == "removal" else removals:
             first, last = removal.event.seq, max(removal.event.seq, removal.event.last)
             self._place_deliveries(stream, range(max(first, last - MAX_RANGE), last + 1), time)
-        entry.joined = joined
+        is_by_update = entry.role == "removal" and event.why.startswith("new ")
+        entry.joined = joined or (is_by_update and any(last.time == time for last in self.result[-1:]))
         self._append(entry, time)
         for removal in removals:
             self.place(removal, time, joined=True)

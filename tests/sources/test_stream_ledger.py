@@ -236,3 +236,12 @@ def test_unread_message_is_dated_by_the_purge_after_it():
     book.note_pub_ack(2, MessageInfo("a", now - 2))
     book.note_missed(3)
     assert [cause.at for _, cause in book.split_by_cause(book.settle())] == [now - 1, 0]
+
+
+def test_limit_that_is_lowered_and_raised_between_two_polls_is_named():
+    book, now = ledger(), time.time()
+    book.note_update({"discard": "old", "max_msgs": 1}, now - 2)
+    book.note_update({"discard": "old"}, now - 1)
+    assert add(book, 4) == {1: ("new max_msgs", (now - 2, 0))}
+    book.note_reported_config({"discard": "old", "max_msgs": 1}, now - 1.5)
+    assert add(book, 5) == {} and list(book.tracked) == [3, 4, 5]

@@ -195,3 +195,10 @@ def test_live_frame_stops_before_an_awaited_ack():
     for awaited, position in [(2, 1), (4, 2), (float("inf"), 2)]:
         tape.order.find_awaited = lambda: awaited  # noqa: B023
         assert tape.order.find_complete() == position
+
+
+@pytest.mark.parametrize(("reported", "messages"), [(3.1, 1), (5, 2)])
+def test_outdated_report_does_not_bring_back_a_message(reported, messages):
+    report = snap(reported, "stream", name="S", state={"messages": 2, "first_seq": 1, "last_seq": 2})
+    tape = record(store(1, 1), store(2, 2), drop(3, 1, "acked"), report)
+    assert Player(tape, "stream").at().streams["S"].messages == messages

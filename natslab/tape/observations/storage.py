@@ -176,7 +176,7 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
     elif why == "deleted" and event.seq in stream.deleters:
         observation.others = (stream.deleters.pop(event.seq),)
     elif why == "deleted" and stream.lowered:
-        why = ""  # the source cannot know of a limit that was lowered and raised between two polls
+        why = ""  # released tapes call it so if a limit was lowered and raised between two polls
     elif why in ("purged", "consumer deleted"):
         observation.significance = CHANGE
     elif event.stream.startswith("KV_"):

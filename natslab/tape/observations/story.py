@@ -77,8 +77,13 @@ class Story(msgspec.Struct, omit_defaults=True):
         newest = next((each.t for each in reversed(self.observations) if each.significance), math.inf)
         ended: set[tuple[str | None, str]] = set()
         candidates = []
+        replaced: set[tuple[str, str]] = set()  # earlier observations are about another one with this name
         for each in reversed(self.observations):
-            if each.kind in ("server back", "link healed", "back"):
+            if (each.stream, "") in replaced or (each.stream, each.consumer) in replaced:
+                continue
+            if each.kind == "created":
+                replaced.add((each.stream, each.consumer))
+            elif each.kind in ("server back", "link healed", "back"):
                 ended.update((each.kind, name) for name in each.actors)
             elif each.significance >= CHANGE and not any(
                 (_ENDS.get(each.kind), a) in ended for a in each.actors

@@ -7,6 +7,7 @@ from typing import Any
 
 from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
+from natslab.tape.causes import REPORT_LAG
 from natslab.tape.event import LOST, Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views._contract import fold_common
 from natslab.views.stream.overlaps import find_uncounted, remove_unnamed
@@ -587,6 +588,9 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
         r.count for r in stream.ranges if r.first > last
     )
     stream.missing = stream.told - (stream.counted - newer)
+    if stream.missing > 0 and last <= stream.last_seq:  # the report may have been made before recent removals
+        recent = [g for g in stream.gone if event.t - g.t < REPORT_LAG and stream.first_seq <= g.seq <= last]
+        stream.missing -= min(stream.missing, sum(gone.count for gone in recent))
     stream.last_seq = max(stream.last_seq, last)
 
 
