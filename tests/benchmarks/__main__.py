@@ -32,6 +32,7 @@ NAMES = [
     "attached",
     "burst",
     "scrub",
+    "long_session",
     "paint",
     "renderer",
     "workbench",
