@@ -40,7 +40,7 @@ async def _work(lab: natslab.Lab, until: int) -> list[tuple[int, float]]:
             for order in await orders.fetch(1, timeout=30):
                 await order.ack()
             await asyncio.sleep(0.005)  # faster traffic would only be counted
-        pages = int(Path("/proc/self/statm").read_text().split()[1])
+        pages = int(Path("/proc/self/statm").read_text().split()[1])  # noqa: ASYNC240
         samples.append((lab.tape.head, pages * mmap.PAGESIZE / 1e6))
     await shop.close()
     await worker.close()
