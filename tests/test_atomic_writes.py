@@ -19,6 +19,7 @@ EXEMPT = {
     "natslab.servers.process.temp_folders",  # also runs without natslab
     "natslab.servers.programs.output",  # reads a named pipe
     "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
+    "natslab.playback.spill",  # likewise
 }
 _WRITER = re.compile(
     r"(?!formatter\.).*\.write_(text|bytes)|shutil\.(copy\w*|move)|os\.(replace|rename)"

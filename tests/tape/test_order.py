@@ -202,3 +202,10 @@ def test_outdated_report_does_not_bring_back_a_message(reported, messages):
     report = snap(reported, "stream", name="S", state={"messages": 2, "first_seq": 1, "last_seq": 2})
     tape = record(store(1, 1), store(2, 2), drop(3, 1, "acked"), report)
     assert Player(tape, "stream").at().streams["S"].messages == messages
+
+
+def test_headline_is_not_about_an_earlier_stream_with_the_same_name():
+    tape = record(store(1, 1), drop(2, 1, "purged"))
+    assert Player(tape, "stream").story(tape.head).find_headline().kind == "removed"
+    tape.append(snap(3, "stream", name="S", config={}, state={"messages": 0, "last_seq": 0}))
+    assert Player(tape, "stream").story(tape.head).find_headline() is None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from itertools import takewhile
+from itertools import accumulate, takewhile
 from typing import Any
 
 from natslab._util.times import parse_ttl
@@ -590,7 +590,8 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     stream.missing = stream.told - (stream.counted - newer)
     if stream.missing > 0 and last <= stream.last_seq:  # the report may have been made before recent removals
         recent = [g for g in stream.gone if event.t - g.t < REPORT_LAG and stream.first_seq <= g.seq <= last]
-        stream.missing -= min(stream.missing, sum(gone.count for gone in recent))
+        if stream.missing in accumulate(gone.count for gone in reversed(recent)):
+            stream.missing = 0
     stream.last_seq = max(stream.last_seq, last)
 
 
