@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import time
 from collections.abc import Iterator
 
@@ -10,6 +11,7 @@ from natslab.commands import parse
 from natslab.errors import NatslabError
 from natslab.lab import Lab
 from natslab.servers.config.server import LEARNER
+from tests.kit.waiting import wait_until
 
 
 def streams(lab: Lab) -> dict[str, str]:
@@ -31,6 +33,14 @@ def mend(lab: Lab) -> None:
     lab.do(lab.reconnected())
 
 
+def wait_for_deleted_files(lab: Lab) -> None:
+    """Wait until the servers have removed the files of deleted streams, which they first rename to .NAME.
+
+    Until then, deleting another stream called NAME leaves its messages to the next one (nats-server 2.15.1).
+    """
+    wait_until(lambda: not glob.glob("*/store/jetstream/*/streams/.*", root_dir=lab.fleet.folder))
+
+
 @contextlib.contextmanager
 def left_as_found(lab: Lab) -> Iterator[None]:
     """On exit, remove the streams, jobs and held messages that the block added, and undo its faults."""
@@ -45,6 +55,8 @@ def left_as_found(lab: Lab) -> Iterator[None]:
     end = time.monotonic() + 30
     while new := {name: server for name, server in streams(lab).items() if name not in before}:
         assert time.monotonic() < end, f"{new} cannot be removed"
+        wait_for_deleted_files(lab)
         for name, server in new.items():
             with contextlib.suppress(NatslabError):  # already deleted, or briefly without a leader
                 parse(f"js stream rm '{name}' -f --on {server} --timeout 2s").run()
+    wait_for_deleted_files(lab)
