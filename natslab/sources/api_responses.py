@@ -33,7 +33,8 @@ class ResponseReports:
     def __init__(self, tape: Tape, monitor: Monitor) -> None:
         self._tape = tape
         self._monitor = monitor
-        self._unlisted: dict[Key, float] = {}  # tape seconds of responses that no poll has followed yet
+        #: The responses that no poll has followed yet: their tape seconds, and the data of their "gone" Snap.
+        self._unlisted: dict[Key, tuple[float, dict[str, Any]]] = {}
 
     def add(self, stream: str, server: str, response: dict[str, Any], audited_at: float) -> None:
         """Report what `server` has responded about `stream` or one of its consumers."""
@@ -41,27 +42,29 @@ class ResponseReports:
         if not 0 <= audited_at - t < MAX_AGE:
             return
         key: Key
+        gone: dict[str, Any] = {"name": stream, "gone": True}
         if "stream_name" in response:
             key, data = (stream, str(response["name"])), consumer_data(stream, response)
+            gone |= {"stream": stream, "name": key[-1]}
         else:
             key, data = (stream,), stream_data(stream, response)
             data["kept"] = "file" if data["config"].get("storage") == "file" else "events"
-        self._unlisted[key] = t
+            if (cluster := response.get("cluster") or {}).get("name"):
+                gone["raft_group"] = cluster.get("raft_group", "")
+        self._unlisted[key] = t, gone
         self._append(key, t, server, data)
 
     def end(self, key: Key, t: float) -> None:
         """Report that a consumer, or a stream with its consumers, was gone at tape time `t`."""
         for each in sorted(self._unlisted, reverse=True):
-            if each[: len(key)] == key and self._unlisted[each] < t:
-                del self._unlisted[each]
-                stream = {"stream": each[0]} if len(each) > 1 else {}
-                self._append(each, t, "", {**stream, "name": each[-1], "gone": True})
+            if each[: len(key)] == key and self._unlisted[each][0] < t:
+                self._append(each, t, "", self._unlisted.pop(each)[1])
 
     def on_report(self, report: MergedReport) -> None:
         """Leave what a poll lists to the StreamSource, and end what has vanished without an advisory."""
         requested = {asset.key: asset.requested for asset in report.present}
         polled_at, streams = self._monitor.listed
-        for key, t in tuple(self._unlisted.items()):
+        for key, (t, _) in tuple(self._unlisted.items()):
             if requested.get(key, t) > t:
                 self._unlisted.pop(key, None)
                 continue

@@ -41,7 +41,7 @@ async def fetch_all(sub, count):
 def story(w: Watched, seq: int, consumer: str = "C") -> list[str]:
     """Return the deliveries and acks of one message, in order. A "?" marks an inferred event."""
     out = []
-    for e in w.tape.between(0, w.tape.head):
+    for e in w.tape.order.between(0, w.tape.head):
         if isinstance(e, Deliver) and (e.consumer, e.seq) == (consumer, seq):
             out.append(f"deliver {e.attempt}" + ("" if e.how == "observed" else "?"))
         elif isinstance(e, Ack) and (e.consumer, e.seq) == (consumer, seq):
