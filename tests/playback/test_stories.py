@@ -220,6 +220,13 @@ def test_restore_names_the_messages_that_the_backup_lacks(run, is_announced):
     assert (run.last.kind, run.last.seqs) == ("restored", [(2, 2)])
 
 
+def test_message_after_a_restore_is_no_part_of_the_backup(run):
+    run.snap("advisory", type="restore_create", consumer="")
+    run.emit(Store(stream="ORDERS", seq=2, client="shop"))
+    run.stream(2)
+    assert (run.last.kind, run.last.seqs) == ("restored", [(2, 2)])
+
+
 def test_stale_read_and_lost_update(run):
     key = {"stream": "KV_B", "subject": "$KV.B.k"}
     for seq in (1, 2):

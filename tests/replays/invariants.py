@@ -4,19 +4,23 @@ import re
 from collections import Counter
 
 from natslab.playback.steps import find_steps
-from natslab.tape.event import Ack, Deliver, End, Hop, Leader, Pub, Recv, Snap, Store
+from natslab.tape.event import Ack, Deliver, End, Hop, Leader, Pub, Recv, Server, Snap, Store
 
 
 def check_order(tape):
     """Causes precede their effects in the order that views show."""
     events = tape.order.between(0, tape.head)
-    first, leaders = {}, {}
+    first, leaders, servers = {}, {}, {}
     for event in events:
         first.setdefault(_name(event), event.n)
     for event in events:
         for cause in _causes(event):
             if first.get(cause, 0) > event.n:
                 yield f"{event} precedes {cause}"
+        if isinstance(event, Server):
+            servers[event.name] = event.state
+            if set(servers.values()) == {"down"}:
+                leaders.clear()  # a power cut can make all servers forget a term
         is_election = isinstance(event, Leader) and event.leader and event.term
         if is_election and leaders.setdefault((event.group, event.term), event.leader) != event.leader:
             yield f"a second leader: {event}"

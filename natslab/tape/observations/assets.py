@@ -34,9 +34,10 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
     for observation in _apply_config(stream, event, name, ""):
         if stream.is_restoring:
             stream.changed = event.t
-            observation = Observation("restored", name, reason="old backup", evidence=str(last))
-            if stream.previous_last > last:
-                observation.seqs, observation.significance = [(last + 1, stream.previous_last)], DAMAGE
+            end = min(last, stream.resumed - 1) if stream.resumed else last
+            observation = Observation("restored", name, reason="old backup", evidence=str(end))
+            if stream.previous_last > end:
+                observation.seqs, observation.significance = [(end + 1, stream.previous_last)], DAMAGE
         elif observation.kind == "created" and messages and event.source == "streams":
             observation.kind, observation.count = "found", messages
         stream.last, stream.is_restoring = max(stream.last, last), False

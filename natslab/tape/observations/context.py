@@ -67,6 +67,7 @@ class Stream(Asset, omit_defaults=True):
     leader: str = ""
     previous_last: int = 0  # of a deleted stream with its name
     is_restoring: bool = False
+    resumed: int = 0  # the first sequence with a PubAck since the restore began
     has_restarted: bool = False  # its server, since the stream was last reported
 
 

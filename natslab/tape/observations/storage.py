@@ -46,6 +46,8 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
     elif event.seq <= stream.last or stream.is_restoring:  # several sources report each message
         if not event.client:
             return
+        if stream.is_restoring:
+            stream.resumed = stream.resumed or event.seq - event.count + 1
         observation.kind, observation.detail = "actor", "stored,written,key removed"
     else:
         count = observation.count = min(event.count, event.seq - stream.last)
