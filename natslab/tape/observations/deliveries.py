@@ -86,8 +86,9 @@ def _explain_redelivery(consumer: Consumer, previous: Delivery, t: float) -> tup
         return "", ""
     if previous.fate:
         return f"holder {previous.fate}", format_ack_wait(consumer)
-    backoff = format_setting(consumer.config, "backoff")
-    return ("backoff", backoff) if backoff else ("expired", format_ack_wait(consumer))
+    if waits := consumer.config.get("backoff"):
+        return "backoff", format_ns(waits[min(previous.attempt, len(waits)) - 1])
+    return "expired", format_ack_wait(consumer)
 
 
 def _explain_repeat(stream: Stream, consumer: Consumer, event: Deliver) -> tuple[str, str]:
