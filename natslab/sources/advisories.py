@@ -159,9 +159,11 @@ class AdvisorySource:
             self._responses.end(tuple(str(data[key]) for key in ("stream", "consumer") if key in data), t)
 
     def _report_response(self, audit: dict[str, Any], account: str, t: float) -> None:
-        """Report the stream or consumer that an audited request has created or changed, if any."""
+        """Report the stream or consumer that an audited request has created, changed or deleted, if any."""
         response = load_json(audit.get("response") or "{}")
-        if name := find_changed_stream(str(audit["subject"]), response):
+        if name := str(audit["subject"]).partition(".API.STREAM.DELETE.")[2]:
+            self._responses.end_audited(self._fleet.topology.stream_label(account, name), t)
+        elif name := find_changed_stream(str(audit["subject"]), response):
             label = self._fleet.topology.stream_label(account, name)
             # Deletion advisories do not tell apart the streams of one name in several domains.
             server, domain_of = str(audit["server"]), self._fleet.topology.domain_of

@@ -15,6 +15,7 @@ from natslab.sources.monitor import Monitor
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
+AUDIT_LAG = 0.05  # seconds by which the audit of a deletion may follow its advisory
 MAX_AGE = 2.0  # seconds after which a response is outdated, and a poll must have listed what it describes
 
 _CHANGE = re.compile(r"\.API\.(?:STREAM\.(?:CREATE|UPDATE)|CONSUMER\.(?:DURABLE\.)?CREATE)\.")
@@ -35,6 +36,7 @@ class ResponseReports:
         self._monitor = monitor
         #: The responses that no poll has followed yet: their tape seconds, and the data of their "gone" Snap.
         self._unlisted: dict[Key, tuple[float, dict[str, Any]]] = {}
+        self._ended: dict[Key, float] = {}  # the tape seconds of recent deletions
 
     def add(self, stream: str, server: str, response: dict[str, Any], audited_at: float) -> None:
         """Report what `server` has responded about `stream` or one of its consumers."""
@@ -53,9 +55,18 @@ class ResponseReports:
                 gone["raft_group"] = cluster.get("raft_group", "")
         self._unlisted[key] = t, gone
         self._append(key, t, server, data)
+        # An audit can arrive after the advisory of a later deletion.
+        if (ended := max(self._ended.get(each, t) for each in (key, key[:1]))) > t:
+            self.end(key, ended)
+
+    def end_audited(self, stream: str, t: float) -> None:
+        """Report a stream's deletion from its audit: the server can drop the advisory (measured, 2.15.1)."""
+        if t - self._ended.get((stream,), -MAX_AGE) > AUDIT_LAG:  # otherwise it may exist again by now
+            self.end((stream,), t)
 
     def end(self, key: Key, t: float) -> None:
         """Report that a consumer, or a stream with its consumers, was gone at tape time `t`."""
+        self._ended = {each: at for each, at in self._ended.items() if t - at < MAX_AGE} | {key: t}
         for each in sorted(self._unlisted, reverse=True):
             if each[: len(key)] == key and self._unlisted[each][0] < t:
                 self._append(each, t, "", self._unlisted.pop(each)[1])

@@ -50,6 +50,7 @@ def test_short_lived_stream_and_consumer_need_no_poll(name):
             await js.add_consumer(name, durable_name="c", max_ack_pending=2)
             await js.delete_stream(name)
             await until(lambda: w.all(Snap, what="stream", data={"name": name, "gone": True}))
+            await until(lambda: len(w.all(Snap, what="consumer")) == 2)
             created, deleted = w.all(Snap, what="consumer")
             assert created.data["config"]["max_ack_pending"] == 2 and deleted.data["gone"]
 

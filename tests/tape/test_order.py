@@ -214,6 +214,6 @@ def test_headline_is_not_about_an_earlier_stream_with_the_same_name():
 @pytest.mark.parametrize("answer", ["", "Authorization Violation"])
 def test_accepted_login_shows_that_its_account_was_pushed(answer):
     account = {"id": "A1", "name": "SHOP", "fault": {"label": "not pushed", "why": "", "fix": ""}}
-    login = snap(2, "login", id="U1", user="web", issuer="A1", answer=answer)
+    login = snap(2, "login", id="U1", user="web", account="SHOP", method="JWT", answer=answer)
     state = Player(record(snap(1, "trust", accounts=[account]), login), "trust").at()
     assert bool(state.row("web").fault) == bool(answer)

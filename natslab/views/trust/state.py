@@ -168,7 +168,7 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Snap) and event.what == "login":
         login = msgspec.convert(event.data, User)
         for account in state.trust.accounts if not login.answer else ():
-            if account.id == login.issuer and account.fault and account.fault.label == "not pushed":
+            if account.name == login.account and account.fault and account.fault.label == "not pushed":
                 account.fault, account.kept = None, True  # it was pushed after the last report
         state.logins.pop(login.id, None)
         state.logins[login.id] = login
