@@ -19,6 +19,7 @@ from natslab.tape.order import Position
 
 LONG_PAYLOAD = 20  # characters above which a message gets its own step, if there is room
 
+_ENDS = ("deleted", "gone")
 _HEADLINE, _NOTE = "t15 w5", "t12"
 _WIDE = {_HEADLINE: "t16", _NOTE: "t13"}
 _COMMON_WORD = re.compile(r"^(?:A|The|You|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
@@ -47,6 +48,7 @@ class Beat(NamedTuple):
     summary: str
     significance: int
     sentences: tuple[str, ...] = ()  # none if the view's own headline describes it
+    deletes: bool = False  # a stream or consumer leaves the picture
 
 
 @functools.lru_cache(1024)
@@ -139,7 +141,7 @@ def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> Itera
         summary = "delivered again" if each.kind == "redelivered" else each.kind
         if each.kind in ("created", "deleted"):
             summary = f"{'consumer' if each.consumer else 'stream'} {summary}"
-        yield Beat(each.first, find_end(each.n), summary, each.significance, sentences)
+        yield Beat(each.first, find_end(each.n), summary, each.significance, sentences, each.kind in _ENDS)
 
 
 def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Observation]]:
@@ -225,6 +227,7 @@ def _pack(beats: list[Beat], limit: int) -> list[Beat]:
             i: joined
             for i in range(len(steps) - 1)
             if steps[i].sentences and steps[i + 1].sentences
+            if steps[i].deletes or not steps[i + 1].deletes  # the picture would lack what the text is about
             if _split((joined := _join(steps[i], steps[i + 1])).sentences)
         }
         if not pairs:
@@ -236,4 +239,5 @@ def _pack(beats: list[Beat], limit: int) -> list[Beat]:
 
 def _join(a: Beat, b: Beat) -> Beat:
     major = max(b, a, key=lambda each: each.significance)
-    return major._replace(first=min(a.first, b.first), n=b.n, sentences=a.sentences + b.sentences)
+    first, sentences = min(a.first, b.first), a.sentences + b.sentences
+    return major._replace(first=first, n=b.n, sentences=sentences, deletes=a.deletes or b.deletes)

@@ -544,6 +544,8 @@ class StreamLedger:
     def _lost_its_consumer(self, seq: int) -> bool:
         """Return whether an interest stream's message may have been removed with a deleted consumer."""
         info, ack = self.tracked.get(seq), self.acked.get(seq, AckInfo())
+        if info is None and (unread := self._published.get(seq)) and self._find_interested(unread, unread.at):
+            info = unread
         if info is None or self.config.get("retention") != "interest":
             return False
         return any(

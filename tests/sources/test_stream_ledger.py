@@ -245,3 +245,13 @@ def test_limit_that_is_lowered_and_raised_between_two_polls_is_named():
     assert add(book, 4) == {1: ("new max_msgs", (now - 2, 0))}
     book.note_reported_config({"discard": "old", "max_msgs": 1}, now - 1.5)
     assert add(book, 5) == {} and list(book.tracked) == [3, 4, 5]
+
+
+def test_unread_message_that_a_consumer_wanted_goes_with_that_consumer():
+    book, now = ledger("", retention="interest"), time.time()
+    book.note_consumer("c", {"filter_subject": "a"}, 0)
+    for seq, subject in enumerate("ab", 1):
+        book.note_pub_ack(seq, MessageInfo(subject, now - 2))
+    book.note_consumer_deleted("c", now - 1)
+    book.note_missed(2)
+    assert reasons(book.settle()) == {1: "consumer deleted", 2: "no interest"}
