@@ -91,7 +91,8 @@ class View:
     def at(self, n: int) -> Any:
         """Return a copy of the view's state right after event `n` of the tape.
 
-        It does not wait for the tape.
+        Events count in causal order, so earlier ones that were recorded late may be included. It does not
+        wait for the tape.
         """
         return self.player.at(n)
 

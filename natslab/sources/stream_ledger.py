@@ -47,7 +47,7 @@ class Removal(NamedTuple):
 
 
 class Cause(NamedTuple):
-    """What dates a removal: the unix time of a request or ack, or a new message's sequence; 0 if unknown."""
+    """A removal's cause: the unix time of a request or ack, or a new message's sequence; 0 if unknown."""
 
     at: float = 0.0
     by: int = 0

@@ -24,7 +24,7 @@ _CHOICE_FIELDS = ("state", "what", "outcome", "source", "step", "verb")  # natsl
 
 
 class Aliases:
-    """What one tape calls the secrets that occur in names, such as a token in a subject.
+    """One tape's placeholders for the secrets that occur in names, such as a token in a subject.
 
     Views identify things by name, so different names stay different, a subject keeps its number of tokens,
     and a name that the tape already has never changes.

@@ -47,7 +47,7 @@ class _Block(NamedTuple):
 
 
 class _Row(NamedTuple):
-    """What stands at a position."""
+    """A position, with its event's number on the tape and the `latest` and `joined` of its Entry."""
 
     position: int
     n: int

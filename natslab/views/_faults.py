@@ -1,4 +1,4 @@
-"""What views share whose replays show faults as steps, but whose own headline sums up the run."""
+"""Helpers for views whose replays show faults as steps, but whose own headline sums up the run."""
 
 from __future__ import annotations
 

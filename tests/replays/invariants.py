@@ -1,4 +1,4 @@
-"""What NATS guarantees, and what must therefore hold at every step of a replay. Checks yield violations."""
+"""NATS's invariants, which must hold at every step of a replay. Checks yield violations."""
 
 import re
 from collections import Counter

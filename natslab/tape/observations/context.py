@@ -1,4 +1,4 @@
-"""What earlier events have shown, as far as it can explain later ones. Every table is bounded."""
+"""The state from earlier events that is needed to explain later ones. Every table is bounded."""
 
 from __future__ import annotations
 

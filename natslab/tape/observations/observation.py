@@ -54,7 +54,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
 
     @property
     def key(self) -> tuple[object, ...]:
-        """What observations must share for one sentence to describe them."""
+        """The fields that observations must share for one sentence to describe them."""
         if self.kind in _UNMERGED:
             return self.kind, self.first
         consumer = "" if self.stream.startswith("KV_") else self.consumer  # a watcher's is not named
@@ -68,7 +68,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
 
     @property
     def sentence(self) -> str:
-        """What happened."""
+        """The sentence that describes the observation, without its cause."""
         return self._fill(KINDS[self.kind].sentence)
 
     @property
