@@ -7,8 +7,8 @@ from natslab.playback.steps import MAX_STEPS, find_steps
 from natslab.tape.event import Conn, Drop, End, Pub, Recv, Server, Snap, Store, Sub
 from natslab.tape.observations import Observation, merge_similar
 from natslab.tape.observations.faults import SEVERED
-from natslab.tape.observations.kinds import CAUSES, KINDS
 from natslab.tape.observations.story import HEADLINE_AGE, MAX_OBSERVATIONS
+from natslab.tape.observations.texts import CAUSES, KINDS
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions
 from tests.views import acks_story

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from natslab.tape.event import Snap
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
 from natslab.tape.observations.kinds import CHANGE, DAMAGE, DETAIL
-from natslab.tape.observations.observation import Observation
+from natslab.tape.observations.observation import Handlers, Observation
 from natslab.tape.observations.settings import (
     describe_changes,
     describe_settings,
@@ -195,3 +195,12 @@ def on_api_error(_: Context, event: Snap) -> Iterator[Observation]:
         verb = "create or update" if data["consumer"] else "create a consumer on"
     names = data["stream"], data["consumer"], credit(data["client"])
     yield Observation("request failed", *names, detail=verb, reason="error", evidence=data["error"])
+
+
+HANDLERS: Handlers = {
+    "stream": on_stream_report,
+    "consumer": on_consumer_report,
+    "advisory": on_advisory,
+    "reset": on_reset,
+    "api error": on_api_error,
+}

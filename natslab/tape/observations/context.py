@@ -6,6 +6,8 @@ from typing import Any, TypeVar
 
 import msgspec
 
+from natslab.tape.observations.core_context import CoreContext
+
 K = TypeVar("K")
 V = TypeVar("V")
 
@@ -71,33 +73,10 @@ class Stream(Asset, omit_defaults=True):
     has_restarted: bool = False  # its server, since the stream was last reported
 
 
-class Message(msgspec.Struct, array_like=True, gc=False):
-    """A published message."""
-
-    client: str
-    subject: str
-    payload: str
-    timeout: float
-    is_reply: bool
-    receivers: tuple[str, ...] = ()
-    timed_out: bool = False
-
-
-class Context(msgspec.Struct, omit_defaults=True):
+class Context(CoreContext):
     """The state of `observe`."""
 
     streams: dict[str, Stream] = {}
-    servers: dict[str, str] = {}  # name -> state, once it has been up
-    versions: dict[str, str] = {}
-    connected: dict[str, bool] = {}  # by link
-    links: dict[str, str] = {}  # those with a fault
-    absent: dict[str, str] = {}  # client -> the kind of observation that said so
-    messages: dict[str, Message] = {}  # by id
-    inboxes: dict[str, str] = {}  # reply subject -> the request's id
-    accounts: dict[str, bool] = {}  # those of the clients
-    subscribers: dict[str, tuple[str, bool]] = {}  # pattern -> its latest client, and whether it is open
-    unconfirmed: dict[str, tuple[str, str]] = {}  # client -> the subject and payload that await a PubAck
-    missed: tuple[str, str] | None = None  # the latest of those whose client stopped waiting
 
     def ensure_stream(self, name: str) -> Stream:
         """Return a stream, which is added if it is new."""

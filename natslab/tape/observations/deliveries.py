@@ -9,7 +9,14 @@ from natslab._util.text import format_ns, pluralize
 from natslab.tape.event import SKIPPED_WAIT, Ack, Deliver, Snap
 from natslab.tape.observations.context import Consumer, Context, Delivery, Stream, credit, remember
 from natslab.tape.observations.kinds import DETAIL, NOTABLE
-from natslab.tape.observations.observation import Observation, clip, format_seqs, merge_ranges, quote
+from natslab.tape.observations.observation import (
+    Handlers,
+    Observation,
+    clip,
+    format_seqs,
+    merge_ranges,
+    quote,
+)
 from natslab.tape.observations.settings import format_setting, get_setting
 
 MAX_HELD = 1_000  # deliveries of one consumer; the default max_ack_pending
@@ -232,3 +239,12 @@ def _explain_empty_fetch(
     if any(each.t + each.delay > t for each in consumer.held.values()):
         return "nak delay", "", ()
     return "" if unacked else "nothing pending", "", ()
+
+
+HANDLERS: Handlers = {
+    Deliver: on_deliver,
+    Ack: on_ack,
+    "pending": on_state_file,
+    "empty fetch": on_empty_fetch,
+    "reply ignored": on_ignored_reply,
+}

@@ -9,7 +9,7 @@ from natslab.tape.event import Conn, Leader, Link, Mark, Server, Snap
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
 from natslab.tape.observations.kinds import DETAIL, FAULT
-from natslab.tape.observations.observation import Observation, clip, is_user, merge_ranges
+from natslab.tape.observations.observation import Handlers, Observation, clip, is_user, merge_ranges
 
 SEVERED = "its connection was cut"  # `Conn.why` after `%natslab kill`
 #: The faults that no other event shows.
@@ -173,3 +173,14 @@ def _clear_fate(context: Context, client: str) -> None:
             for delivery in consumer.held.values():
                 if delivery.client.partition("+")[0] == client and not delivery.end:
                     delivery.fate = ""
+
+
+HANDLERS: Handlers = {
+    Server: on_server,
+    Link: on_link,
+    Leader: on_leader,
+    Mark: on_mark,
+    Conn: on_connection,
+    "program": on_program,
+    "fault": on_injected_fault,
+}

@@ -7,10 +7,11 @@ from collections.abc import Iterator
 from natslab._util.subjects import matches
 from natslab._util.text import format_interval, pluralize
 from natslab.tape.event import End, Many, Pub, Recv, Snap, Sub
-from natslab.tape.observations.context import Context, Message, credit, remember
+from natslab.tape.observations.context import Context, credit, remember
+from natslab.tape.observations.core_context import Message
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.kinds import DETAIL, NOTABLE
-from natslab.tape.observations.observation import MAX_SAMPLES, Observation, clip, quote
+from natslab.tape.observations.observation import MAX_SAMPLES, Handlers, Observation, clip, quote
 
 _INBOXES = ("_INBOX", "_R_.")
 
@@ -128,3 +129,13 @@ def _find_stream(context: Context, subject: str) -> str:
         if any(matches(pattern, subject) for pattern in stream.config.get("subjects", ())):
             return name
     return ""
+
+
+HANDLERS: Handlers = {
+    Sub: on_subscription,
+    Pub: on_publish,
+    Recv: on_receipt,
+    Many: on_many,
+    End: on_end,
+    "violation": on_violation,
+}

@@ -3,11 +3,14 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable, Iterator
+from typing import Any
 
 import msgspec
 
 from natslab._util.text import format_int, inflect, join_names, pluralize
-from natslab.tape.observations.kinds import CAUSES, KINDS
+from natslab.tape.observations.context import Context
+from natslab.tape.observations.texts import CAUSES, KINDS
 
 MAX_ACTORS, MAX_RANGES, MAX_SAMPLES = 50, 32, 4
 MAX_LISTED = 3  # names, subjects or ranges in a sentence
@@ -92,7 +95,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         self.n, self.t, self.qualified = later.n, later.t, later.qualified
 
     def _fill(self, template: str) -> str:
-        """Return a template of kinds.py with this observation's values."""
+        """Return a template from `texts` with this observation's values."""
         fields = self._name_actors() | self._name_assets() | self._name_messages()
         chosen = _OPTIONAL.sub(lambda m: m[1 if all(map(fields.get, _FIELD.findall(m[1]))) else 2], template)
         fields["who"] = fields["who"] or "a client"
@@ -241,3 +244,7 @@ def _capitalize(text: str) -> str:
 def _begin(clients: str) -> str:
     """Return a list of clients for the beginning of a sentence, where names keep their spelling."""
     return re.sub(r"^you(?=$|,| )", "You", clients)
+
+
+#: The functions that observe events, by the type of an event or the `what` of a Snap.
+Handlers = dict[object, Callable[[Context, Any], Iterator[Observation]]]

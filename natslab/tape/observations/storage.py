@@ -8,9 +8,10 @@ from natslab._util.subjects import matches
 from natslab.tape.event import LOST, Drop, Snap, Store
 from natslab.tape.observations.context import LAG, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
-from natslab.tape.observations.kinds import CAUSES, CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
-from natslab.tape.observations.observation import Observation, clip, quote
+from natslab.tape.observations.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
+from natslab.tape.observations.observation import Handlers, Observation, clip, quote
 from natslab.tape.observations.settings import format_setting, get_setting
+from natslab.tape.observations.texts import CAUSES
 
 MAX_REVISIONS = 24  # of one key
 
@@ -187,3 +188,6 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
             return  # a write replaces the value
     observation.reason = why if why in CAUSES else ""
     yield observation
+
+
+HANDLERS: Handlers = {Store: on_store, Drop: on_drop, "kv read": on_read}

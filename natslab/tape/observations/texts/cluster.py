@@ -1,0 +1,39 @@
+"""The sentences and causes for servers, links and clients."""
+
+from natslab.tape.observations.kinds import CHANGE, DAMAGE, FAULT, NOTABLE, ROUTINE, SURPRISE, Kind
+
+KINDS = {
+    # servers and links
+    "server started": Kind(NOTABLE, "{Servers} started[ in cluster {detail}]."),
+    "server removed": Kind(CHANGE, "{Servers} {was} removed."),
+    "linked": Kind(ROUTINE, "The {detail} {links} connected."),
+    "meta leader": Kind(NOTABLE, "{Who} {was} elected leader of JetStream’s meta group."),
+    "command": Kind(NOTABLE, "You ran “{detail}”."),
+    "server down": Kind(FAULT, "{Servers} {was} {detail}."),
+    "server frozen": Kind(FAULT, "{Servers} {was} frozen."),
+    "lame duck": Kind(FAULT, "{Servers} entered lame duck mode."),
+    "server back": Kind(NOTABLE, "{Servers} {detail}."),
+    "link fault": Kind(FAULT, "The {links} {was} {detail}."),
+    "link healed": Kind(NOTABLE, "The {links} {was} healed."),
+    "new leader": Kind(NOTABLE, "{Who} became the leader of {stream}."),
+    "quorum lost": Kind(FAULT, "{Asset} lost its quorum[ on {who}]."),
+    # clients
+    "connected": Kind(ROUTINE, "{Who} connected[ to {others}]."),
+    "left": Kind(ROUTINE, "{Who} disconnected."),
+    "reconnected": Kind(NOTABLE, "{Who} reconnected[ to {others}]."),
+    "killed": Kind(FAULT, "{Who} {was} killed[ while holding {messages}]."),
+    "frozen": Kind(FAULT, "{Who} {was} frozen[ while holding {messages}]."),
+    "exited": Kind(FAULT, "{Who} exited[ with {detail}][ while holding {messages}]."),
+    "disconnected": Kind(NOTABLE, "{Who} lost the connection[ to {detail}][ while holding {messages}]."),
+    "closed": Kind(FAULT, "{Who} disconnected while holding {messages}."),
+    "back": Kind(NOTABLE, "{Who} {detail}."),
+    "fault": Kind(FAULT, "A fault struck {who}: {detail}."),
+    "denied": Kind(SURPRISE, "{Who} {was} not permitted to {detail} to {subjects}."),
+    "dropped": Kind(DAMAGE, "{Who} dropped {amount}."),
+}
+
+CAUSES = {
+    "silent": "Connections stay open, but get no response.",
+    "unacked": "Without an ack, the server waits out the ack wait[ of {evidence}].",
+    "outage": "At that time, {evidence}.",
+}
