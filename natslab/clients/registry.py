@@ -14,6 +14,7 @@ from typing import Any
 
 from natslab._util.jetstream_protocol import strip_domain
 from natslab._util.listeners import Listeners
+from natslab._util.recent import RecentDict
 from natslab.clients import records
 from natslab.clients.activity import Activity
 from natslab.clients.client import Client
@@ -25,6 +26,7 @@ from natslab.clients.usage import Usage
 CLOSED_GRACE = 2.0  # seconds for which a closed connection still counts as managed
 MAX_REPORTS = 100_000  # undrained reports that are kept
 MAX_ACKERS = 20_000  # acks whose sender is remembered
+ACKERS_FOR = 30.0  # seconds
 MAX_USAGES = 2000  # client names whose usage is kept
 MAX_API_REQUESTS = 500  # requests that are remembered until their advisory arrives
 ADVISORY_TIMEOUT = 10.0  # seconds; a request without an advisory by then had no effect
@@ -89,9 +91,9 @@ class ClientRegistry:
         #: Traced messages whose trace has not arrived yet: ID -> publish time (time.time()).
         self.pending_traces: dict[str, float] = {}
         #: The client that last acknowledged a delivery: ack subject ($JS.ACK...) -> label.
-        self.ackers: dict[str, str] = {}
+        self.ackers: RecentDict[str, str] = RecentDict(MAX_ACKERS, ACKERS_FOR)
         #: When that acknowledgement left the client's buffer: ack subject -> time.time().
-        self.ack_times: dict[str, float] = {}
+        self.ack_times: RecentDict[str, float] = RecentDict(MAX_ACKERS, ACKERS_FOR)
         #: The latest of these as (time, ack subject), until a source has seen the server pass them on.
         self.written_acks: deque[tuple[float, str]] = deque(maxlen=200)
         self._buffered_acks: dict[str, list[str]] = {}  # by label
@@ -253,22 +255,17 @@ class ClientRegistry:
         await asyncio.gather(*closing, return_exceptions=True)
 
     def record_ack(self, reply: str, client: str) -> None:
-        """Record in `ackers` that the client with label `client` published to the ack subject `reply`.
-
-        Above 20,000 entries, the older half is forgotten.
-        """
-        self.ackers[reply] = client
-        self._buffered_acks.setdefault(client, []).append(reply)
-        if len(self.ackers) > MAX_ACKERS:
-            for old in list(self.ackers)[: MAX_ACKERS // 2]:
-                self.ackers.pop(old, None)
-                self.ack_times.pop(old, None)
+        """Record in `ackers` that the client with label `client` published to the ack subject `reply`."""
+        self.ackers.remember(reply, client)
+        buffered = self._buffered_acks.setdefault(client, [])
+        buffered.append(reply)
+        if len(buffered) > MAX_ACKERS:
             self._buffered_acks.clear()
 
     def record_write(self, client: str, at: float) -> None:
         """Record that the client's acknowledgements so far go to the server at the unix time `at`."""
         for reply in self._buffered_acks.pop(client, ()):
-            self.ack_times[reply] = at
+            self.ack_times.remember(reply, at)
             self.written_acks.append((at, reply))
 
     def record_api_request(self, subject: str, client: str, body: bytes) -> None:
