@@ -17,6 +17,7 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
+from natslab.magics.cell_output import OutputRecorder
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.proofs import PROOF_LINE, ProofTransformer
 
@@ -202,6 +203,7 @@ class Loaded:
         self._comm_targets: CommTargets | None = None
         self._restore_interrupts: Callable[[], None] | None = None
         self._cell_errors: dict[str, str] = {}
+        self._outputs = OutputRecorder(ip)
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
@@ -236,6 +238,8 @@ class Loaded:
         ip.events.register("post_run_cell", display.print_warnings)
         ip.events.register("post_run_cell", self._record_error)
         ip.events.register("pre_run_cell", self._wait_for_imports)
+        ip.events.register("pre_run_cell", self._outputs.start)
+        ip.events.register("post_run_cell", self._outputs.finish)
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
 
@@ -358,6 +362,9 @@ class Loaded:
             ip.events.unregister("post_run_cell", display.print_warnings)
             ip.events.unregister("post_run_cell", self._record_error)
             ip.events.unregister("pre_run_cell", self._wait_for_imports)
+            ip.events.unregister("pre_run_cell", self._outputs.start)
+            ip.events.unregister("post_run_cell", self._outputs.finish)
+        self._outputs.stop()
         from natslab import frontend
         from natslab.clients.instrumented import Instrumentation
         from natslab.session import DEFAULT_SESSION

@@ -10,7 +10,9 @@ from collections.abc import Iterator
 import msgspec
 
 from natslab._util.text import pluralize
-from natslab.playback.narration import Beat, Captioned, narrate
+from natslab.drawing.scene import NARROW
+from natslab.drawing.text import sanitize_text
+from natslab.playback.narration import _HEADLINE, _NOTE, Beat, Captioned, _fits, lay_out, narrate
 from natslab.playback.player import Player
 from natslab.tape.event import Link, Server
 from natslab.tape.observations import Significance, Story
@@ -83,13 +85,40 @@ def _build_steps(
     elif omitted := omitted + story.forgotten:
         before.remark = f"The replay leaves out {pluralize(omitted, 'less significant step')}."
     steps = [Step(before, "before", player.time_of(first))]
+    # The output has the last position to itself.
+    end = next((n for n in range(last - 1, beats[-1].n - 1, -1) if find_end(n) < last), last)
+    output = _find_output(tape, first, beats[-1].n, last) if end < last else ()
+    end = end if output else last
     for beat in beats:
         # Counters and reports may complete the picture after the last observation.
-        is_late = beat is beats[-1] and not own and _content(player, beat.n) != _content(player, last)
-        n = Captioned(last if is_late else beat.n)
+        is_late = beat is beats[-1] and not own and _content(player, beat.n) != _content(player, end)
+        n = Captioned(end if is_late else beat.n)
         n.sentences = beat.sentences
         steps.append(Step(n, beat.summary, player.time_of(beat.n)))
+    if output:
+        n = Captioned(last)
+        n.sentences = output
+        steps.append(Step(n, "output", max(steps[-1].t, player.time_of(last))))
     return steps
+
+
+def _find_output(tape: Tape, first: int, latest: int, last: int) -> tuple[str, ...]:
+    """Return the sentences about the last cell of the experiment with these steps, as far as they fit."""
+    pictures = tuple(tape.pictures)
+    since = max((n for n in pictures if n < first), default=tape.first)
+    until = min([last, *(n for n in pictures if n >= latest)])
+    found = next((each for n, each in reversed(tuple(tape.outputs)) if since < n <= until), ())
+    sentences = tuple(map(sanitize_text, found))
+    for choice in (sentences, sentences[-1:], sentences[:1]) if sentences else ():
+        if fits_whole(choice):
+            return choice
+    return ()
+
+
+def fits_whole(sentences: tuple[str, ...]) -> bool:
+    """Return whether a caption is drawn without a cut."""
+    lines = zip(lay_out(sentences, "", NARROW), (_HEADLINE, _NOTE), strict=True)
+    return all(_fits(text, font, NARROW) for text, font in lines)
 
 
 class _Search:

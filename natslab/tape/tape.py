@@ -95,6 +95,7 @@ class Tape:
     retained: whether `close` keeps the journal.
     secrets: what is masked in the events that are appended.
     pictures: the events at which the latest static pictures were taken; a replay begins at one.
+    outputs: the events at which the latest cells ended, with sentences about their output; not saved.
 
     Examples
     --------
@@ -116,6 +117,7 @@ class Tape:
         self._aliases = Aliases()
         self.views: tuple[tuple[str, ...], ...] = ()
         self.pictures: deque[int] = deque(maxlen=MAX_PICTURES)
+        self.outputs: deque[tuple[int, tuple[str, ...]]] = deque(maxlen=MAX_PICTURES)
         self.head = 0
         self.order = CausalOrder(self)
         self.cursor = Cursor(self)

@@ -36,7 +36,7 @@ def _record_pictures():
 
     def save(folder):
         for tape, name in tapes.items():
-            tape.save(f"{folder}/{name}")
+            tape.save(f"{folder}/{name}").with_suffix(".outputs").write_text(json.dumps([*tape.outputs]))
         print(json.dumps(pictures))
 
     View.picture = picture
@@ -64,6 +64,8 @@ def record(path, folder):
 def open_pictures(folder):
     """Yield the cell id, the player and the last event of each picture that `record` has written."""
     tapes = {path.name: Tape.open(path) for path in folder.glob("*.tape")}
+    for path in folder.glob("*.outputs"):
+        tapes[f"{path.stem}.tape"].outputs.extend(json.loads(path.read_text()))
     for cell, name, view, filters, last in json.loads((folder / "pictures.json").read_text()):
         yield cell, Player(tapes[name], view, tuple(filters)), last
 

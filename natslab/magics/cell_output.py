@@ -1,0 +1,101 @@
+"""Note what a cell prints, returns or raises, as the last step of its replay: the servers cannot know it."""
+
+from __future__ import annotations
+
+import contextlib
+import sys
+from collections import Counter
+from collections.abc import Callable
+from typing import Any
+
+MAX_LENGTH = 400  # characters; more would not fit above a picture
+MAX_ITEMS = 40  # in a value, at all levels together
+MAX_EXPRESSION = 40  # characters of a last line that is quoted
+
+
+class OutputRecorder:
+    """IPython's callbacks before and after a cell, which add to `Tape.outputs`."""
+
+    def __init__(self, ip: Any) -> None:
+        self._ip = ip
+        self._printed: list[str] = []
+        self._restore: Callable[[], None] = lambda: None
+
+    def start(self, _: object = None) -> None:
+        """Begin to copy what is written to stdout. Before version 9, IPython keeps no record of that."""
+        self.stop()
+        stream: Any = sys.stdout
+        printed = self._printed = []
+        write = stream.write
+
+        def copy(text: str) -> Any:
+            if isinstance(text, str) and text and not self._is_shell_writing() and len(printed) <= MAX_LENGTH:
+                printed.append(text[: MAX_LENGTH + 1])
+            return write(text)
+
+        def restore() -> None:
+            if stream.write is copy:  # otherwise IPython has removed it together with its own wrapper
+                stream.write = write
+
+        with contextlib.suppress(AttributeError):  # a stream with read-only methods
+            stream.write, self._restore = copy, restore
+
+    def _is_shell_writing(self) -> bool:
+        """Return whether IPython is showing a value or a traceback, which go to stdout in a terminal."""
+        return getattr(self._ip.displayhook, "is_active", False) or getattr(
+            self._ip, "showing_traceback", False
+        )
+
+    def stop(self) -> None:
+        """Leave stdout as it was."""
+        self._restore()
+
+    def finish(self, result: Any) -> None:
+        """Give the lab's tape the output of the cell in IPython's ExecutionResult."""
+        self.stop()
+        # No import, which could deadlock with the warm-up thread: without a session there is no lab.
+        session = getattr(sys.modules.get("natslab.session"), "DEFAULT_SESSION", None)
+        if result is None or session is None or session.lab is None:
+            return
+        source, tape = result.info.raw_cell.strip(), session.lab.tape
+        if source.startswith(("%%natslab", "%natslab picture")):
+            return  # a lesson's bookkeeping for the cell before it
+        from natslab._util.redaction import redact
+
+        printed = "".join(self._printed)
+        is_short = len(printed) <= MAX_LENGTH
+        sentences = _describe(source, printed if is_short else "", result.result, result.error_in_exec)
+        has_secret = any(redact(tape.secrets.mask(text)) != text for text in (printed, *sentences))
+        # The events of a quick cell may not have arrived yet, but it ran after the previous picture.
+        tape.outputs.append((tape.head + (tape.head in tape.pictures), () if has_secret else sentences))
+
+
+def _describe(source: str, printed: str, value: object, error: BaseException | None) -> tuple[str, ...]:
+    sentences = []
+    if lines := [" ".join(line.split()) for line in printed.splitlines() if line.strip()]:
+        sentences.append(f"The cell printed “{' / '.join(lines)}”.")
+    if error is not None:
+        if not type(error).__module__.startswith("natslab"):  # a command's failure is already a step
+            sentences.append(f"The cell raised {type(error).__name__}.")
+    elif value is not None and _is_small_literal(value):
+        line = source.splitlines()[-1].partition("  #")[0]
+        is_whole = len(line) <= MAX_EXPRESSION and line[:1].isidentifier()
+        sentences.append(
+            f"In the cell, {line} was {value!r}." if is_whole else f"The cell returned {value!r}."
+        )
+    return tuple(sentences)
+
+
+def _is_small_literal(value: object) -> bool:
+    """Return whether a value's repr is short, and runs none of the user's code."""
+    items: list[Any] = [value]
+    for item in items:
+        kind = type(item)
+        if kind in (list, tuple, set, dict, Counter) and len(items) + len(item) <= MAX_ITEMS:
+            items += [*item, *item.values()] if isinstance(item, dict) else item
+        elif kind in (str, bytes, int):
+            if sys.getsizeof(item) > MAX_LENGTH:
+                return False
+        elif kind not in (float, bool, type(None)):
+            return False
+    return True
