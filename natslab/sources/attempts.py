@@ -15,7 +15,10 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from typing import Any
 
+from natslab._util.recent import RecentDict
+
 MAX_REMEMBERED = 20_000  # deliveries
+ACKED_FOR = 30.0  # seconds in which an ack can turn out to be lost, in a busy consumer
 
 
 @dataclass(slots=True)
@@ -36,8 +39,9 @@ class AttemptTracker:
 
     def __init__(self) -> None:
         self.open: dict[int, PendingAttempt] = {}
-        self._seen: dict[int, None] = {}
-        self._acked: dict[int, PendingAttempt] = {}
+        self._seen_through = 0  # every consumer sequence up to here was recorded
+        self._seen: dict[int, None] = {}  # the others
+        self._acked: RecentDict[int, PendingAttempt] = RecentDict(MAX_REMEMBERED, ACKED_FOR)
         self._heap: list[tuple[float, int]] = []
         self._waits: list[float] | None = None
         self._early_ack = 0  # the highest sequence that was acked before the ack policy was known
@@ -62,7 +66,7 @@ class AttemptTracker:
 
     def has_seen(self, cseq: int) -> bool:
         """Return whether the delivery with this consumer sequence has been recorded."""
-        return cseq in self._seen
+        return 0 < cseq <= self._seen_through or cseq in self._seen
 
     def add_delivery(self, seq: int, cseq: int, attempt: int, at: float, client: str) -> None:
         """Record a delivery at tape time `at` with its deadline, unless it or a later one is open.
@@ -70,8 +74,11 @@ class AttemptTracker:
         A nonzero `cseq` is remembered for `has_seen` in either case.
         """
         previous = self.open.get(seq)
-        if cseq:
+        if cseq > self._seen_through:
             self._seen[cseq] = None
+            while self._seen_through + 1 in self._seen:
+                self._seen_through += 1
+                del self._seen[self._seen_through]
             if len(self._seen) > MAX_REMEMBERED:
                 del self._seen[next(iter(self._seen))]
         if previous is not None and previous.attempt >= attempt:
@@ -153,9 +160,7 @@ class AttemptTracker:
 
     def _close(self, seq: int) -> None:
         """Move the attempt for `seq` from `open` to the bounded history of acked attempts."""
-        self._acked[seq] = self.open.pop(seq)
-        if len(self._acked) > MAX_REMEMBERED:
-            del self._acked[next(iter(self._acked))]
+        self._acked.remember(seq, self.open.pop(seq))
 
     def _set_deadline(self, attempt: PendingAttempt, since: float, earliest: float = 0.0) -> None:
         """Set an attempt's deadline to `since` plus its ack wait, but not before `earliest`.

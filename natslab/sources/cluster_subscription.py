@@ -17,11 +17,13 @@ from nats.aio.client import Client
 from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription
 
+from natslab._util.recent import RecentDict
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.server import StateChange
 
 MAX_TRACKED = 50_000  # messages remembered for deduplication
+TRACKED_FOR = 30.0  # seconds
 TIMEOUT = 0.5  # seconds for a server to confirm a subscription or flush
 SINGLE_SERVER_TIMEOUT = 10.0  # seconds, when the lab has only one server
 FLUSH_COUNT = 2  # round trips; a single one is not a reliable barrier
@@ -40,7 +42,7 @@ class SubjectListener:
         self.subject = subject
         self.subs: dict[str, Subscription] = {}
         self._callback = callback
-        self._counts: dict[int, bytearray] = {}
+        self._counts: RecentDict[int, bytearray] = RecentDict(MAX_TRACKED, TRACKED_FOR)
         self._indexes: dict[str, int] = {}  # server -> index into each counts array
         self._opening: set[str] = set()
 
@@ -79,10 +81,7 @@ class SubjectListener:
         key = hash((msg.subject, msg.data))
         counts = self._counts.get(key)
         if counts is None:
-            counts = self._counts[key] = bytearray(len(self._indexes))
-            if len(self._counts) > MAX_TRACKED:
-                for old in list(self._counts)[: MAX_TRACKED // 4]:
-                    del self._counts[old]
+            counts = self._counts.remember(key, bytearray(len(self._indexes)))
         if index >= len(counts):
             counts.extend(bytes(index + 1 - len(counts)))
         highest = max(counts)

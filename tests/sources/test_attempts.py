@@ -61,8 +61,14 @@ def test_lost_ack_reopens_only_a_remembered_attempt(monkeypatch):
     monkeypatch.setattr("natslab.sources.attempts.MAX_REMEMBERED", 2)
     attempts = delivered(1, 2, 3)
     attempts.apply_ack(3, "ack", 1.0, below=True)
-    assert [attempts.has_seen(cseq) for cseq in (1, 2, 3)] == [False, True, True]
+    assert [attempts.has_seen(cseq) for cseq in range(5)] == [False, True, True, True, False]
     assert (attempts.reopen_lost([1, 3]), due(attempts, 10)) == ([3], [3])
+
+
+def test_deliveries_after_a_gap_are_remembered_up_to_a_limit(monkeypatch):
+    monkeypatch.setattr("natslab.sources.attempts.MAX_REMEMBERED", 2)
+    attempts = delivered(2, 1, 4, 5, 6)
+    assert [cseq for cseq in range(8) if attempts.has_seen(cseq)] == [1, 2, 5, 6]
 
 
 def test_a_restarted_server_counts_from_when_the_message_was_stored():
