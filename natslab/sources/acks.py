@@ -6,22 +6,19 @@ import asyncio
 import contextlib
 import math
 import time
-from collections import deque
 from collections.abc import Callable
 from typing import Any, Literal
 
 import nats.errors
 from nats.aio.msg import Msg
 
-from natslab._util.files import load_json
-from natslab._util.jetstream_protocol import ack_verb
-from natslab._util.times import GO_UNITS, parse_duration
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.tenancy import split_watched, watch_prefix
 from natslab.servers.process.server import StateChange
+from natslab.sources.ack_body import parse_ack_body
 from natslab.sources.ack_subject import Attempt, parse
 from natslab.sources.attempts import AttemptTracker
 from natslab.sources.cluster_subscription import ClusterSubscription, SubjectListener
@@ -29,6 +26,12 @@ from natslab.sources.consumer_file import ConsumerState, StateFile
 from natslab.sources.leader_reports import AssetReport, MergedReport
 from natslab.sources.monitor import Monitor
 from natslab.sources.stream_files import VERSIONS
+from natslab.sources.tracked_consumer import (
+    MAX_ENTRIES,
+    TrackedConsumer,
+    matches_report,
+    read_sequences,
+)
 from natslab.tape.event import Ack, Deliver, Snap
 from natslab.tape.tape import Tape
 
@@ -38,8 +41,6 @@ POLL_INTERVAL = 0.1  # seconds between reads of the state files
 GRACE = 0.05  # seconds after ack_wait in which an ack may still be on its way to us
 INFER_AFTER = 0.25  # seconds after which an unreported delivery is attributed to an external client
 MAX_BODY = 256  # characters of an ack body that are kept
-MAX_ENTRIES = 2_000  # entries of a list in a Snap
-WINDOW, MAX_PER_WINDOW = 0.1, 200  # seconds; acks per consumer emitted singly in that time
 FORGET_AFTER = 5.0  # seconds after which a consumer that no server reports is forgotten
 MAX_INFERRED = 200  # deliveries to external clients that are inferred at a time
 OVERLAP = 1.0  # seconds in which two subscriptions may receive the same ack
@@ -49,86 +50,6 @@ ACK_TRANSIT = 1.0  # seconds in which an ack may still be on its way to the lead
 _ALL_ACKS = "*.$JS.ACK.>"  # the first token stands for the account
 Verb = Literal["nak", "term"]
 _Key = tuple[str, str]  # stream, consumer
-
-
-class _TrackedConsumer:
-    """The tracking state of one consumer: its pending attempts, leader, state file and ack rate."""
-
-    def __init__(self, first_seen: float) -> None:
-        self.attempts = AttemptTracker()
-        self.first_seen = first_seen
-        self.created = ""
-        self.leader = ""  # the leader's server name
-        self.leader_since = math.inf  # when that server became leader, unix seconds
-        self.moved_at = -math.inf  # last leader change, time.monotonic()
-        self.file: StateFile | None = None  # the leader's
-        self.state: ConsumerState | None = None
-        self.state_source = ("", math.inf)  # (leader, leader_since) of the last emitted state
-        self.report: dict[str, Any] = {}  # the leader's latest JSZ report
-        self.ack_all = False  # ack policy "all": an ack covers all earlier messages
-        self.is_sampled = False  # the server measures the latency of its acks
-        self.floor = (0, 0)  # the ack floor under that policy: consumer seq, stream seq
-        self.window_start = 0.0
-        self.ack_count = 0  # in this window
-        self.emitted_cseqs: deque[int] = deque(maxlen=MAX_ENTRIES)  # consumer seqs of emitted naks and terms
-        self.throttled = False  # too many acks to emit each one
-        self.reported_throttled = False
-        self.last_rate_sample = (0.0, 0)  # time and count (deliveries + acks) of the last report
-        self.last_ack_at = -math.inf  # time of the latest ack, tape seconds
-        self.checked_until = -math.inf  # acks up to this time were checked for loss
-        self.unreported: dict[int, float] = {}  # pending but reported by no client: seq -> first noticed
-        self.first_delivery: Deliver | None = None  # the one with consumer seq 1
-        self.reported_cseq = 0  # in the present leader's latest report since a reset
-        self.delivered_at = math.inf  # of that leader's first observed delivery since a reset, tape seconds
-        self.reset_at = -math.inf  # tape seconds
-
-    def configure(self, config: dict[str, Any]) -> None:
-        """Apply the consumer's configuration."""
-        self.ack_all, self.is_sampled = config.get("ack_policy") == "all", bool(config.get("sample_freq"))
-        self.attempts.configure(config)
-
-    def starts_over(self, attempt: Attempt, client: str) -> bool:
-        """Return whether a delivery to `client` has consumer seq 1, which another delivery has had before."""
-        first = self.first_delivery
-        if attempt.cseq != 1 or first is None:
-            return False
-        if first.seq != attempt.seq or first.client == client:
-            return True
-        # A client may report an inferred delivery late, and a push consumer may have several subscribers.
-        return first.how == "observed" and not (self.report.get("config") or {}).get("deliver_subject")
-
-    def forget_progress(self) -> None:
-        """Forget the consumer's progress that the next report would be compared with to detect a reset."""
-        self.reported_cseq, self.delivered_at = 0, math.inf
-
-    def count_ack(self, now: float) -> bool:
-        """Count an ack at unix time `now`; return whether its window is still within MAX_PER_WINDOW."""
-        if not 0 <= now - self.window_start < WINDOW:
-            self.window_start, self.ack_count = now, 0
-        self.ack_count += 1
-        return self.ack_count <= MAX_PER_WINDOW
-
-    def apply_to_floor(self, verb: str, seq: int, cseq: int) -> bool:
-        """Move the ack floor as the server does for this ack; return False if the server discards it.
-
-        With ack policy "all", acking a redelivery raises the floor's consumer sequence past the first
-        deliveries of later messages. Those stay pending, and only their next delivery can be acked. With any
-        other policy, nothing changes and the result is True.
-        """
-        if not self.ack_all or verb == "wpi" or seq <= self.floor[1]:
-            return True
-        if cseq <= self.floor[0]:
-            return False
-        if verb != "nak":
-            self.floor = cseq, seq
-        return True
-
-    def update_rate(self, now: float) -> float:
-        """Return deliveries plus acks per second since the last call, and store the new sample."""
-        total = sum(_sequences(self.report, field)[0] for field in ("delivered", "ack_floor"))
-        at, before = self.last_rate_sample
-        self.last_rate_sample = now, total
-        return (total - before) / max(now - at, 0.001)
 
 
 class AckSource:
@@ -159,7 +80,7 @@ class AckSource:
         self._overlap_acks: set[tuple[str, bytes]] = set()  # acks received during the overlap
         self._buffer: list[tuple[float, str, Attempt, bytes]] = []
         self._timer: asyncio.TimerHandle | None = None
-        self._consumers: dict[_Key, _TrackedConsumer] = {}
+        self._consumers: dict[_Key, TrackedConsumer] = {}
         self._latencies: dict[tuple[str, str, int], float] = {}
         self._tape_position = 0  # tape position processed so far
         self._up_since: dict[str, float] = {}  # Running servers -> start time, tape seconds.
@@ -463,7 +384,7 @@ class AckSource:
         )
 
     def _infer_delivery(
-        self, stream: str, consumer: str, tracked: _TrackedConsumer, seq: int, cseq: int, tries: int, t: float
+        self, stream: str, consumer: str, tracked: TrackedConsumer, seq: int, cseq: int, tries: int, t: float
     ) -> None:
         """Record a delivery that no client reported, and append an inferred Deliver at tape time `t`."""
         tracked.attempts.add_delivery(seq, cseq, tries, t, "")
@@ -481,7 +402,7 @@ class AckSource:
             )
         )
 
-    def _emit_expiry(self, stream: str, consumer: str, tracked: _TrackedConsumer, seq: int, t: float) -> None:
+    def _emit_expiry(self, stream: str, consumer: str, tracked: TrackedConsumer, seq: int, t: float) -> None:
         """Mark the pending attempt for `seq` as expired, and append an inferred Ack "expired" at `t`."""
         attempt = tracked.attempts.open[seq]
         tracked.attempts.apply_ack(seq, "expired", t)
@@ -503,11 +424,11 @@ class AckSource:
 
     # --- tape events and monitor reports -----------------------------------------------------
 
-    def _track(self, stream: str, consumer: str) -> _TrackedConsumer:
+    def _track(self, stream: str, consumer: str) -> TrackedConsumer:
         """Return the tracking state of a consumer, creating it if the consumer is new."""
         tracked = self._consumers.get((stream, consumer))
         if tracked is None:
-            tracked = self._consumers[stream, consumer] = _TrackedConsumer(self._tape.now())
+            tracked = self._consumers[stream, consumer] = TrackedConsumer(self._tape.now())
         return tracked
 
     def _read_tape(self) -> None:
@@ -565,14 +486,16 @@ class AckSource:
         key, info = (asset.key[0], asset.key[1]), asset.info
         tracked = self._consumers.get(key)
         if tracked is None or tracked.created not in ("", asset.created):
-            tracked = self._consumers[key] = _TrackedConsumer(self._tape.now())
+            tracked = self._consumers[key] = TrackedConsumer(self._tape.now())
         tracked.configure(info.get("config") or {})
         tracked.report = info
-        floor = _sequences(info, "ack_floor")
+        floor = read_sequences(info, "ack_floor")
         # A report can be older than the newest acks; after a reset the consumer counts from 1 again.
         recent = self._tape.now() - tracked.last_ack_at < ACK_TRANSIT
         tracked.floor = (
-            max(tracked.floor, floor) if recent and _sequences(info, "delivered") >= tracked.floor else floor
+            max(tracked.floor, floor)
+            if recent and read_sequences(info, "delivered") >= tracked.floor
+            else floor
         )
         if not tracked.created:
             tracked.created, tracked.leader, tracked.leader_since = (
@@ -587,24 +510,20 @@ class AckSource:
         self._check_lost_acks(key, tracked)
         if tracked.file is None and not info.get("num_ack_pending"):
             tracked.attempts.discard_before(self._tape.now() - FORGET_AFTER)
-        if (
-            tracked.update_rate(time.monotonic()) < 2 * MAX_PER_WINDOW / WINDOW
-            and tracked.throttled
-            and tracked.reported_throttled
-        ):
+        if tracked.sample_is_slow(time.monotonic()) and tracked.throttled and tracked.reported_throttled:
             tracked.throttled = False
 
-    def _check_reset(self, key: _Key, tracked: _TrackedConsumer, requested: float) -> None:
+    def _check_reset(self, key: _Key, tracked: TrackedConsumer, requested: float) -> None:
         """Append a Snap "reset" if the report that was requested at this tape time has gone backwards."""
         if requested < tracked.reset_at:
             return
         self._read_tape()
-        cseq = _sequences(tracked.report, "delivered")[0]
+        cseq = read_sequences(tracked.report, "delivered")[0]
         if cseq < tracked.reported_cseq or (not cseq and tracked.delivered_at < requested):
-            self._emit_reset(key, _sequences(tracked.report, "ack_floor")[1] + 1, requested)
+            self._emit_reset(key, read_sequences(tracked.report, "ack_floor")[1] + 1, requested)
         tracked.reported_cseq = cseq
 
-    def _change_leader(self, tracked: _TrackedConsumer, asset: AssetReport) -> None:
+    def _change_leader(self, tracked: TrackedConsumer, asset: AssetReport) -> None:
         """Switch a consumer to its newly elected leader's state file, and reset it as after a restart.
 
         The new leader is recorded; the reset is skipped if the time of its election is unknown.
@@ -620,7 +539,7 @@ class AckSource:
         if asset.leader_since < math.inf:
             self._reset_after_restart(tracked, asset.leader_since - self._tape.started)
 
-    def _reset_after_restart(self, tracked: _TrackedConsumer, now: float) -> None:
+    def _reset_after_restart(self, tracked: TrackedConsumer, now: float) -> None:
         """Reset a consumer's ack floor and ack deadlines for a leader that took over at tape time `now`."""
         tracked.floor = (0, 0)  # the newest acks may be lost; the next report has the floor
         if tracked.state is not None:
@@ -706,7 +625,7 @@ class AckSource:
         if tracked.unreported:
             self._infer_external_deliveries(key, tracked)
 
-    def _is_lagging(self, tracked: _TrackedConsumer, state: ConsumerState) -> bool:
+    def _is_lagging(self, tracked: TrackedConsumer, state: ConsumerState) -> bool:
         """Return whether `state`, from a new leader's file, is still behind the old leader's last state.
 
         False if it matches the leader's report, or if the leader changed more than LEADER_GRACE ago.
@@ -715,12 +634,12 @@ class AckSource:
         if (
             previous is None
             or time.monotonic() - tracked.moved_at > LEADER_GRACE
-            or _matches_report(tracked, state)
+            or matches_report(tracked, state)
         ):
             return False
         return state.delivered[0] < previous.delivered[0] or state.floor[0] < previous.floor[0]
 
-    def _emit_pending(self, key: _Key, tracked: _TrackedConsumer, state: ConsumerState | None) -> None:
+    def _emit_pending(self, key: _Key, tracked: TrackedConsumer, state: ConsumerState | None) -> None:
         """Append a Snap "pending" with `state`, or with the consumer's last state if that is None.
 
         Its lists are cut to MAX_ENTRIES. With no state at all, it only names the consumer and its throttling.
@@ -746,7 +665,7 @@ class AckSource:
             Snap(t=self._tape.now(), source="acks", place=tracked.leader, what="pending", data=data)
         )
 
-    def _check_lost_acks(self, key: _Key, tracked: _TrackedConsumer) -> None:
+    def _check_lost_acks(self, key: _Key, tracked: TrackedConsumer) -> None:
         """Reopen acked attempts that the leader still lists as pending; if any, append a Snap "pending".
 
         Checks each ack once, ACK_TRANSIT after the latest one, and only if the consumer is not throttled and
@@ -758,13 +677,13 @@ class AckSource:
             or self._tape.now() - tracked.last_ack_at < ACK_TRANSIT
         ):
             return
-        if state is None or tracked.throttled or not _matches_report(tracked, state):
+        if state is None or tracked.throttled or not matches_report(tracked, state):
             return
         tracked.checked_until = tracked.last_ack_at
         if tracked.attempts.reopen_lost(state.pending):
             self._emit_pending(key, tracked, state)
 
-    def _reconcile(self, tracked: _TrackedConsumer, state: ConsumerState) -> None:
+    def _reconcile(self, tracked: TrackedConsumer, state: ConsumerState) -> None:
         """Note pending messages that no client reported, and drop open attempts the state file lacks.
 
         The former replace `tracked.unreported` (at most MAX_INFERRED). The clients' pending reports are
@@ -795,7 +714,7 @@ class AckSource:
             if seq not in state.redelivered:  # a message that reached max_deliver stays there
                 del attempts.open[seq]
 
-    def _infer_external_deliveries(self, key: _Key, tracked: _TrackedConsumer) -> None:
+    def _infer_external_deliveries(self, key: _Key, tracked: TrackedConsumer) -> None:
         """Append an inferred Deliver for each pending message that no lab client reported in INFER_AFTER.
 
         An overdue previous attempt gets an Ack "expired" first. Messages leave `tracked.unreported` once they
@@ -878,46 +797,4 @@ class AckSource:
         if self._buffer or any(not self._monitor.lacks_quorum(key) for key in leaderless):
             return False
         led = [tracked for key, tracked in self._consumers.items() if key not in leaderless]
-        return all(not tracked.unreported and _matches_report(tracked, tracked.state) for tracked in led)
-
-
-def _matches_report(tracked: _TrackedConsumer, state: ConsumerState | None) -> bool:
-    """Return whether a state file's contents match the leader's latest report; True if there is no file.
-
-    Compares the delivered sequences, ack floor and pending count. If `state` is None, returns whether the
-    report shows no deliveries.
-    """
-    report = tracked.report
-    if tracked.file is None or state is None:
-        return tracked.file is None or not (report.get("delivered") or {}).get("consumer_seq")
-    if (state.delivered, state.floor) != (_sequences(report, "delivered"), _sequences(report, "ack_floor")):
-        return False
-    return bool(len(state.pending) == report.get("num_ack_pending", 0))
-
-
-def _sequences(report: dict[str, Any], field: str) -> tuple[int, int]:
-    """Return the consumer and stream sequence of "delivered" or "ack_floor" in a consumer's report.
-
-    Missing values are 0.
-    """
-    pair = report.get(field) or {}
-    return int(pair.get("consumer_seq", 0)), int(pair.get("stream_seq", 0))
-
-
-def parse_ack_body(body: bytes) -> dict[str, Any] | None:
-    """Return the Ack fields (verb, and delay or reason) in an ack body; None if the server ignores it."""
-    verb = ack_verb(body)
-    if verb == "nak":
-        return {"verb": verb, "delay": _parse_delay(body[4:].decode(errors="replace").strip())}
-    if verb == "term":
-        return {"verb": verb, "reason": body[5:].decode(errors="replace").strip()}
-    return {"verb": verb} if verb else None
-
-
-def _parse_delay(text: str) -> float:
-    """Return the seconds in a nak delay, `{"delay": <ns>}` or a Go duration like 1.5s; 0 if invalid."""
-    if text.startswith("{"):
-        with contextlib.suppress(ValueError, TypeError, AttributeError):
-            return max(0.0, float(load_json(text).get("delay", 0)) / 1e9)
-        return 0.0
-    return parse_duration(text, GO_UNITS) or 0.0
+        return all(not tracked.unreported and matches_report(tracked, tracked.state) for tracked in led)

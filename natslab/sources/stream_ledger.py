@@ -629,6 +629,20 @@ def merge_removals(removals: Iterable[Removal]) -> list[Removal]:
     return merged
 
 
+def exclude_sequences(removals: Iterable[Removal], excluded: set[int]) -> list[Removal]:
+    """Return the removals without these sequences. A range with gaps stays whole."""
+    result = []
+    for removal in removals:
+        seqs = range(removal.seq, removal.last + 1)
+        if not removal.number == len(seqs) <= MAX_TRACKED:
+            result.append(removal)
+            continue
+        result += merge_removals(
+            Removal(n, n, 1, removal.why, removal.how) for n in seqs if n not in excluded
+        )
+    return result
+
+
 def _seconds(ns: object) -> float:
     """Convert nanoseconds to seconds; None or any other falsy value counts as 0."""
     return int(str(ns or 0)) / 1e9

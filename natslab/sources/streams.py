@@ -37,58 +37,19 @@ from natslab.sources.stream_files import (
     RawRecord,
     decode_message,
 )
-from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger
+from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger, exclude_sequences
+from natslab.sources.tracked_stream import TrackedStream
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.tape.tape import Tape
 
 POLL_INTERVAL = 0.1  # seconds between reads of the block files
 READ_SIZE = 1 << 20  # bytes read before yielding to other tasks; takes 10 ms
-MAX_STORE_RATE = 2_000  # messages per second and stream that are emitted singly
 MAX_DROPS = 200  # removals that are emitted singly at a time
 REMOVAL_GRACE = 0.3  # seconds that a removal waits for the request that explains it
 LEADER_GRACE = 2.0  # seconds in which a new leader may still apply what the old one had
 MAX_REPORT_DELAY = 0.4  # seconds from a request to its Snap's time; the acks view allows 0.5
 
 _time = operator.attrgetter("t")
-
-
-class _TrackedStream:
-    """The tracking state of one stream: its leader, block reader, ledger and rate allowance."""
-
-    def __init__(self, leader: str, created: str, config: dict[str, Any], blocks: BlockReader | None) -> None:
-        self.leader = leader  # its leader, whose files are read
-        self.moved_at = -math.inf  # last leader change, time.monotonic()
-        self.created = created
-        self.raft_group = ""  # of the last report; "" with a single replica
-        self.blocks = blocks  # None: its messages are known from events only
-        self.ledger = StreamLedger(config, counters_only=blocks is None)
-        self.allowance = float(MAX_STORE_RATE)
-        self.allowed_at = time.monotonic()
-        self.start_seq = 0  # the sequence before the first one to emit
-        self.base = -1  # without files: everything up to here was emitted
-        self.ahead: set[int] = set()  # without files: emitted sequences above `base`
-        self.last = 0  # last_seq of the last report
-        self.messages = 0  # messages of the last report
-        self.short_reports = 0  # reports in a row with a lower last_seq than what was read
-
-    @property
-    def matches_report(self) -> bool:
-        """Whether the emitted events account for everything in the stream's last report."""
-        emitted = self.base if self.blocks is None else self.ledger.last
-        return (emitted >= self.last or not self.last) and self.ledger.is_settled(self.messages, self.last)
-
-    def stop_reading_files(self) -> None:
-        """Drop the block reader, and track the stream from events and counters only."""
-        self.blocks, self.base, self.ledger.counters_only = None, self.ledger.last, True
-
-    def take_allowance(self, wanted: int) -> int:
-        """Return how many of `wanted` messages may be emitted singly, and use up that allowance."""
-        now = time.monotonic()
-        self.allowance = min(MAX_STORE_RATE, self.allowance + (now - self.allowed_at) * MAX_STORE_RATE)
-        self.allowed_at = now
-        granted = min(wanted, int(self.allowance))
-        self.allowance -= granted
-        return granted
 
 
 class StreamSource:
@@ -115,7 +76,7 @@ class StreamSource:
         self._active_at: dict[Key, float] = {}  # consumer -> time of its last Deliver or Ack
         self._reset_at: dict[Key, float] = {}  # consumer -> time of its last reset
         self._started_at: dict[str, float] = {}  # server -> time of its latest start
-        self._streams: dict[str, _TrackedStream] = {}
+        self._streams: dict[str, TrackedStream] = {}
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
         self._deleted: dict[str, str] = {}  # deleted streams -> when they were created
         self._stream_deletions: dict[str, float] = {}  # their times, also of streams that no report listed
@@ -315,7 +276,7 @@ class StreamSource:
         self._reconcile(name, tracked, data["state"])
         return data
 
-    def _check_lost_tail(self, name: str, tracked: _TrackedStream, asset: AssetReport) -> None:
+    def _check_lost_tail(self, name: str, tracked: TrackedStream, asset: AssetReport) -> None:
         """Append a Drop "lost" if a restarted leader's report lacks messages from before its restart.
 
         A report may lag behind newer messages, but a leader has applied all older ones before it reports.
@@ -326,7 +287,7 @@ class StreamSource:
         if message is not None and message.at - self._tape.started < started < asset.requested:
             self._emit_lost(name, tracked, first)
 
-    def _emit_lost(self, name: str, tracked: _TrackedStream, first: int) -> None:
+    def _emit_lost(self, name: str, tracked: TrackedStream, first: int) -> None:
         """Append a Drop "lost" for the messages from `first` on, whose sequences the stream will reuse."""
         restarted = self._tape.started + self._started_at.get(tracked.leader, 0.0)
         self._emit_drops(name, tracked, [tracked.ledger.truncate(first, restarted)])
@@ -362,13 +323,13 @@ class StreamSource:
         t = self._tape.now() if at is None else at
         self._tape.append(Snap(t=t, source="streams", place=server, what=kind, data=data))
 
-    def _track_stream(self, asset: AssetReport, data: dict[str, Any]) -> _TrackedStream:
+    def _track_stream(self, asset: AssetReport, data: dict[str, Any]) -> TrackedStream:
         """Start tracking a stream, apply the events from before its first report, and return its state.
 
         Opens its block files if they are readable. The early events may append Drops.
         """
         config, state, created = data["config"], data["state"], asset.created
-        tracked = self._streams[asset.key[0]] = _TrackedStream(
+        tracked = self._streams[asset.key[0]] = TrackedStream(
             asset.leader, created, config, self._open_blocks(asset)
         )
         if self._tape_time(created) < 0:
@@ -395,7 +356,7 @@ class StreamSource:
         blocks = BlockReader(process.config.store / "jetstream" / account / "streams" / str(config["name"]))
         return blocks if blocks.readable else None
 
-    def _change_leader(self, tracked: _TrackedStream, asset: AssetReport) -> None:
+    def _change_leader(self, tracked: TrackedStream, asset: AssetReport) -> None:
         """Switch a stream to its new leader, and continue reading in that server's files.
 
         If those cannot be read, the stream is tracked from events and counters only.
@@ -412,7 +373,7 @@ class StreamSource:
         """Convert a server timestamp to tape seconds (negative if before the tape); 0 if it is missing."""
         return at - self._tape.started if (at := unix_time(stamp)) else 0.0
 
-    def _reconcile(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
+    def _reconcile(self, name: str, tracked: TrackedStream, state: dict[str, Any]) -> None:
         """Append the Store and Drop events needed for the tape to match a stream's reported `state`.
 
         Does nothing while reading its files is paused or behind. Otherwise it reads new records, updates the
@@ -448,7 +409,7 @@ class StreamSource:
                 ledger.reconcile(state, REMOVAL_GRACE, tracked.blocks.removed if tracked.blocks else list),
             )
 
-    def _emit_unreported(self, name: str, tracked: _TrackedStream, state: dict[str, Any]) -> None:
+    def _emit_unreported(self, name: str, tracked: TrackedStream, state: dict[str, Any]) -> None:
         """Append bulk Stores for sequences that no client reported, up to the previous server report.
 
         Counts them in the ledger, and advances `tracked.base` past them. `state` is not used.
@@ -468,7 +429,7 @@ class StreamSource:
             tracked.base += 1
         tracked.ahead = {seq for seq in tracked.ahead if seq > tracked.base}
 
-    def _emit_count(self, name: str, tracked: _TrackedStream, last: int, count: int) -> None:
+    def _emit_count(self, name: str, tracked: TrackedStream, last: int, count: int) -> None:
         """Add `count` messages ending at `last` to the ledger and append one Store for them, if count > 0."""
         if count <= 0:
             return
@@ -535,7 +496,7 @@ class StreamSource:
     def _apply_early_limits(self, response: Snap, until: float = math.inf) -> None:
         """Append the Drops that PubAcks imply for a stream that no poll has listed, and perhaps none will."""
         name, config = response.data["name"], response.data["config"]
-        tracked = _TrackedStream(response.place, "", config, None)
+        tracked = TrackedStream(response.place, "", config, None)
         if tracked.ledger.has_limit and not config.get("subject_transform"):
             self._streams[name] = tracked
             self._apply_events([e for e in self._early if find_stream(e) == name and e.t < until], response.t)
@@ -617,7 +578,7 @@ class StreamSource:
         elif isinstance(event, Snap):
             self._apply_removal_audit(tracked, event)
 
-    def _apply_pub_ack(self, tracked: _TrackedStream, store: Store) -> None:
+    def _apply_pub_ack(self, tracked: TrackedStream, store: Store) -> None:
         """Add a client's Store to the ledger unless it is known, and append any resulting Drops.
 
         Adds its sequences to `tracked.ahead` and notes a rollup. A bulk Store is only counted.
@@ -634,7 +595,7 @@ class StreamSource:
         self._note_rollup(tracked, store.seq, store.subject, headers)
         self._emit_drops(store.stream, tracked, tracked.ledger.add_message(store.seq, info))
 
-    def _apply_removal_audit(self, tracked: _TrackedStream, event: Snap) -> None:
+    def _apply_removal_audit(self, tracked: TrackedStream, event: Snap) -> None:
         """Record an audited purge or message delete request in the stream's ledger.
 
         If the stream's files are not read, a deleted message is also noted as erased.
@@ -656,7 +617,7 @@ class StreamSource:
 
     # --- files -------------------------------------------------------------------------------
 
-    def _read_files(self, name: str, tracked: _TrackedStream) -> None:
+    def _read_files(self, name: str, tracked: TrackedStream) -> None:
         """Read a stream's new block records, update its ledger, and append Store and Drop events.
 
         A file in an unexpected format switches the stream to events and counters only. Reads about READ_SIZE
@@ -696,7 +657,7 @@ class StreamSource:
                 tracked.ledger.note_erased(raw.seq)
         self._emit_drops(name, tracked, removals)
 
-    def _emit_message(self, name: str, tracked: _TrackedStream, raw: RawRecord) -> list[Removal]:
+    def _emit_message(self, name: str, tracked: TrackedStream, raw: RawRecord) -> list[Removal]:
         """Append a Store for one record, add it to the ledger, and return the removals that it causes.
 
         Also notes a rollup header. The caller appends the Drops.
@@ -723,7 +684,7 @@ class StreamSource:
         self._note_rollup(tracked, raw.seq, message.subject, headers)
         return removals
 
-    def _emit_bulk(self, name: str, tracked: _TrackedStream, new: list[RawRecord]) -> None:
+    def _emit_bulk(self, name: str, tracked: TrackedStream, new: list[RawRecord]) -> None:
         """Add records to the ledger, and append one Store for all of them and any Drops that they cause.
 
         They are only counted, unless the stream has a per-subject limit.
@@ -750,18 +711,20 @@ class StreamSource:
         )
         self._emit_drops(name, tracked, removals)
 
-    def _note_rollup(self, tracked: _TrackedStream, seq: int, subject: str, headers: dict[str, str]) -> None:
+    def _note_rollup(self, tracked: TrackedStream, seq: int, subject: str, headers: dict[str, str]) -> None:
         """Record the message as the stream's latest rollup, if it has a Nats-Rollup header."""
         rollup = headers.get("Nats-Rollup")
         if rollup:
             tracked.ledger.rollup = (seq, subject if rollup == "sub" else "")
 
-    def _emit_drops(self, name: str, tracked: _TrackedStream, removals: list[Removal]) -> None:
+    def _emit_drops(self, name: str, tracked: TrackedStream, removals: list[Removal]) -> None:
         """Append a Drop for each removal; above MAX_DROPS, one for each reason with only the count."""
         early = self._dropped_early.get(name, set())
-        removals = [each for each in removals if not {each.seq, each.last} <= early]
+        removals = exclude_sequences(removals, early) if early else removals
         if not tracked.created:
-            self._dropped_early.setdefault(name, early).update(each.seq for each in removals)
+            self._dropped_early.setdefault(name, early).update(
+                seq for each in removals for seq in range(each.seq, each.last + 1)
+            )
         if len(removals) > MAX_DROPS:
             # Emit only a count for each reason.
             sums: dict[tuple[Any, ...], int] = {}

@@ -11,8 +11,8 @@ import pytest
 from nats.js.api import ConsumerConfig, StorageType
 
 from natslab.loop import run
+from natslab.sources.ack_body import parse_ack_body
 from natslab.sources.ack_subject import parse
-from natslab.sources.acks import parse_ack_body
 from natslab.sources.consumer_file import ConsumerState, decode
 from natslab.tape.event import Ack, Deliver, Snap, Store
 from tests.kit.waiting import TIMEOUT, until

@@ -6,7 +6,7 @@ import nats
 import pytest
 
 from natslab.loop import run
-from natslab.sources import acks, streams
+from natslab.sources import acks
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
 from tests.kit.watching import watching
@@ -105,7 +105,7 @@ def test_message_is_read_from_file_before_its_delivery_event():
 
 
 def test_burst_records_which_messages_it_replaced(monkeypatch):
-    monkeypatch.setattr(streams, "MAX_STORE_RATE", 1)
+    monkeypatch.setattr("natslab.sources.tracked_stream.MAX_STORE_RATE", 1)
 
     async def go():
         async with watching() as w, another_program(w) as js:

@@ -21,7 +21,7 @@ def test_truncated_pending_and_redelivered_counts_are_exact(
     tape = Tape()
     fleet = SimpleNamespace(watcher_client=None)
     source = acks.AckSource(fleet, None, tape, None)  # type: ignore[arg-type]
-    one = acks._TrackedConsumer(0.0)
+    one = acks.TrackedConsumer(0.0)
     top = 100
     one.state = File(
         (0, 0),

@@ -7,7 +7,13 @@ import time
 import pytest
 
 from natslab.sources import stream_ledger
-from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger
+from natslab.sources.stream_ledger import (
+    MessageInfo,
+    Purge,
+    Removal,
+    StreamLedger,
+    exclude_sequences,
+)
 
 NS = 1_000_000_000
 HOUR = 3600.0
@@ -255,3 +261,12 @@ def test_unread_message_that_a_consumer_wanted_goes_with_that_consumer():
     book.note_consumer_deleted("c", now - 1)
     book.note_missed(2)
     assert reasons(book.settle()) == {1: "consumer deleted", 2: "no interest"}
+
+
+def test_sequences_that_were_reported_early_leave_a_range():
+    whole, with_gaps = Removal(1, 5, 5, "acked", "inferred"), Removal(1, 9, 2, "purged", "observed")
+    assert [each[:3] for each in exclude_sequences([whole, with_gaps], {1, 4})] == [
+        (2, 3, 2),
+        (5, 5, 1),
+        (1, 9, 2),
+    ]

@@ -52,8 +52,8 @@ def test_term_by_the_server_is_recorded_from_its_advisory():
 
 
 def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
-    monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 2)
-    monkeypatch.setattr("natslab.sources.acks.WINDOW", 3600)
+    monkeypatch.setattr("natslab.sources.tracked_consumer.MAX_PER_WINDOW", 2)
+    monkeypatch.setattr("natslab.sources.tracked_consumer.WINDOW", 3600)
 
     async def go():
         async with watching() as w:
@@ -71,7 +71,7 @@ def test_the_acks_of_a_fast_memory_consumer_are_only_counted(monkeypatch):
 
 
 def test_a_flood_that_replaces_messages_is_counted_by_reason(monkeypatch):
-    monkeypatch.setattr(streams, "MAX_STORE_RATE", 1)
+    monkeypatch.setattr("natslab.sources.tracked_stream.MAX_STORE_RATE", 1)
     monkeypatch.setattr(streams, "MAX_DROPS", 5)
 
     async def go():
@@ -136,8 +136,8 @@ def test_messages_lost_in_a_crash_are_recorded_as_dropped(monkeypatch):
 
 
 def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
-    monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 2)
-    monkeypatch.setattr("natslab.sources.acks.WINDOW", 3600)
+    monkeypatch.setattr("natslab.sources.tracked_consumer.MAX_PER_WINDOW", 2)
+    monkeypatch.setattr("natslab.sources.tracked_consumer.WINDOW", 3600)
 
     async def ack_next(sub, count):
         for message in await fetch_all(sub, count):
@@ -152,7 +152,7 @@ def test_single_acks_resume_when_a_consumer_slows_down(monkeypatch):
             await ack_next(fast, 6)
             await until(lambda: w.all(Snap, what="pending") and newest(w, "pending").get("singly") is False)
             await ack_next(slow, 1)
-            monkeypatch.setattr("natslab.sources.acks.MAX_PER_WINDOW", 10**9)
+            monkeypatch.setattr("natslab.sources.tracked_consumer.MAX_PER_WINDOW", 10**9)
             async with asyncio.timeout(TIMEOUT):
                 while "singly" in newest(w, "pending"):
                     await w.jetstream()
