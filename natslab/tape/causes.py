@@ -264,9 +264,30 @@ class _Sorter:
         self.result.append(entry)
 
 
+def _delay_crossed_removals(by_time: list[Entry]) -> bool:
+    """Date a removal after a redelivery that crossed its ack; return whether there was one.
+
+    Such a removal has the time at which the ack was sent, and the server acts on an ack in the background.
+    """
+    acked: dict[str, list[Entry]] = {}  # by stream, since its latest message, which may need the room
+    found = False
+    for entry in by_time:
+        if entry.role == "removal" and entry.event.why in ("acked", "terminated"):
+            acked.setdefault(entry.asset[0], []).append(entry)
+        elif acked and entry.role in ("message", "pub ack", "deletion"):
+            acked.pop(entry.asset[0], None)
+        elif entry.role == "delivery" and entry.event.attempt > 1:
+            for removal in acked.get(entry.asset[0], [])[-MAX_RANGE:]:
+                if removal.event.seq == entry.event.seq and entry.time - removal.event.t < REPORT_LAG:
+                    removal.time, found = entry.time, True
+    return found
+
+
 def sort_entries(entries: list[Entry]) -> list[Entry]:
     """Return entries, given in the order of arrival, in causal order; set their `latest` and `joined`."""
     by_time = sorted(entries, key=attrgetter("time"))
+    if _delay_crossed_removals(by_time):
+        by_time.sort(key=attrgetter("time"))
     sorter = _Sorter([entry for entry in by_time if entry.role])
     for entry in by_time:
         if entry.role:

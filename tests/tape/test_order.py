@@ -75,6 +75,7 @@ def server(t, state):
 
 RECEIPT = Recv(t=3, source="clients", id="", client="w", sid=1, subject="s")
 RESET = snap(1.1, "reset", stream="S", consumer="c", seq=1)
+CROSSING = deliver(1.2, 3, seq=1, attempt=2)
 ORDERS = {
     "late ack": ([deliver(1, 1), deliver(3, 2), ack(2, 1)], [1, 3, 2]),
     "late creation": ([store(2, 1, "shop"), consumer(1)], [2, 1]),
@@ -100,6 +101,9 @@ ORDERS = {
     "limit": ([store(1, 2, "shop"), store(2, 3, "shop"), drop(3, 1, by=2)], [1, 3, 2]),
     "limit on a released tape": ([stream(0), store(1, 2), drop(3, 1), store(2, 3)], [1, 2, 3, 4]),
     "received after its removal": ([drop(1, 1, "purged"), deliver(2, 1)], [2, 1]),
+    "redelivery that crosses an ack": ([drop(1, 1, "acked"), ack(1.1, 2), CROSSING], [2, 3, 1]),
+    "the same before a new message": ([drop(1, 1, "acked"), store(1.1, 3, "shop"), CROSSING], [3, 1, 2]),
+    "the same, read much later": ([drop(0.5, 1, "acked"), ack(1.1, 2), CROSSING], [3, 1, 2]),
     "received after a deletion": ([consumer(0), consumer(1, gone=True), deliver(2, 1)], [1, 3, 2]),
     "reported after a deletion": ([consumer(2), consumer(1, gone=True)], [1, 2]),
     "created again": ([consumer(1, gone=True), consumer(2), deliver(3, 1)], [1, 2, 3]),
