@@ -8,6 +8,7 @@ from tests.replays.lessons import LESSONS, open_pictures, record
 
 def find_violations(folder):
     pictures = list(open_pictures(folder))
+    assert pictures
     for tape in {player.tape for _, player, _ in pictures}:
         yield from check_order(tape)
     for cell, player, last in pictures:

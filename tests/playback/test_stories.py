@@ -148,7 +148,7 @@ def test_first_round_of_a_repeating_problem_is_told_in_order(run):
         run.answer("ack", seq, client="w2")
     first = [each.sentence for each in run.story().observations if each.consumer and each.seqs == [(3, 3)]]
     captions = [text for step in find_steps(run.player, run.tape.head) for text in step.n.sentences]
-    assert [text for text in captions if text in first] == first
+    assert [text for text in captions if text in first] == first != []
 
 
 def test_repeated_ack_of_one_delivery_is_no_duplicate_work(run):

@@ -100,15 +100,27 @@ CHECKS = {
     "routing": _check_routing,
     "raft": _check_raft,
 }
-#: Where a sentence names a count or a sequence: the view, the pattern, and whether the state agrees.
+#: Where a sentence names a count or a sequence: the view, the state's table with the named thing, the
+#: pattern, and whether that thing agrees.
+_LAST = r"messages? (?:\d+(?:,| and| to) )*(\d+)\b(?! more| other)"
 CLAIMS = [
-    ("acks", r"delivered messages? (\d+)", lambda s, n: any(c.delivered >= n for c in s.consumers.values())),
-    ("acks", r"acks of (\d+) deliv", lambda s, n: any(c.pending == n for c in s.consumers.values())),
-    ("acks", r"stored messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
-    ("stream", r"stored messages? (\d+)", lambda s, n: any(x.last >= n for x in s.streams.values())),
-    ("stream", r"removed message (\d+)\.", lambda s, n: any(n not in x.kept for x in s.streams.values())),
-    ("queue", r"shared (\d+) messages", lambda s, n: any(g.total == n for g in s.groups.values())),
+    ("acks", "consumers", rf"(\S+) delivered {_LAST}", lambda consumer, n: consumer.delivered >= n),
+    ("acks", "consumers", r"()acks of (\d+) deliv", lambda consumer, n: consumer.pending == n),
+    ("acks", "streams", rf"(\S+) stored {_LAST}", lambda stream, n: stream.last >= n),
+    ("stream", "streams", rf"(\S+) stored {_LAST}", lambda stream, n: stream.last >= n),
+    ("stream", "streams", rf"(\S+) removed {_LAST}", lambda stream, n: n not in stream.kept),
+    ("stream", "streams", r"(\S+) keeps (?:all )?(\d+) ", lambda stream, n: stream.messages == n),
+    ("queue", "groups", r"(\S+) shared (\d+) messages", lambda group, n: group.total == n),
 ]
+
+
+def _check_claims(view, state, text):
+    for table, pattern, holds in (claim[1:] for claim in CLAIMS if claim[0] == view):
+        things = getattr(state, table)
+        for name, number in re.findall(pattern, text):
+            named = [thing for key, thing in things.items() if name in (key, key.partition("/")[2])]
+            if not any(holds(thing, int(number)) for thing in named or things.values()):
+                yield f"the picture contradicts {name} and {number} in {text!r}"
 
 
 def check_replay(player, last):
@@ -122,13 +134,6 @@ def check_replay(player, last):
     for step in steps:
         state, scene = player.at(step.n), player.scene(step.n, mode="paused", detail=False)
         text = "".join(part for part, _ in [*scene.sentence, (" ", ""), *scene.note])
-        found = list(CHECKS[player.name](state, before))
-        for view, pattern, holds in CLAIMS:
-            if (
-                view == player.name
-                and (match := re.search(pattern, text))
-                and not holds(state, int(match[1]))
-            ):
-                found.append(f"the picture contradicts {text!r}")
+        found = [*CHECKS[player.name](state, before), *_check_claims(player.name, state, text)]
         yield from (f"{player.name} at {step.n} ({step.summary}): {violation}" for violation in found)
         before = state

@@ -98,7 +98,9 @@ def test_core_messages(traced, seed):
         else:
             received[-1][client] += 1
             chosen += [client] * ((client, arguments[1]) in members)
-    for step in find_steps(routing, traced.tape.head):
+    steps = find_steps(routing, traced.tape.head)
+    assert +Counter(routing.at(steps[-1].n).received) == received[-1]
+    for step in steps:
         state = routing.at(step.n)
         assert +Counter(state.received) == received[int(state.last.id.split("/")[2]) if state.last else 0]
     shares = Counter()
@@ -163,6 +165,7 @@ def test_jetstream_workers(traced, seed):
     assert deliveries
     events = traced.tape.order.between(0, traced.tape.head)
     moments = {step.n for step in find_steps(acks, traced.tape.head)}
+    compared, named = set(), set()
     for n in sorted(moments | {event.n for event in events if isinstance(event, Deliver)}):
         if consumer := acks.at(Position(n)).consumers.get("S/c"):
             past = [delivery for cseq, delivery in sorted(deliveries.items()) if cseq <= consumer.dseq]
@@ -175,6 +178,9 @@ def test_jetstream_workers(traced, seed):
             assert not {cell.seq for cell in cells if cell.waits} & (past[-1][3] if past else set()), n
             assert {cell.seq for cell in cells if cell.state == "acked"} <= replies, n
             assert consumer.pending <= consumer.limit, n
+            compared.add(consumer.dseq)
+            named |= holders
+    assert max(compared) == max(deliveries) and named
     streams = traced.run("stream ls --names").json()
     assert [each.name for each in stream.at().shown] == list(acks.at().streams) == streams
     consumers = streams and traced.run("consumer ls S --names").json()
