@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from difflib import get_close_matches
+from functools import lru_cache
 
+from natslab._util.subjects import matches
 from natslab.tape.observations import Observation
+from natslab.tape.observations.context import Stream
+from natslab.tape.observations.observation import is_user
+from natslab.views._contract import ViewState
 
 OUTAGES = frozenset(("server down", "server frozen", "lame duck", "server back", "link fault", "link healed"))
-_GENERAL = OUTAGES | {
+_GENERAL = {
     "killed",
     "frozen",
     "exited",
@@ -18,10 +24,51 @@ _GENERAL = OUTAGES | {
     "back",
     "command",
 }
+_FAILURES = frozenset(("rejected", "duplicate", "timeout", "no responders", "error reply"))
+_STOPS = frozenset(("killed", "frozen", "exited"))
+_INDIRECT = _FAILURES | _STOPS | OUTAGES | {"subscribed", "received", "not delivered", "read"}
 
 
-def concerns_streams(observation: Observation, is_shown: Callable[[str], bool]) -> bool:
-    """Return whether an observation is about a stream that `is_shown`, or is a fault that may affect it."""
-    if observation.stream:
-        return is_shown(observation.stream)
-    return observation.kind in _GENERAL or observation.reason == "no stream"
+def concerns_streams(state: ViewState, observation: Observation, is_shown: Callable[[str], bool]) -> bool:
+    """Return whether an observation is about a stream that `is_shown`, or may explain what happens to it."""
+    kind = observation.kind
+    if is_shown(observation.stream) if observation.stream else kind in _GENERAL:
+        return True
+    if kind not in _INDIRECT or state.observed is None:
+        return False
+    streams = [stream for name, stream in state.observed.context.streams.items() if is_shown(name)]
+    if kind in OUTAGES:  # before the stream exists, a restart belongs to another experiment
+        return bool(streams) or not state.of or kind.startswith("link")
+    if kind in ("subscribed", "received"):
+        patterns = _list_subjects(streams)
+        return any(matches(a, b) or matches(b, a) for a in patterns for b in observation.subjects)
+    if kind == "not delivered" or observation.reason == "no stream":
+        names = (*state.of[:1], *_list_subjects(streams))
+        if (kind != "not delivered" and not state.of) or any(
+            _resembles(s, names) for s in observation.subjects
+        ):
+            return True
+    consumers = [consumer for stream in streams for consumer in stream.consumers.values()]
+    if kind in _STOPS:  # while holding other messages, which must not be taken for those of these consumers
+        return not any("durable_name" in consumer.config for consumer in consumers)
+    if kind == "read":  # of what a stopped worker should have updated
+        return any(name in consumer.served for consumer in consumers for name in observation.others)
+    # What fails while a worker holds a message explains its nak or its silence.
+    holders = (each.client for consumer in consumers for each in consumer.held.values() if not each.end)
+    return kind in _FAILURES and any(name in observation.actors and not is_user(name) for name in holders)
+
+
+def _list_subjects(streams: list[Stream]) -> list[str]:
+    """Return the subjects that the streams store or republish to."""
+    configs = [stream.config for stream in streams]
+    targets = [
+        str(rule.get("dest")) for config in configs if isinstance(rule := config.get("republish"), dict)
+    ]
+    return [*(subject for config in configs for subject in config.get("subjects", ())), *targets]
+
+
+@lru_cache(256)
+def _resembles(subject: str, names: tuple[str, ...]) -> bool:
+    """Return whether the first token of a subject is much like that of one of these names."""
+    token, *others = (name.partition(".")[0].lower()[:32] for name in (subject, *names))
+    return bool(get_close_matches(token, others, cutoff=0.75))

@@ -6,10 +6,12 @@ import math
 import re
 from collections.abc import Iterator
 
+from natslab._util.text import pluralize
 from natslab.tape.event import Snap
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
+from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.kinds import CHANGE, DAMAGE, DETAIL
-from natslab.tape.observations.observation import Handlers, Observation
+from natslab.tape.observations.observation import Handlers, Observation, clip, format_seqs
 from natslab.tape.observations.settings import (
     describe_changes,
     describe_settings,
@@ -31,6 +33,7 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
         yield from _end_stream(context, name, "gone", -9.0) if not stream.is_restoring else ()
         return
     last, messages = (int(event.data["state"][key]) for key in ("last_seq", "messages"))
+    origin = stream.origin
     for observation in _apply_config(stream, event, name, ""):
         if stream.is_restoring:
             stream.changed = event.t
@@ -40,6 +43,13 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
                 observation.seqs, observation.significance = [(end + 1, stream.previous_last)], DAMAGE
         elif observation.kind == "created" and messages and event.source == "streams":
             observation.kind, observation.count = "found", messages
+        elif (
+            origin in context.streams
+            and "mirror" not in stream.config
+            and context.streams[origin].last > last
+        ):
+            observation.reason, end = "not copied", context.streams[origin].last
+            observation.evidence = f"{format_seqs([(last + 1, end)])} of {clip(origin)}"
         stream.last, stream.is_restoring = max(stream.last, last), False
         yield observation
     if last > stream.last and event.data.get("kept") == "events":
@@ -62,7 +72,12 @@ def on_consumer_report(context: Context, event: Snap) -> Iterator[Observation]:
     if data.get("gone"):
         yield from _end_consumer(context, stream, name, "gone", -9.0)
         return
-    yield from _apply_config(consumer, event, stream, name)
+    for observation in _apply_config(consumer, event, stream, name):
+        if observation.kind == "created" and event.source == "advisories":
+            consumer.created_after = context.streams[stream].last
+            if context.streams[stream].messages > 0 and not data["delivered"]["consumer_seq"]:
+                observation.detail = pluralize(int(data["num_pending"]), "message")
+        yield observation
     yield from _set_paused(consumer, stream, name, paused=bool(data.get("paused")))
     delivered, floor = int(data["delivered"]["consumer_seq"]), int(data["ack_floor"]["stream_seq"])
     if consumer.is_fast and delivered > consumer.last:
@@ -145,7 +160,8 @@ def on_advisory(context: Context, event: Snap) -> Iterator[Observation]:
         account = f"@{data['account']}" if "account" in data else ""
         if name := data["subject"].partition(".API.STREAM.MSG.DELETE.")[2]:
             deleters = context.ensure_stream(name + account).deleters
-            remember(deleters, int(data["request"]["seq"]), str(data["client"]))
+            is_erased = not data["request"].get("no_erase")
+            remember(deleters, int(data["request"]["seq"]), (str(data["client"]), is_erased))
         elif request := _AUDITED.search(data["subject"]):
             name = request[2] + account
             kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"
@@ -186,7 +202,7 @@ def _on_consumer_advisory(
         yield Observation("unpinned", stream, name, credit(client), reason=why and "stated", evidence=why)
 
 
-def on_api_error(_: Context, event: Snap) -> Iterator[Observation]:
+def on_api_error(context: Context, event: Snap) -> Iterator[Observation]:
     """Observe that JetStream has refused to change a stream or consumer."""
     data = {key: str(value) for key, value in event.data.items()}
     operation = data["operation"]
@@ -194,7 +210,13 @@ def on_api_error(_: Context, event: Snap) -> Iterator[Observation]:
     if operation.startswith("CONSUMER.") and verb == "create":  # an update uses the same subject
         verb = "create or update" if data["consumer"] else "create a consumer on"
     names = data["stream"], data["consumer"], credit(data["client"])
-    yield Observation("request failed", *names, detail=verb, reason="error", evidence=data["error"])
+    observation = Observation("request failed", *names, detail=verb, reason="error", evidence=data["error"])
+    if verb == "delete" and data["error"].endswith("not found"):
+        observation.significance = DETAIL  # that is how programs make sure of a fresh start
+    elif outage := describe_outage(context):
+        observation.reason = "stated"
+        observation.evidence = f"While {outage}, the error was “{data['error']}”"
+    yield observation
 
 
 HANDLERS: Handlers = {

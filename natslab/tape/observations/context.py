@@ -50,6 +50,9 @@ class Consumer(Asset, omit_defaults=True):
     pinned: str | None = None  # "" until a delivery shows which client it is
     is_reset: bool = False
     is_fast: bool = False  # not every delivery and ack has an event
+    is_limited: bool = False  # it has reached max_ack_pending since it last caught up
+    is_unattended: bool = False  # its backlog was reported as such since its latest delivery
+    created_after: int = 0  # the stream's newest sequence at its creation
 
 
 class Stream(Asset, omit_defaults=True):
@@ -64,7 +67,13 @@ class Stream(Asset, omit_defaults=True):
     revisions: dict[str, list[tuple[int, float]]] = {}  # a key's subject -> its newest sequences, with times
     reads: dict[str, list[int]] = {}  # "client subject" -> the revisions read, less one for each write
     lowered: dict[str, str] = {}  # the limits that were lowered since its newest message
-    deleters: dict[int, str] = {}  # sequence -> the client that had it deleted
+    deleters: dict[int, tuple[str, bool]] = {}  # sequence -> the client that had it deleted, and if erased
+    payloads: dict[int, str] = {}  # by sequence
+    originals: dict[int, tuple[int, str]] = {}  # checksum of a message -> its sequence and Nats-Msg-Id
+    markers: dict[str, int] = {}  # a deleted key's subject -> the sequence of its marker
+    gaps: dict[int, int] = {}  # the first and last sequences that a mirror has skipped
+    writer: str | None = ""  # the client that got all its PubAcks; None if there were several
+    schedules: dict[int, str] = {}  # sequence -> subject; "" once it has fired for the last time
     place: str = ""
     leader: str = ""
     previous_last: int = 0  # of a deleted stream with its name
@@ -72,11 +81,18 @@ class Stream(Asset, omit_defaults=True):
     resumed: int = 0  # the first sequence with a PubAck since the restore began
     has_restarted: bool = False  # its server, since the stream was last reported
 
+    @property
+    def origin(self) -> str:
+        """The name of the stream in its own account and domain that it mirrors in full; else ""."""
+        mirror = self.config.get("mirror", {})
+        return str(mirror["name"]) if list(mirror) == ["name"] else ""
+
 
 class Context(CoreContext):
     """The state of `observe`."""
 
     streams: dict[str, Stream] = {}
+    awaited: dict[str, tuple[str, str, float]] = {}  # an open request's id -> client, subject, tape seconds
 
     def ensure_stream(self, name: str) -> Stream:
         """Return a stream, which is added if it is new."""

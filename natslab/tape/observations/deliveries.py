@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from natslab._util.text import format_ns, pluralize
-from natslab.tape.event import SKIPPED_WAIT, Ack, Deliver, Snap
+from natslab.tape.event import SKIPPED_WAIT, Ack, Conn, Deliver, End, Pub, Snap
 from natslab.tape.observations.context import Consumer, Context, Delivery, Stream, credit, remember
 from natslab.tape.observations.kinds import DETAIL, NOTABLE
 from natslab.tape.observations.observation import (
@@ -14,6 +14,7 @@ from natslab.tape.observations.observation import (
     Observation,
     clip,
     format_seqs,
+    is_user,
     merge_ranges,
     quote,
 )
@@ -21,6 +22,9 @@ from natslab.tape.observations.settings import format_setting, get_setting
 
 MAX_HELD = 1_000  # deliveries of one consumer; the default max_ack_pending
 MAX_DONE = 32
+MAX_NAK_PAYLOAD = 20  # characters; naks repeat
+
+_ABSENCES = {"killed": "been killed", "exited": "exited", "closed": "disconnected"}
 
 
 def format_ack_wait(consumer: Consumer) -> str:
@@ -53,7 +57,7 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
             observation.kind, observation.detail = "actor", "delivered,redelivered,repeated"
             yield observation
         return
-    consumer.last = max(consumer.last, event.cseq)
+    consumer.last, consumer.is_unattended = max(consumer.last, event.cseq), False
     consumer.pending = event.pending if event.how == "observed" else -1
     if consumer.pinned == "" and event.client:
         consumer.pinned = event.client
@@ -72,12 +76,21 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         observation.kind = "repeated" if observation.reason else "delivered"
         if observation.reason == "other consumer":
             observation.significance = NOTABLE
+    elif event.stream.startswith("KV_") and event.seq <= consumer.created_after:
+        is_watch = consumer.config.get("deliver_policy") == "last_per_subject"
+        observation.reason = "initial" * (
+            is_watch and consumer.config.get("filter_subject", ">").endswith(">")
+        )
     if consumer.config.get("ack_policy") == "none" or consumer.is_fast or delivery.acked:
         remember(consumer.done, event.seq, delivery, MAX_DONE)
     else:
         remember(consumer.held, event.seq, delivery, MAX_HELD)
     yield observation
-    if consumer.pending > 0 and not previous and len(consumer.held) == consumer.config.get("max_ack_pending"):
+    is_full = not previous and len(consumer.held) == consumer.config.get("max_ack_pending")
+    if consumer.pending == 0:
+        consumer.is_limited = False
+    elif consumer.pending > 0 and is_full and not consumer.is_limited:
+        consumer.is_limited = True
         yield Observation("at limit", event.stream, event.consumer, detail=str(len(consumer.held)))
 
 
@@ -141,6 +154,9 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
         observation.actors = credit(delivery.client)
     elif verb == "nak":
         observation.kind, observation.detail = "nak", _format_delay(event.delay)
+        for client, subject, t in context.awaited.values():
+            if client == event.client and t >= delivery.t:
+                observation.reason, observation.subjects = "awaits reply", (subject,)
         delivery.t, delivery.delay = event.t, event.delay
     elif verb == "wpi":
         observation.kind, observation.reason = "in progress", "restarts wait"
@@ -151,6 +167,9 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
     else:
         observation.kind, observation.reason = "max_deliver reached", "max_deliver"
         observation.evidence = format_setting(consumer.config, "max_deliver")
+    if verb in ("nak", "term", "exhausted"):
+        payload = context.streams[event.stream].payloads.get(event.seq, "")
+        observation.payloads = (payload * (verb != "nak" or len(payload) <= MAX_NAK_PAYLOAD),)
     delivery.end = "" if verb == "wpi" else verb
     if verb in ("ack", "term", "exhausted"):
         consumer.held.pop(event.seq, None)
@@ -177,6 +196,42 @@ def _classify_ack(consumer: Consumer, delivery: Delivery, event: Ack, observatio
         for seq in [seq for seq in consumer.held if seq < event.seq]:
             del consumer.held[seq]
             observation.reason = observation.reason or "ack all"
+
+
+def observe_backlogs(context: Context, stream: str, absences: tuple[str, ...]) -> Iterator[Observation]:
+    """Observe, once each, a stream's durable consumers with a backlog whose clients have these absences."""
+    for name, consumer in context.streams[stream].consumers.items():
+        if consumer.pending <= 0 or consumer.is_unattended or "durable_name" not in consumer.config:
+            continue
+        fates = {context.absent.get(client, "") for client in consumer.served}
+        if fates and fates.issubset(absences) and not (consumer.held or any(map(is_user, consumer.served))):
+            consumer.is_unattended, fate = True, _ABSENCES[fates.pop()] if len(fates) == 1 else "gone"
+            yield Observation("unattended", stream, name, dict.fromkeys(consumer.served, 1), detail=fate)
+
+
+def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
+    """Observe that a consumer's last client leaves a backlog behind."""
+    for stream in context.streams if event.state == "closed" else ():
+        yield from observe_backlogs(context, stream, tuple(_ABSENCES))
+
+
+def on_program(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe that a worker restarts with nothing to do, although the stream still has its messages."""
+    for stream_name, stream in context.streams.items() if event.data["state"] == "started" else ():
+        for name, consumer in stream.consumers.items():
+            is_done = stream.messages > 0 and not (consumer.pending or consumer.held or consumer.unacked)
+            if is_done and event.data["client"] in consumer.served and "durable_name" in consumer.config:
+                yield Observation("position kept", stream_name, name)
+
+
+def on_request(context: Context, event: Pub | End) -> Iterator[Observation]:
+    """Record which requests are open. A program's own timeout has no event, but its nak follows."""
+    if isinstance(event, End):
+        if event.of == "request":
+            context.awaited.pop(event.id, None)
+    elif event.timeout and not event.dry:
+        remember(context.awaited, event.id, (event.client, event.subject, event.t), MAX_DONE)
+    yield from ()
 
 
 def on_state_file(context: Context, event: Snap) -> Iterator[Observation]:
@@ -244,6 +299,10 @@ def _explain_empty_fetch(
 HANDLERS: Handlers = {
     Deliver: on_deliver,
     Ack: on_ack,
+    Pub: on_request,
+    End: on_request,
+    Conn: on_connection,
+    "program": on_program,
     "pending": on_state_file,
     "empty fetch": on_empty_fetch,
     "reply ignored": on_ignored_reply,

@@ -17,6 +17,7 @@ MAX_LISTED = 3  # names, subjects or ranges in a sentence
 MAX_QUOTED = 90  # characters of the payloads in a sentence
 
 _OPTIONAL, _FIELD = re.compile(r"\[([^]|]*)\|?([^]]*)\]"), re.compile(r"\{(\w+)\}")
+_REPEATABLE = ("duplicate", "nak", "read", "stale read")  # of one message, whose payload is quoted once
 _UNMERGED = frozenset(("created", "found", "deleted", "gone", "backed up", "restored", "reset"))
 
 
@@ -28,7 +29,8 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
     kind, reason: keys of KINDS and of CAUSES; the reason is "" if the tape does not show it.
     actors: the clients, servers or links concerned, each with its share of `count`.
     seqs: sorted (first, last) ranges of stream sequences; empty unless all are known.
-    subjects, payloads: the first few.
+    subjects, payloads: the first few; of more messages, the first few that differ.
+    final: the last of several payloads.
     others: the clients that the cause names.
     detail, evidence: a value for the sentence, and one for the cause.
     attempt: the highest delivery count.
@@ -54,6 +56,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
     first: int = 0
     n: int = 0
     t: float = 0.0
+    final: str = ""
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -61,13 +64,19 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         if self.kind in _UNMERGED:
             return self.kind, self.first
         consumer = "" if self.stream.startswith("KV_") else self.consumer  # a watcher's is not named
-        key = self.kind, self.stream, consumer, self.detail, self.reason, self.evidence
+        values = (self.detail, self.evidence)
+        key = self.kind, self.stream, consumer, self.reason, any(values) if self._is_retry else values
         return (
             key,
             self.significance,
             self.kind == "read" and not self.seqs,
             bool(self.actors) and self.kind not in ("stored", "written"),
         )
+
+    @property
+    def _is_retry(self) -> bool:
+        """Whether its detail or evidence is a delay that may differ between attempts."""
+        return self.kind == "nak" or self.reason in ("nak", "backoff")
 
     @property
     def sentence(self) -> str:
@@ -90,7 +99,13 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
                 self.actors[name] = self.actors.get(name, 0) + count
         self.seqs = merge_ranges(self.seqs + later.seqs) if self.seqs and later.seqs else []
         self.subjects, self.others = _unite(self.subjects, later.subjects), _unite(self.others, later.others)
-        self.payloads = (self.payloads + later.payloads)[:MAX_SAMPLES]
+        payloads = self.payloads + later.payloads
+        is_few = self.count + later.count <= MAX_SAMPLES
+        self.payloads = (payloads if is_few else tuple(dict.fromkeys(payloads)))[:MAX_SAMPLES]
+        self.final = later.final if later.count > 1 else "".join(later.payloads)
+        if self._is_retry:
+            self.detail = _join_delays(self.detail, later.detail)
+            self.evidence = _join_delays(self.evidence, later.evidence)
         self.count, self.attempt = self.count + later.count, max(self.attempt, later.attempt)
         self.n, self.t, self.qualified = later.n, later.t, later.qualified
 
@@ -152,6 +167,9 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         messages, payloads = format_seqs(self.seqs, noun), self._quote_payloads()
         subjects = tuple(s.split(".", 2)[-1] if s.startswith("$KV.") else s for s in self.subjects)
         listed = _list_names(subjects) if all(subjects) and len(subjects) <= MAX_LISTED else ""
+        if self.kind == "stored" and all(subjects) and len(set(subjects)) == len(subjects) > MAX_LISTED:
+            listed = f"{clip(subjects[0])} and other subjects"
+        has_final = self.final and self.payloads and not payloads and len(subjects) == 1
         attempts = f"{self.attempt} deliveries"
         if not is_one:
             attempts = f"{'up to ' * (self.attempt > 2)}{attempts} each"
@@ -168,6 +186,8 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             "Requests": _capitalize(requests),
             "duplicates": "a duplicate" if self.count == 1 else pluralize(self.count, "duplicate"),
             "times": pluralize(self.count, "time") if self.count > 1 else "",
+            "repeats": pluralize(self.count, "time") if self.count > 1 and is_one else "",
+            "final": f"“{self.final}”" if has_final else "",
             "attempts": attempts * (self.attempt > 1),
             "it": "it" if is_one else "them",
             "they": "it" if is_one else "they",
@@ -179,7 +199,9 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         """Return the payloads in quotation marks, if all are known and short; else ""."""
         is_whole = len(self.payloads) == self.count and all(self.payloads)
         text = ", ".join(f"“{payload}”" for payload in self.payloads)
-        if self.kind == "duplicate" or (self.kind == "received" and self.count == len(self.actors)):
+        if self.kind in _REPEATABLE:
+            is_whole = all(self.payloads) and (is_whole or len(self.payloads) < MAX_SAMPLES)
+        if self.kind in _REPEATABLE or (self.kind == "received" and self.count == len(self.actors)):
             text = ", ".join(f"“{payload}”" for payload in dict.fromkeys(self.payloads))
         elif self.count > 2 and len(set(self.payloads)) == 1:
             text = f"{self.count} × “{self.payloads[0]}”"
@@ -224,12 +246,18 @@ def format_seqs(ranges: list[tuple[int, int]], noun: str = "message") -> str:
     return f"{inflect(count, noun)} {join_names(parts)}" if parts else ""
 
 
+def _join_delays(earlier: str, later: str) -> str:
+    """Return the first delay and, if it differs, the latest."""
+    first, last = earlier.partition(", later ")[0], later.rpartition(", later ")[2]
+    return earlier if first == last else f"{first}, later {last}"
+
+
 def _unite(a: tuple[str, ...], b: tuple[str, ...]) -> tuple[str, ...]:
     return a if a == b else tuple(dict.fromkeys(a + b))[: MAX_SAMPLES + 1]
 
 
 def _list_names(names: tuple[str, ...]) -> str:
-    shown = [clip(name, 32 if names[1:] else 48) for name in names[: MAX_LISTED + 1]]
+    shown = [clip(name, 32 if names[1:] else 60) for name in names[: MAX_LISTED + 1]]
     return join_names(shown if len(shown) == len(names) else [*shown[:2], "others"])
 
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from natslab._util.text import format_ns, format_size
@@ -56,14 +57,19 @@ def _format_value(key: str, value: Any) -> str:
         case list():
             return " / ".join(_format_value(key, each) for each in value[:4]) + " / …" * (len(value) > 4)
         case {"dest": target}:
-            return clip(f"{value.get('src') or '>'} → {target}", 70)
+            return clip(f"{value.get('src') or '>'} → {target}", 90)
         case {"name": name, "filter_subject": subject}:
             return clip(f"{name} ({subject})", 50)
         case {"name": name}:
             return clip(str(name))
         case dict():
             return clip(" ".join(f"{k} {_format_value(k, v)}" for k, v in value.items()), 50)
-    return clip(str(value), 70)
+    return clip(shorten_times(str(value)), 70)
+
+
+def shorten_times(text: str) -> str:
+    """Return a text whose timestamps have no fractions of a second."""
+    return re.sub(r"(?<=T\d\d:\d\d:\d\d)\.\d+", "", text)
 
 
 def describe_settings(config: dict[str, Any], *, is_bucket: bool) -> str:
@@ -74,6 +80,8 @@ def describe_settings(config: dict[str, Any], *, is_bucket: bool) -> str:
     if config.get("max_deliver") == 1 and config.get("ack_policy") == "none":  # an ordered consumer
         names = {key: key for key in names if key.endswith(("policy", "subject", "subjects", "seq", "only"))}
     parts = [f"{name} {format_setting(config, key)}" for key, name in names.items() if key in config]
+    if len(", ".join(parts)) > MAX_TEXT:  # the messages show the subjects anyway
+        parts.sort(key=lambda part: part.startswith("subjects "))
     return _join(["push delivery"] * ("deliver_subject" in config) + parts)
 
 

@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
+import zlib
 from collections.abc import Iterator
 
 from natslab._util.subjects import matches
-from natslab.tape.event import LOST, Drop, Snap, Store
+from natslab.tape.event import LOST, Drop, Pub, Snap, Store
 from natslab.tape.observations.context import LAG, Context, Stream, credit, remember
+from natslab.tape.observations.deliveries import observe_backlogs
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.observations.observation import Handlers, Observation, clip, quote
-from natslab.tape.observations.settings import format_setting, get_setting
+from natslab.tape.observations.settings import format_setting, get_setting, shorten_times
 from natslab.tape.observations.texts import CAUSES
 
 MAX_REVISIONS = 24  # of one key
+MAX_PAYLOADS = 64  # of one stream
 
 #: A part of the server's error -> the setting behind it
 _LIMITS = {
@@ -24,7 +28,9 @@ _LIMITS = {
 }
 _EXPECTED = ("Nats-Expected-Last-Subject-Sequence", "Nats-Expected-Last-Sequence")
 #: The headers that change what a stream does with a message.
-_INSTRUCTIONS = ("Nats-TTL", "Nats-Rollup", "Nats-Incr", "Nats-Schedule", "Nats-Schedule-Target")
+_INSTRUCTIONS = ("Nats-TTL", "Nats-Rollup", "Nats-Incr")
+_ID_FIELD = re.compile(rb'(?:["_]id|Id|ID)" ?:')
+_REMOVALS = {"DEL": "a delete", "PURGE": "a purge"}
 _OF_BUCKET = {"max_msgs_per_subject": "history", "max_age": "bucket ttl"}
 
 
@@ -38,8 +44,10 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
     observation.subjects, observation.payloads = (event.subject,), (quote(event.payload),)
     context.unconfirmed.pop(event.client, None)
     if event.code or event.error:
-        observation.kind = "rejected"
+        observation.kind, observation.detail = "rejected", _REMOVALS.get(headers.get("KV-Operation", ""), "")
         observation.reason, observation.evidence = _explain_rejection(stream, event, headers)
+        if observation.reason == "over marker":
+            observation.significance = ROUTINE
     elif event.duplicate:
         observation.kind, observation.reason = "duplicate", "same id"
         observation.payloads = (headers.get("Nats-Msg-Id", "")[:100],)
@@ -53,30 +61,98 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
     else:
         count = observation.count = min(event.count, event.seq - stream.last)
         observation.seqs = [(event.seq - count + 1, event.seq)]
-        stream.last, stream.messages = event.seq, stream.messages + count
-        _count_pending(stream, event)
+        if stream.origin and event.seq - count > stream.last:
+            remember(stream.gaps, stream.last + 1, event.seq - count)
+        stream.last, stream.messages, stream.lowered = event.seq, stream.messages + count, {}
+        is_unwanted = _count_pending(stream, event)
         _classify(stream, observation, headers, event.t)
-        content = event.subject, observation.payloads[0]
-        if content == stream.latest == context.missed and content[1] and not headers:
-            observation.reason, observation.significance, context.missed = "no id", DAMAGE, None
-        elif stream.is_interrupted and content == stream.latest and not headers:
-            # Without a number, such as an ID, equal payloads are too common to mention.
-            has_number = any(map(str.isdigit, content[1]))
-            if observation.kind == "stored" and has_number:
-                observation.reason, observation.significance = "same content", SURPRISE
-        stream.latest, stream.lowered, stream.is_interrupted = content, {}, False
+        if observation.kind == "stored" and headers:
+            _follow_schedule(context, event, headers, observation)
+        _detect_repeat(context, event, headers, observation)
+        if is_unwanted and observation.kind == "stored" and not observation.reason:
+            observation.reason = "unwanted"
+    if event.seq and event.count == 1 and not event.duplicate:
+        if observation.kind != "actor" or event.seq not in stream.payloads:
+            remember(stream.payloads, event.seq, observation.payloads[0], MAX_PAYLOADS)
+        if event.client:
+            stream.writer = event.client if stream.writer in ("", event.client) else None
     if event.seq and event.subject.startswith("$KV."):
         earlier = stream.revisions.get(event.subject, [])[-MAX_REVISIONS:]
         # A message is stamped before it is committed, so only a PubAck proves at once that it can be read.
         readable = event.t if event.client else event.t + LAG
         remember(stream.revisions, event.subject, [*earlier, (event.seq, readable)])
     yield observation
+    if context.absent:
+        yield from observe_backlogs(context, event.stream, ("killed", "exited"))
     if stream.reads and (reads := stream.reads.get(f"{event.client} {event.subject}")):
         newest, _ = max(reads), reads.pop(0)
         is_behind = any(newest < seq < event.seq for seq, _ in stream.revisions.get(event.subject, ()))
         if is_behind and not headers and event.client != "you":
             names = event.stream, "", credit(event.client)
             yield Observation("overwritten", *names, subjects=(event.subject,), reason="blind write")
+
+
+def _detect_repeat(context: Context, event: Store, headers: dict[str, str], observation: Observation) -> None:
+    """Refine the observation of a stored message that seems to repeat an earlier one."""
+    stream, content = context.streams[event.stream], (event.subject, observation.payloads[0])
+    if content == stream.latest == context.missed and content[1] and not headers:
+        observation.reason, observation.significance, context.missed = "no id", DAMAGE, None
+    elif observation.kind == "stored" and not observation.reason:
+        # Without a number, such as an ID, equal payloads are too common to mention.
+        is_retry = stream.is_interrupted and content == stream.latest and any(map(str.isdigit, content[1]))
+        checksum = zlib.crc32(event.subject.encode(errors="replace") + event.payload)
+        message_id = headers.get("Nats-Msg-Id", "")[:200]
+        seq, first_id = stream.originals.get(checksum, (0, message_id))
+        if first_id != message_id and seq < event.seq and (is_retry or _ID_FIELD.search(event.payload)):
+            observation.reason, observation.evidence = "other id", str(seq)
+            observation.significance = SURPRISE
+        elif is_retry and not headers:
+            observation.reason, observation.significance = "same content", SURPRISE
+        elif message_id and event.size <= len(event.payload):
+            remember(stream.originals, checksum, (event.seq, message_id), MAX_PAYLOADS)
+    stream.latest, stream.is_interrupted = content, False
+
+
+def _follow_schedule(
+    context: Context, event: Store, headers: dict[str, str], observation: Observation
+) -> None:
+    """Refine the observation of a stored message that is a schedule, or was produced by one."""
+    stream = context.streams[event.stream]
+    if when := headers.get("Nats-Schedule"):
+        remember(stream.schedules, event.seq, event.subject)
+        target = clip(headers.get("Nats-Schedule-Target", ""))
+        observation.reason, observation.evidence = "schedule", f"{target} ({clip(shorten_times(when))})"
+    elif subject := headers.get("Nats-Scheduler"):
+        observation.reason, observation.evidence, observation.significance = "due", clip(subject), NOTABLE
+        if headers.get("Nats-Schedule-Next") == "purge":
+            stream.schedules |= {seq: "" for seq, each in stream.schedules.items() if each == subject}
+        observation.others = tuple(
+            client
+            for pattern, (client, is_open) in context.subscribers.items()
+            if is_open and client not in context.absent and matches(pattern, event.subject)
+            if "republish" not in stream.config
+        )[:1]
+
+
+def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
+    """Observe a plain publish to a stream that has no room for it. No event reports its rejection."""
+    if event.reply or event.dry or len(context.accounts) > 1:
+        return
+    for name, stream in context.streams.items():
+        config = stream.config
+        is_strict = "discard" in config and config.keys().isdisjoint(("max_msgs_per_subject", "max_age"))
+        is_strict = is_strict and not ("retention" in config and stream.acked)  # removals are reported late
+        if event.size > config.get("max_msg_size", event.size):
+            limit = f"max_msg_size {format_setting(config, 'max_msg_size')}"
+        elif is_strict and 0 < config.get("max_msgs", 0) <= stream.messages:
+            limit = f"max_msgs {format_setting(config, 'max_msgs')} (discard new)"
+        else:
+            continue
+        if any(matches(pattern, event.subject) for pattern in config.get("subjects", ())):
+            names = name, "", credit(event.client)
+            yield Observation(
+                "unconfirmed", *names, subjects=(event.subject,), reason="no room", evidence=limit
+            )
 
 
 def on_read(context: Context, event: Snap) -> Iterator[Observation]:
@@ -88,6 +164,9 @@ def on_read(context: Context, event: Snap) -> Iterator[Observation]:
     if revision:
         observation.seqs, key = [(revision, revision)], f"{client} {subject}"
         remember(stream.reads, key, [*stream.reads.get(key, [])[-MAX_REVISIONS:], revision])
+        observation.payloads = (stream.payloads.get(revision, ""),)
+        if stream.writer and context.absent.get(stream.writer) in ("killed", "frozen"):
+            observation.reason, observation.others = "writer gone", (stream.writer,)
         sent = event.t - data["waited"]
         if any(seq > revision and t < sent for seq, t in stream.revisions.get(subject, ())):
             observation.kind, observation.reason = "stale read", "behind"
@@ -97,15 +176,22 @@ def on_read(context: Context, event: Snap) -> Iterator[Observation]:
     yield observation
 
 
-def _count_pending(stream: Stream, event: Store) -> None:
-    """Add new messages to the backlog of each consumer that wants them."""
+def _count_pending(stream: Stream, event: Store) -> bool:
+    """Add new messages to the consumers' backlogs; return True if none wants them, and one is durable."""
+    # A publisher does not know whether its subject was transformed.
+    is_known = (
+        event.count == 1 and event.subject and not (event.client and "subject_transform" in stream.config)
+    )
+    has_durable = is_wanted = False
     for consumer in stream.consumers.values():
-        if consumer.pending >= 0:
-            filters = consumer.config.get("filter_subjects") or [consumer.config.get("filter_subject")]
-            if event.count > 1 or not event.subject:
-                consumer.pending = -1
-            elif not filters[0] or any(matches(each, event.subject) for each in filters):
-                consumer.pending += 1
+        has_durable |= "durable_name" in consumer.config
+        filters = consumer.config.get("filter_subjects") or [consumer.config.get("filter_subject")]
+        if not is_known:
+            consumer.pending, is_wanted = -1, True
+        elif not filters[0] or any(matches(each, event.subject) for each in filters):
+            consumer.pending += consumer.pending >= 0
+            is_wanted |= consumer.exists or bool(consumer.last)
+    return has_durable and not is_wanted
 
 
 def _classify(stream: Stream, observation: Observation, headers: dict[str, str], t: float) -> None:
@@ -119,14 +205,12 @@ def _classify(stream: Stream, observation: Observation, headers: dict[str, str],
     elif operation := headers.get("KV-Operation"):
         observation.kind, observation.detail = "key removed", "purged" if operation == "PURGE" else "deleted"
         observation.reason, observation.evidence = "stated", "That revision is a marker without a value"
+        remember(stream.markers, observation.subjects[0], stream.last)
     elif observation.stream.startswith("KV_"):
         observation.kind, observation.detail = "written", "conditionally" * (_EXPECTED[0] in headers)
     if not headers or observation.kind not in ("stored", "written"):
         return
-    if "Nats-Scheduler" in headers:
-        observation.reason, observation.significance = "stated", NOTABLE
-        observation.evidence = f"The schedule on {clip(headers['Nats-Scheduler'])} was due"
-    elif "Nats-Batch-Id" in headers:
+    if "Nats-Batch-Id" in headers:
         observation.reason, observation.evidence = "stated", "An atomic batch was committed"
     elif given := [f"{name}: {clip(headers[name])}" for name in _INSTRUCTIONS if name in headers]:
         observation.reason, observation.evidence = "headers", ", ".join(given)
@@ -146,6 +230,10 @@ def _explain_rejection(stream: Stream, event: Store, headers: dict[str, str]) ->
     expected = [clip(headers[name]) for name in _EXPECTED if name in headers]
     if len(expected) == 1 and (actual := event.error.partition("wrong last sequence: ")[2]):
         noun = "revision" if event.subject.startswith("$KV.") else "sequence"
+        if noun == "revision" and expected == ["0"]:
+            return "over marker" if str(stream.markers.get(event.subject)) == actual else "key exists", clip(
+                actual
+            )
         wish = "to be the first" if expected == ["0"] else f"{noun} {expected[0]}"
         return "stated", f"The write expected {wish}, but the last {noun} was {clip(actual)}"
     return "error", event.error[:200]
@@ -159,6 +247,12 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         yield Observation("dropped", actors=actors, count=event.count, reason=why and "error", evidence=why)
         return
     stream = context.ensure_stream(event.stream)
+    if why == "deleted" and any(a <= event.seq and last <= b for a, b in stream.gaps.items()):
+        origin = clip(stream.origin or "its origin")
+        yield Observation(
+            "gap", event.stream, seqs=[(event.seq, last)], reason="not in origin", evidence=origin
+        )
+        return
     stream.messages -= event.count
     seqs = [(event.seq, last)] if event.seq and event.count == last - event.seq + 1 else []
     observation = Observation("removed", event.stream, "", {}, seqs, event.count)
@@ -173,11 +267,16 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         observation.evidence = format_setting(stream.config, why)
     if why == LOST:
         observation.kind, stream.last, stream.acked = "lost", event.seq - 1, {}
+        stream.originals, stream.payloads = {}, {}
+        why = "memory" if stream.config.get("storage") == "memory" else why
     elif why.startswith("new ") or (why in stream.lowered and not event.by):
         key, why, observation.significance = why.removeprefix("new "), "new limit", SURPRISE
         observation.evidence = f"{key} of {stream.lowered[key]}" if key in stream.lowered else key
     elif why == "deleted" and event.seq in stream.deleters:
-        observation.others = (stream.deleters.pop(event.seq),)
+        client, is_erased = stream.deleters.pop(event.seq)
+        observation.others, why = (client,), "erased" if is_erased and "storage" not in stream.config else why
+    elif why == "deleted" and event.count == 1 and stream.schedules.get(event.seq) == "":
+        why = "fired"
     elif why == "deleted" and stream.lowered:
         why = ""  # released tapes call it so if a limit was lowered and raised between two polls
     elif why in ("purged", "consumer deleted"):
@@ -190,4 +289,4 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
     yield observation
 
 
-HANDLERS: Handlers = {Store: on_store, Drop: on_drop, "kv read": on_read}
+HANDLERS: Handlers = {Pub: on_publish, Store: on_store, Drop: on_drop, "kv read": on_read}

@@ -80,7 +80,7 @@ def _on_store(state: State, event: Store) -> None:
     if event.duplicate:
         return
     if event.seq > stream.last:  # several sources report each message
-        record_change(state, "stored", stream.name, event.t, event.seq, event.count)
+        record_change(state, "stored", stream.name, event.t)
     stream.last = max(stream.last, event.seq)
     # A publisher does not know whether its subject was mapped.
     if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
@@ -110,7 +110,7 @@ def _on_drop(state: State, event: Drop) -> None:
         return
     last = max(event.seq, event.last)
     if not state.change.is_recent(event.t, "stored", "working") or event.why in ("purged", "deleted"):
-        record_change(state, "removed", stream.name, event.t, last, min(event.count, last - event.seq + 1))
+        record_change(state, "removed", stream.name, event.t)
     for consumer in state.of_stream(stream.name):
         few = last - event.seq < len(consumer.cells)
         for seq in range(event.seq, last + 1) if few else list(consumer.cells):

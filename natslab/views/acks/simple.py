@@ -67,7 +67,10 @@ def _summarize(state: State, stream: Stream | None, plan: Plan | None) -> tuple[
         return describe(state) if describe_outage(state) else (f"There is no stream{name} yet.", note)
     consumers = state.of_stream(stream.name)
     if plan is not None:
-        sentence, note = _describe_consumer(state, plan.lanes[-1], named=len(consumers) > 1)
+        # A consumer that has finished must not hide one that has not.
+        ranked = [*plan.lanes[::-1], *plan.bands[::-1]]
+        focus = next((c for c in ranked if c.pending or compute_totals(state, c).stored), ranked[0])
+        sentence, note = _describe_consumer(state, focus, named=len(consumers) > 1)
     elif consumers or describe_outage(state):
         sentence, note = describe(state)
     else:
@@ -87,6 +90,11 @@ def _describe_consumer(state: State, consumer: Consumer, *, named: bool) -> tupl
         return reset
     if not consumer.dseq and totals.stored:
         return f"{name} has not delivered any message yet.", "A message is pending until it is delivered."
+    if not consumer.pending and totals.stored and not totals.exhausted:
+        return (
+            f"{name} has {pluralize(totals.stored, 'message')} still to deliver.",
+            f"{floor} No ack is pending.",
+        )
     if not consumer.pending:
         return describe(state)[0], f"{floor} {pending}" if totals.stored else floor
     if analysis.blocking_seqs(consumer) or analysis.stuck_cells(state, consumer):
@@ -101,7 +109,8 @@ def _describe_consumer(state: State, consumer: Consumer, *, named: bool) -> tupl
         note = f"{format_messages(naks)} will be delivered again, because of a nak."
     if waiting and (totals.acked or totals.terminated):
         return f"{floor} Message {format_int(waiting[0])} holds it back.", note
-    return f"{name} is waiting for the acks of {pluralize(consumer.pending, 'delivered message')}.", note
+    acks = "ack" if consumer.pending == 1 else "acks"
+    return f"{name} is waiting for the {acks} of {pluralize(consumer.pending, 'delivered message')}.", note
 
 
 def _format_timer(seconds: float) -> str:

@@ -2,13 +2,10 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_int
 from natslab.tape.observations import Observation
 from natslab.views._contract import describe_staleness
 from natslab.views._stories import concerns_streams
 from natslab.views.acks.state import State, is_wanted
-
-MAX_NAMED = 4  # replies in one burst that are a step each
 
 NARRATED = True
 
@@ -22,16 +19,16 @@ _TEXTS = {
     "delivered": "messages delivered",
     "redelivered": "messages redelivered",
     "working": "delivered and acked",
-    "ack": "more acks",
-    "nak": "more naks",
-    "term": "more terms",
+    "ack": "messages acked",
+    "nak": "naks sent",
+    "term": "messages terminated",
     "wpi": "still in progress",
     "expired": "ack wait expires",
     "exhausted": "max_deliver reached",
 }
 
 
-def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0, messages: int = 1) -> None:
+def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0) -> None:
     """Record a visible change in `state.change`. A worker's loop of fetches and acks is one change."""
     change = state.change
     if kind == "expired" and change.is_recent(t, "redelivered") and seq != change.last:
@@ -42,27 +39,17 @@ def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0, m
         kind in ("delivered", "ack") and change.is_recent(t, "working")
     ):
         kind = "working"
-    change.record(kind, owner, t, seq, messages)
-    if _is_named(state):
-        change.first = seq
-
-
-def _is_named(state: State) -> bool:
-    """Return whether the latest change is a reply that is a step of its own."""
-    return state.change.kind in ("ack", "nak", "term") and state.change.count <= MAX_NAMED
+    change.record(kind, owner, t, seq)
 
 
 def step(state: State) -> str:
-    """Return a few words for the latest visible change, such as "ack 3"; "" before the first."""
-    change = state.change
-    if _is_named(state):
-        return f"{change.kind} {format_int(change.last)}"
-    return _TEXTS[change.kind] if change.kind else ""
+    """Return a few words for the latest visible change, for tapes without a story; "" before the first."""
+    return _TEXTS[state.change.kind] if state.change.kind else ""
 
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about the view's streams and consumers, or a fault."""
-    return concerns_streams(observation, lambda name: is_wanted(state, name, observation.consumer))
+    return concerns_streams(state, observation, lambda name: is_wanted(state, name, observation.consumer))
 
 
 def keeps_headline(state: State) -> bool:

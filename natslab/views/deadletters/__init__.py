@@ -15,7 +15,10 @@ from natslab.views.deadletters.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.deadletters.state import State, start
 from natslab.views.deadletters.summary import concerns, describe, table
 
+NARRATED = True
+
 __all__ = [
+    "NARRATED",
     "SIMPLE",
     "SOURCES",
     "TITLE",

@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import Counter
+from itertools import chain, islice
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import short_name, shorten
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
-from natslab.views._faults import is_fault
-from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, select_trails
+from natslab.views._stories import concerns_streams
+from natslab.views.deadletters.state import UNSURE, Message, State, Status, Trail, message_key, select_trails
+
+MAX_RECENT = 16  # messages that a worker may be copying before it terminates them
 
 #: Status -> (label, explanation), most urgent first.
 STATUS: dict[Status, tuple[str, str]] = {
@@ -142,9 +145,18 @@ def table(state: State) -> Table:
 
 
 def concerns(state: State, observation: Observation) -> bool:
-    """Return whether an observation is a step of the replay: a failed delivery or a fault."""
-    if observation.kind in ("redelivered", "terminated", "max_deliver reached", "killed", "closed"):
-        return state.shows(observation.stream, observation.consumer)
-    if observation.kind == "removed":
-        return any(letter.stream == observation.stream for letter in state.letters.values())
-    return is_fault(observation)
+    """Return whether an observation is a step of the replay: of a message's way to its end, or of a copy."""
+
+    def is_shown(stream: str) -> bool:
+        return state.shows(stream, observation.consumer or "".join(state.of[1:2]))
+
+    if observation.kind in ("delivered", "nak", "ack wait expired") or observation.evidence == "acked":
+        return False  # the ack or the redelivery says it
+    if observation.kind == "stored" and observation.seqs and not is_shown(observation.stream):
+        copy = state.messages.get(message_key(observation.stream, observation.seqs[0][0]))
+        dead = (state.messages[message_key(each.stream, each.seq)] for each in state.letters.values())
+        originals = chain(islice(reversed(state.messages.values()), MAX_RECENT), dead)
+        return copy is not None and any(
+            m.digest == copy.digest != "" and is_shown(m.stream) for m in originals
+        )
+    return concerns_streams(state, observation, is_shown)

@@ -28,6 +28,7 @@ from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, effe
 from natslab.views.kv.summary import (
     REMOVAL_TEXTS,
     describe,
+    fit_value,
     format_initial,
     format_kept,
     format_settings,
@@ -296,7 +297,14 @@ class _Section:
                 height = (SLOT - 4) * min(1.0, max(0.0, (entry.t + ttl - self.state.now) / ttl))
                 pen.rect("level", left + 2, SLOT / 2 - 2 - height, width - 4, height, "fill odd", 3)
             style_ = f"{style} middle" if entry.kept else f"{style} ink3 middle"
-            pen.label("value", left + width / 2, 4, text, style_, max_width=width - 8)
+            pen.label(
+                "value",
+                left + width / 2,
+                4,
+                fit_value(key, entry, width - 8, style),
+                style_,
+                max_width=width - 8,
+            )
         elif entry.op == "purge":
             pen.rect("blade", -2.5, -19, 5, 19 + BOARD, "fill ink" if entry.kept else "fill ink3", 1)
         else:
@@ -340,7 +348,7 @@ class _Section:
             return
         assert entry is not None
         style = "mono t14 w6" if entry.size else "t13 ink3"
-        text = fit(format_value(entry), self.plan.at.latest, style)
+        text = fit_value(key, entry, self.plan.at.latest, style)
         self.pen.label(mark_key, x, y + 1, text, style, title=self.format_tooltip(key, entry))
         runs = [(fit(f"revision {format_int(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
         ttl = effective_ttl(self.bucket, entry)

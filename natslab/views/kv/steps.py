@@ -20,7 +20,7 @@ def concerns(state: State, observation: Observation) -> bool:
         is_wanted = not (state.of and keys) or any(name in state.of for name in (bucket, *keys))
         return bucket != stream and bucket in state.buckets and is_wanted
 
-    return concerns_streams(observation, is_shown)
+    return concerns_streams(state, observation, is_shown)
 
 
 def keeps_headline(state: State) -> bool:

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import math
+import re
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import first_short, join_note, sanitize_text, short_name
+from natslab.drawing.text import first_short, fit, join_note, sanitize_text, short_name, text_width
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views.kv.plan import latest_attempt, plan_bucket, split_buckets, visible_watchers
 from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher
@@ -251,6 +252,30 @@ def format_value(entry: Entry) -> str:
     if entry.op == "put":
         return entry.value or "(empty)"
     return entry.value if entry.op == "marker" else ""
+
+
+def fit_value(key: Key, entry: Entry, width: float, style: str) -> str:
+    """Return a revision's value in `width` pixels. A long one keeps what differs from its neighbour."""
+    text = sanitize_text(format_value(entry))
+    if text_width(text, style) <= width:
+        return fit(text, width, style)
+    puts = [each for each in key.entries if each.op == "put" and each.value != entry.value]
+    neighbours = [each for each in puts if each.rev < entry.rev][-1:] or puts[:1]
+    words, *others = (_split_value(format_value(each)) for each in (entry, *neighbours))
+    pairs = zip(words, others[0] if others else (), strict=False)
+    changed, start = next((i for i, (a, b) in enumerate(pairs) if a != b), 0), 0
+    while (
+        start < changed and text_width(f"…{''.join(words[start : changed + 1]).rstrip(', ')}…", style) > width
+    ):
+        start += 1
+    return fit("…" * bool(start) + "".join(words[start:]), width, style)
+
+
+def _split_value(text: str) -> list[str]:
+    """Return a value's words with their separators; of JSON, without the quotes and outer brackets."""
+    if text.startswith(('{"', "[")):
+        text = text[1:].removesuffix("}" if text[0] == "{" else "]").replace('"', "").replace(": ", ":")
+    return re.split(r"(?<=[ ,:/])(?=[^ ,:/])", text)
 
 
 def table(state: State) -> Table:

@@ -12,7 +12,7 @@ from natslab.views._faults import keeps_headline
 from natslab.views.objects.fold import fold
 from natslab.views.objects.picture import SOURCES, TITLE, draw
 from natslab.views.objects.state import State, start
-from natslab.views.objects.summary import concerns, describe, table
+from natslab.views.objects.summary import concerns, describe, step, table
 
 __all__ = [
     "SOURCES",
@@ -24,5 +24,6 @@ __all__ = [
     "fold",
     "keeps_headline",
     "start",
+    "step",
     "table",
 ]

@@ -57,15 +57,16 @@ def _describe_section(section: Section) -> tuple[str, str]:
                 "It is still listed because the server does not verify objects. A get fails, and a new "
                 "put repairs it.",
             )
-        case "orphaned":
-            origin = (
-                f"The chunks are left over from {name}"
-                if row.name
-                else "The put is still running or was abandoned"
+        case "orphaned" if row.name:
+            return (
+                f"{store} still has {chunks} ({format_size(row.bytes)}) left over from an earlier {name}.",
+                "They are not listed, but they use storage until the client purges them.",
             )
+        case "orphaned":
             return (
                 f"A put to {store} has written {chunks} ({format_size(row.bytes)}) but no meta record.",
-                f"{origin}. Orphaned chunks are not listed, but they use storage.",
+                "The put is still running or was abandoned. Orphaned chunks are not listed, but they use "
+                "storage.",
             )
         case "deleted":
             return (
@@ -157,8 +158,22 @@ def table(state: State) -> Table:
     return result
 
 
+def step(state: State) -> str:
+    """Return a few words for the latest visible change; all chunks of a put have the same."""
+    if not state.buckets:
+        return ""
+    row = min(state.sections()[0].rows, key=urgency_key, default=None)
+    if row is None:
+        return "store is empty"
+    if row.status == "orphaned":
+        return "old chunks remain" if row.name else "chunks written"
+    return f"{short_name(row.name)} is {format_status(row)}"
+
+
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is a step of the replay: a removal, a refusal or a fault."""
+    if observation.reason == "rollup":
+        return False  # every meta record replaces the previous one
     if observation.kind in ("removed", "rejected", "lost", "settings changed"):
         return observation.stream.startswith("OBJ_") and observation.stream[4:] in state.buckets
     return is_fault(observation)

@@ -51,20 +51,18 @@ def fold(state: State, event: Event) -> None:
         # A removal can be the stream's first event: its files are read before its first report is emitted.
         if _is_wanted(state, event.stream):
             _on_drop(_ensure_stream(state, event.stream), event)
-            last = max(event.seq, event.last)
-            whole = event.seq and event.count == last - event.seq + 1
-            record_change(state, "removed", event.stream, last if whole else 0, event.count)
+            record_change(state, "removed")
     elif event.source == "acks" and _is_about_deleted_consumer(state, event):
         return
     elif isinstance(event, Deliver):
         if event.stream in state.streams:
             _on_deliver(state.streams[event.stream], event)
-            record_change(state, "delivered", event.consumer, event.seq)
+            record_change(state, "delivered")
     elif isinstance(event, Ack):
         if event.stream in state.streams:
             _on_ack(state.streams[event.stream], event)
             if event.verb in ("ack", "term", "exhausted") and not event.ignored and not event.removed:
-                record_change(state, event.verb, event.consumer, event.seq)
+                record_change(state, event.verb)
     elif isinstance(event, Snap):
         _on_snapshot(state, event)
     elif isinstance(event, Server) and event.state == "up":
@@ -90,7 +88,7 @@ def _ensure_stream(state: State, name: str) -> Stream:
     """Return the stream `name`, adding it to the state if it is new."""
     if name not in state.streams:
         state.streams[name] = Stream(name=name)
-        record_change(state, "created", name)
+        record_change(state, "created")
     return state.streams[name]
 
 
@@ -111,11 +109,11 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
         _record_answer(stream, event)
     if event.code or event.error:
         stream.refused += 1
-        record_change(state, "refused", stream.name)
+        record_change(state, "refused")
         return
     if event.duplicate:
         stream.duplicates += 1
-        record_change(state, "duplicate", stream.name, event.seq)
+        record_change(state, "duplicate")
         stream.ids = True
         if event.seq in stream.slots:
             stream.slots[event.seq].twice += 1
@@ -125,7 +123,7 @@ def _on_store(state: State, stream: Stream, event: Store) -> None:
     stream.exists, stream.lost = True, False
     reused = LOST in stream.reasons and _reuse_lost(stream, event)
     if reused or event.seq > stream.last_seq or stream.missing > 0:  # several sources report each message
-        record_change(state, "stored", stream.name, event.seq, event.count)
+        record_change(state, "stored")
     if event.count > 1:
         _store_batch(stream, event)
     else:
@@ -529,11 +527,11 @@ def _on_snapshot(state: State, event: Snap) -> None:
         name = str(data.get("name" if event.what == "consumer" else "consumer", ""))
         if data.get("gone"):
             if stream.readers.pop(name, None):
-                record_change(state, "consumer deleted", name)
+                record_change(state, "consumer deleted")
                 stream.left = [*stream.left[-MAX_GONE:], name]
         elif name:
             if name not in stream.readers:
-                record_change(state, "consumer", name)
+                record_change(state, "consumer")
             reader = stream.readers.setdefault(name, Reader(name=name))
             (_on_consumer_report if event.what == "consumer" else _on_state_file)(reader, event)
 
@@ -554,7 +552,7 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     stream = _ensure_stream(state, name)
     limits = parse_limits(data)
     if not stream.exists or (stream.reported >= 0 and limits != stream.limits):
-        record_change(state, "edited" if stream.exists else "created", name)
+        record_change(state, "edited" if stream.exists else "created")
     stream.exists, stream.lost = True, False
     stream.limits, stream.place = limits, event.place
     for gone in reversed(stream.gone):
@@ -577,7 +575,7 @@ def _on_stream_report(state: State, event: Snap, name: str) -> None:
     counted = _cut_ranges(stream, 0, stream.first_seq - 1)
     for slot in [s for s in stream.slots.values() if s.seq < stream.first_seq]:
         _infer_removal(stream, slot, guess_reason(stream, slot, event.t), event.t)
-        record_change(state, "removed", name, slot.seq)
+        record_change(state, "removed")
     for subject, n in counted.items():
         _count_subject(stream, subject, -n)
     if counted:
@@ -609,7 +607,7 @@ def _end_stream(state: State, name: str, ended: float) -> None:
     """
     old = state.streams[name]
     if old.exists:
-        record_change(state, "ended", name)
+        record_change(state, "ended")
     lost = old.again and not ended and old.limits.storage == "memory"
     state.streams[name] = Stream(name=name, limits=old.limits, exists=False, lost=lost, ended=ended)
 

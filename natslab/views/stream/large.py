@@ -173,7 +173,9 @@ class Large:
             pen = Pen(key)
             pen.label("name", LABEL, y - 1, caption, classes, max_width=max_width)
             pen.path("board", f"M{self.x0 - 4:.2f} {y + 17.5:g}H{right:g}", "edge line")
-            if limit and is_named:
+            if is_named and stream.count_subject(subject) is None:
+                pen.label("size", LABEL, y + 15, "count unknown", "t11 ink2")
+            elif limit and is_named:
                 text = f"{format_int(n)} of {format_int(limit)}"
                 pen.label("size", LABEL, y + 15, text, "t11 num " + ("w6" if n >= limit else "ink2"))
                 x = LABEL + text_width(f"{format_int(limit)} of {format_int(limit)}", "t11 w6") + 8

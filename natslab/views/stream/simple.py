@@ -17,6 +17,7 @@ from natslab.views.stream.state import Reader, Slot, State, Stream
 from natslab.views.stream.summary import (
     awaits_ack,
     describe_end,
+    describe_stream,
     format_bytes,
     format_duration,
     format_limits,
@@ -43,6 +44,8 @@ def draw_simple(state: State, scene: Scene) -> None:
         name = f" {short_name(state.of[0], 30)}" if state.of else ""
         scene.sentence = [(f"There is no stream{name} yet.", "")]
         scene.note = [("Once it is created, the messages that it stores will appear here.", "")]
+    elif len(shown) == 1 and shown[0].exists and len(shown[0].gap_reasons()) > 1:
+        scene.sentence = [(describe_stream(shown[0], has_two_lines=True), "")]
     for height, by_subject in _LAYOUTS if len(shown) == 1 else _LAYOUTS[-1:]:
         pen, y, scene.flights = Pen(), TOP, []
         for stream in shown[:MAX_STREAMS]:

@@ -262,6 +262,10 @@ class Stream(msgspec.Struct, omit_defaults=True):
         ages = [a for a in (self.limits.age if slot.ttl >= 0 else 0.0, max(0.0, slot.ttl)) if a]
         return slot.t + min(ages) if ages else 0.0
 
+    def count_subject(self, subject: str) -> int | None:
+        """Return how many messages have this subject; None if they may all be among the unidentified."""
+        return self.subjects.get(subject) or (None if self.subjects.get("") else 0)
+
     def lets_in(self, subject: str) -> bool:
         """Return whether the limits would accept a message to `subject` now; True with discard "old"."""
         if self.limits.discard != "new":

@@ -36,22 +36,22 @@ _LOOPS = {
 }
 
 
-def record_change(state: State, kind: str, owner: str, seq: int = 0, messages: int = 1) -> None:
-    """Record in `state.change` that the `messages` up to `seq`, or their `owner`, just changed visibly."""
+def record_change(state: State, kind: str) -> None:
+    """Record a visible change in `state.change`."""
     change = state.change
     if change.is_recent(state.now, change.kind):
         kind = _LOOPS.get((change.kind, kind), kind)
-    change.record(kind, owner, state.now, seq, messages)
+    change.record(kind, "", state.now)
 
 
 def step(state: State) -> str:
-    """Return a few words for the latest visible change, such as "messages stored"; "" before the first."""
+    """Return a few words for the latest visible change, for tapes without a story; "" before the first."""
     return _TEXTS[state.change.kind] if state.change.kind else ""
 
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about the view's streams or their consumers, or a fault."""
-    return concerns_streams(observation, lambda name: not state.of or name in state.of)
+    return concerns_streams(state, observation, lambda name: not state.of or name in state.of)
 
 
 def keeps_headline(state: State) -> bool:

@@ -99,7 +99,7 @@ def _summarize(state: State) -> tuple[str, Iterator[str]]:
         return f"{display_name(stream)} {describe_end(stream)}, along with its messages.", iter(
             [f"To create it again: {stream_add_command(stream.name)}"]
         )
-    return _describe_stream(stream), _notes(state, stream)
+    return describe_stream(stream), _notes(state, stream)
 
 
 def describe_end(stream: Stream) -> str:
@@ -121,7 +121,7 @@ def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
     )
 
 
-def _describe_stream(stream: Stream) -> str:
+def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
     """Return the headline for a single stream: how many messages it keeps, and why the others are gone."""
     name, n, total = display_name(stream), stream.messages, stream.came
     if not total:
@@ -160,6 +160,12 @@ def _describe_stream(stream: Stream) -> str:
             else f"{name} keeps the one message that it has stored."
         )
     start = f"{name} keeps {format_int(n)} of {pluralize(total, 'message')}"
+    if has_two_lines and len(gone) == 2:
+        reasons = _format_reasons(gone)
+        head, verb, rest = reasons.partition("discarded ")
+        reasons = head + verb + rest.replace("discarded ", "")
+        if len(start + reasons) <= SENTENCE + 10:
+            return f"{start}: {reasons}."
     return first_short(
         f"{start}: {_format_reasons(gone)}.",
         f"{start}: {pluralize(total - n, 'was', 'were')} "
@@ -554,10 +560,11 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
         named, rest = assign_shelves(stream)
         for subject in named:
             answer = stream.answers.get(subject)
-            n = stream.subjects.get(subject, 0)
+            count = stream.count_subject(subject)
             limit = f" of {format_int(stream.limits.per_subject)}" if stream.limits.per_subject else ""
             yield f"shelf/{stream.name}/{subject}", [
-                name, "subject", sanitize_text(subject), f"{format_int(n)}{limit}",
+                name, "subject", sanitize_text(subject),
+                "unknown" if count is None else f"{format_int(count)}{limit}",
                 format_answer(answer) if answer else "",
             ]  # fmt: skip
         if rest:
