@@ -22,12 +22,11 @@ LONG_PAYLOAD = 20  # characters above which a message gets its own step, if ther
 _ENDS = ("deleted", "gone")
 _HEADLINE, _NOTE = "t15 w5", "t12"
 _WIDE = {_HEADLINE: "t16", _NOTE: "t13"}
-_COMMON_WORD = re.compile(r"^(?:A|The|You|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
+_COMMON_WORD = re.compile(r"^(?:A|The|You|Account|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
 #: The kind of an observation -> the kinds whose text repeats it
 _IMPLIED = {
     "ack wait expired": ("redelivered", "late ack"),
     "closed": ("killed", "exited"),
-    "disconnected": ("server down",),  # a client may notice before the lab does
     "published": ("not delivered",),
 }
 
@@ -154,6 +153,8 @@ def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Obs
         if each.significance and not _is_implied(each, observations[i + 1 :])
     ]
 
+    story = _blame_servers(story)
+
     def by_actor(each: Observation) -> object:
         is_watcher = each.consumer and each.stream.startswith("KV_")
         is_message = (each.consumer or each.subjects) and not is_watcher and each.kind != "received"
@@ -187,6 +188,22 @@ def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Obs
     yield _join_acks(merge_similar(story))
 
 
+def _blame_servers(story: list[Observation]) -> list[Observation]:
+    """Return a story in which a server's end shares a step with the disconnects that were noticed first."""
+    result: list[Observation] = []
+    for each in story:
+        effects = [
+            other
+            for other in (result if each.kind == "server down" else ())
+            if other.kind == "disconnected" and other.detail in each.actors and each.t - other.t < 0.2
+        ]
+        if effects:
+            result = [other for other in result if other not in effects]
+            each = each if result else replace(each, first=effects[0].first)
+        result += [each, *(replace(other, first=each.n, n=each.n) for other in effects)]
+    return result
+
+
 def _is_implied(observation: Observation, later: list[Observation]) -> bool:
     """Return whether a later observation of the same messages says the same."""
     kinds, about = _IMPLIED.get(observation.kind, ()), attrgetter("consumer", "seqs", "subjects", "payloads")
@@ -217,8 +234,9 @@ def _pack(beats: list[Beat], limit: int) -> list[Beat]:
     steps: list[Beat] = []
     for beat in beats:
         if steps and steps[-1].n == beat.n:
-            joined = _join(steps[-1], beat)
-            major = max(beat, steps[-1], key=lambda each: each.significance)
+            joined = _join(beat, steps[-1]) if _hides_fault(steps[-1], beat) else _join(steps[-1], beat)
+            rivals = (steps[-1], beat) if beat.summary == "fault" else (beat, steps[-1])  # a kill says more
+            major = max(rivals, key=lambda each: each.significance)
             steps[-1] = joined if _split(joined.sentences) else major._replace(first=joined.first)
         else:
             steps.append(beat)
@@ -228,6 +246,7 @@ def _pack(beats: list[Beat], limit: int) -> list[Beat]:
             for i in range(len(steps) - 1)
             if steps[i].sentences and steps[i + 1].sentences
             if steps[i].deletes or not steps[i + 1].deletes  # the picture would lack what the text is about
+            if not _hides_fault(steps[i], steps[i + 1])
             if _split((joined := _join(steps[i], steps[i + 1])).sentences)
         }
         if not pairs:
@@ -235,6 +254,11 @@ def _pack(beats: list[Beat], limit: int) -> list[Beat]:
         i = min(pairs, key=lambda i: (pairs[i].significance, len("".join(pairs[i].sentences))))
         steps[i : i + 2] = [pairs[i]]
     return steps
+
+
+def _hides_fault(a: Beat, b: Beat) -> bool:
+    """Return whether joining two beats would put a fault into the note, under another headline."""
+    return a.significance != b.significance == Significance.FAULT
 
 
 def _join(a: Beat, b: Beat) -> Beat:

@@ -176,7 +176,8 @@ class Copy:
                 os.killpg(self._group, signal.SIGKILL)
         self.state, self.pid, self.exit_code = "exited", 0, code
         self._proxy.post("set_process", label=self.label, pid=0)
-        self._note("exited", code=code)
+        error = self.output.find_error_type() if code > 0 else ""
+        self._note("exited", code=code, **({"error": error} if error else {}))
         self._exited.set()
         if not self._stopping:
             self._cleanup = asyncio.ensure_future(self._kill_group())

@@ -13,9 +13,14 @@ from natslab._util.user_secrets import Secrets
 
 MAX_KEPT = 256 * 1024  # bytes
 _READ_SIZE = 64 * 1024  # bytes; what a pipe holds
+_MAX_TRACEBACK = 8 * 1024  # bytes
 _PAUSE = 0.01  # seconds after a large read, which slows a flood down to 6 MB a second
 _COLOUR = re.compile(r"\x1b\[[0-9;]*m")
 _ERROR = re.compile(r"(?i)error|exception|fatal|panic|not found")
+_ERROR_TYPE = re.compile(
+    r'(?m)^(?:Uncaught |Exception in thread "[^"\n]*" )?'
+    r"(?:\w+\.)*([A-Za-z]{0,40}(?:Error|Exception)|panic)(?::| \[|$)"
+)
 _BOILERPLATE = re.compile(r"^at |^File |complete log of this run|^npm error( enoent)?$")
 
 
@@ -85,3 +90,12 @@ class Output:
         lines = [line.strip() for line in self.text(self._process_start).splitlines()[-60:] if line.strip()]
         errors = [line for line in lines if _ERROR.search(line) and not _BOILERPLATE.search(line)]
         return (errors or lines or [""])[-1][:300]
+
+    def find_error_type(self) -> str:
+        """Return the type of the exception at the end of the latest process's output; "" if there is none.
+
+        Unlike its message, which may quote a secret that natslab does not know, the type is safe on a tape.
+        """
+        self.read()
+        tail = self.text(max(self._process_start, self.dropped + len(self._data) - _MAX_TRACEBACK))
+        return "".join(_ERROR_TYPE.findall(tail)[-1:])

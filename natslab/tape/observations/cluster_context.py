@@ -11,3 +11,7 @@ class ClusterContext(msgspec.Struct, omit_defaults=True):
     connected: dict[str, bool] = {}  # by link
     links: dict[str, str] = {}  # those with a fault
     absent: dict[str, str] = {}  # client -> the kind of observation that said so
+    programs: dict[str, bool] = {}  # label -> whether the user has sent its process SIGTERM
+    shared: dict[str, list[str]] = {}  # account -> a phrase for each of its exports and imports
+    unpushed: list[str] = []  # the accounts whose JWT is newer than the server's
+    certified: list[str] = []  # the users that are connected with a certificate

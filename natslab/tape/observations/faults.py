@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator
 
-from natslab._util.text import format_interval, inflect, join_names
-from natslab.tape.event import Conn, Leader, Link, Mark, Server, Snap
+from natslab._util.text import format_int, format_interval, inflect, join_names, pluralize
+from natslab.tape.event import Conn, Leader, Link, Server, Snap
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
-from natslab.tape.observations.kinds import DETAIL, FAULT
+from natslab.tape.observations.kinds import DETAIL, FAULT, NOTABLE
 from natslab.tape.observations.observation import Handlers, Observation, clip, is_user, merge_ranges
 
 SEVERED = "its connection was cut"  # `Conn.why` after `%natslab kill`
-#: The faults that no other event shows.
-_COMMANDS = ("natslab reload", "natslab rescue", "nats ", "js ")
+_HUNG_UP = "the server closed the connection"  # a program's, which may then open another
+#: The reasons for closing a connection that blame the client.
+_OFFENCE = re.compile(
+    r"(?i)(?<!permissions )violation|exceeded|slow consumer(?!,)|stale|authentication|parse|invalid"
+)
 _STOPS = {"killed": "killed", "restarting": "stopped for a restart"}
 #: What `explore` does to a frame, by its action.
 _INJECTED = {
@@ -58,12 +62,6 @@ def on_leader(_: Context, event: Leader) -> Iterator[Observation]:
         yield Observation("meta leader", actors=credit(event.leader), detail=event.leader)
 
 
-def on_mark(_: Context, event: Mark) -> Iterator[Observation]:
-    """Observe a command that intervenes in the servers."""
-    if event.what == "fault" and event.ok and event.text.startswith(_COMMANDS):
-        yield Observation("command", detail=clip(event.text, 80))
-
-
 def on_link(context: Context, event: Link) -> Iterator[Observation]:
     """Observe that a link is cut, held, delayed or healed."""
     name = f"{event.a}–{event.b}"
@@ -94,10 +92,8 @@ def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
     """Observe that a client is killed, leaves unacked messages behind, or loses or regains its connection."""
     client = event.client
     remember(context.accounts, event.account, True)
-    if event.state == "lost":
-        yield from _observe_absence(context, client, "disconnected", event.place)
-    elif event.state == "closed":
-        yield from _observe_absence(context, client, "killed" if event.why == SEVERED else "closed")
+    if event.state != "open":
+        yield from _observe_disconnect(context, event)
     elif not event.why:
         kind = "reconnected" if context.absent.pop(client, "") == "disconnected" else "connected"
         if kind == "reconnected":
@@ -106,15 +102,47 @@ def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
         yield Observation(kind, actors=credit(client), others=(event.place,), significance=significance)
 
 
+def _observe_disconnect(context: Context, event: Conn) -> Iterator[Observation]:
+    """Observe the end of a connection, with the error that caused it."""
+    was_lost = context.absent.get(event.client) == "disconnected"
+    is_lost = event.state == "lost" or event.why == _HUNG_UP
+    kind = "disconnected" if is_lost else "killed" if event.why == SEVERED else "closed"
+    for each in _observe_absence(context, event.client, kind, event.place if is_lost else ""):
+        if is_lost and event.why == "stale connection" and not each.reason:
+            each.reason, each.evidence = "stale", describe_outage(context)
+        elif _OFFENCE.search(event.why) and not each.reason:
+            each.kind = kind if is_lost else "expelled"
+            each.reason, each.evidence = "error", clip(event.why, 80)
+        elif was_lost and each.kind == "left":
+            each.kind = "stayed away"
+        yield each
+
+
+def on_departure(_: Context, event: Snap) -> Iterator[Observation]:
+    """Observe the totals of a named client whose messages have no events."""
+    name, sent, received = str(event.data["name"]), int(event.data["in_msgs"]), int(event.data["out_msgs"])
+    if (sent or received) and not is_user(name) and not name.startswith("cid "):
+        detail = f"sent {pluralize(sent, 'message')} and received {format_int(received)}"
+        yield Observation("visited", actors=credit(name), others=(event.place,), detail=detail)
+
+
 def on_program(context: Context, event: Snap) -> Iterator[Observation]:
     """Observe that a program ends, freezes or returns."""
     client, state = str(event.data["client"]), event.data["state"]
+    if state == "started":
+        remember(context.programs, client, False)
     if state == "frozen":
         yield from _observe_absence(context, client, "frozen")
     elif state == "exited":
         code = int(event.data["code"])
         detail = f"signal {-code}" if code < 0 else f"code {code}"
-        yield from _observe_absence(context, client, "killed" if code == -9 else "exited", detail)
+        was_terminated = context.programs.pop(client, False)
+        for each in _observe_absence(context, client, "killed" if code == -9 else "exited", detail):
+            if error := event.data.get("error"):
+                each.reason, each.evidence = "crashed", clip(str(error), 60)
+            elif was_terminated and each.significance == DETAIL:
+                each.significance = NOTABLE
+            yield each
     elif state in ("thawed", "started") and context.absent.pop(client, ""):
         if state == "thawed":
             _clear_fate(context, client)
@@ -126,11 +154,11 @@ def on_program(context: Context, event: Snap) -> Iterator[Observation]:
 def on_injected_fault(context: Context, event: Snap) -> Iterator[Observation]:
     """Observe a fault of `explore`. Those of servers and consumers have events of their own."""
     client, action, kind, subject = (str(event.data[k]) for k in ("client", "action", "kind", "subject"))
+    if action in ("kill before", "kill after", "kill later", "freeze"):
+        yield from _observe_absence(context, client, "frozen" if action == "freeze" else "killed")
     if action in _INJECTED:
         frame = {"answer": "reply"}.get(kind, clip(kind)) + f" ({clip(subject)})" * bool(subject)
         yield Observation("fault", actors=credit(client), detail=_INJECTED[action].format(frame))
-    if action in ("kill before", "kill after", "kill later", "freeze"):
-        yield from _observe_absence(context, client, "frozen" if action == "freeze" else "killed")
 
 
 def _observe_absence(context: Context, client: str, kind: str, detail: str = "") -> Iterator[Observation]:
@@ -179,7 +207,7 @@ HANDLERS: Handlers = {
     Server: on_server,
     Link: on_link,
     Leader: on_leader,
-    Mark: on_mark,
+    "disconnect": on_departure,
     Conn: on_connection,
     "program": on_program,
     "fault": on_injected_fault,

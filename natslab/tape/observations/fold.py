@@ -3,12 +3,12 @@
 from __future__ import annotations
 
 from natslab.tape import event as events
-from natslab.tape.observations import assets, deliveries, faults, messages, storage
+from natslab.tape.observations import access, assets, commands, deliveries, faults, messages, storage
 from natslab.tape.observations.context import Context
 from natslab.tape.observations.observation import Observation
 from natslab.tape.observations.texts import KINDS
 
-_MODULES = faults, messages, assets, storage, deliveries
+_MODULES = faults, messages, assets, storage, deliveries, access, commands
 _HANDLERS = {
     key: [each.HANDLERS[key] for each in _MODULES if key in each.HANDLERS]
     for module in _MODULES

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from natslab.tape.observations.context import Context
-from natslab.tape.observations.kinds import CHANGE, DETAIL, FAULT
+from natslab.tape.observations.kinds import CHANGE, DETAIL, FAULT, SURPRISE
 from natslab.tape.observations.observation import Observation
 
 MAX_OBSERVATIONS = 160
@@ -90,7 +90,12 @@ class Story(msgspec.Struct, omit_defaults=True):
             ):
                 candidates.append(each)
         recent = [each for each in merge_similar(candidates[::-1]) if newest - each.t < HEADLINE_AGE]
-        return max(reversed(recent), key=lambda each: each.significance, default=None)
+        return max(reversed(recent), key=_rank, default=None)
+
+
+def _rank(observation: Observation) -> float:
+    """Return an observation's claim to the headline. A crash matters more than the refusal before it."""
+    return SURPRISE + 0.5 if observation.reason == "crashed" else observation.significance
 
 
 def is_turning_point(observation: Observation) -> bool:

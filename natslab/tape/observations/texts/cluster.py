@@ -9,6 +9,10 @@ KINDS = {
     "linked": Kind(ROUTINE, "The {detail} {links} connected."),
     "meta leader": Kind(NOTABLE, "{Who} {was} elected leader of JetStream’s meta group."),
     "command": Kind(NOTABLE, "You ran “{detail}”."),
+    "configured": Kind(NOTABLE, "You ran “{detail}”."),
+    "direct traffic": Kind(ROUTINE, "You ran “{detail}”."),
+    "command failed": Kind(NOTABLE, "“{detail}” failed."),
+    "marked": Kind(NOTABLE, "You marked a fault: “{detail}”."),
     "server down": Kind(FAULT, "{Servers} {was} {detail}."),
     "server frozen": Kind(FAULT, "{Servers} {was} frozen."),
     "lame duck": Kind(FAULT, "{Servers} entered lame duck mode."),
@@ -20,6 +24,10 @@ KINDS = {
     # clients
     "connected": Kind(ROUTINE, "{Who} connected[ to {others}]."),
     "left": Kind(ROUTINE, "{Who} disconnected."),
+    "visited": Kind(ROUTINE, "{Who} had connected directly to {others}, and {detail}."),
+    "expelled": Kind(FAULT, "The connection of {who} was closed by an error."),
+    "stayed away": Kind(NOTABLE, "{Who} closed without having reconnected."),
+    "sigterm": Kind(NOTABLE, "{Who} {was} sent SIGTERM."),
     "reconnected": Kind(NOTABLE, "{Who} reconnected[ to {others}]."),
     "killed": Kind(FAULT, "{Who} {was} killed[ while holding {messages}]."),
     "frozen": Kind(FAULT, "{Who} {was} frozen[ while holding {messages}]."),
@@ -30,10 +38,19 @@ KINDS = {
     "fault": Kind(FAULT, "A fault struck {who}: {detail}."),
     "denied": Kind(SURPRISE, "{Who} {was} not permitted to {detail} to {subjects}."),
     "dropped": Kind(DAMAGE, "{Who} dropped {amount}."),
+    # logins and accounts
+    "logged in": Kind(ROUTINE, "{Who} logged in {detail}."),
+    "login refused": Kind(NOTABLE, "The server refused {who}: “{detail}”."),
+    "pushed": Kind(NOTABLE, "You pushed the JWT of account {who} to the server."),
+    "unpushed": Kind(NOTABLE, "Account {who} had been changed, but not pushed."),
+    "shared": Kind(NOTABLE, "Account {who} {detail}."),
 }
 
 CAUSES = {
     "silent": "Connections stay open, but get no response.",
     "unacked": "Without an ack, the server waits out the ack wait[ of {evidence}].",
+    "crashed": "The last error in its output was {evidence}.",
+    "stale": "Its pings got no reply (“stale connection”)[ while {evidence}].",
+    "old jwt": "The server keeps using the previous JWT until the next push.",
     "outage": "At that time, {evidence}.",
 }
