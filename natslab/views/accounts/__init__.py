@@ -6,9 +6,22 @@ For lessons:
     state.stayed("SHOP", "payments.new")        traced messages that never left their account
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.accounts.fold import fold
 from natslab.views.accounts.picture import SOURCES, TITLE, draw
 from natslab.views.accounts.state import State, start
-from natslab.views.accounts.summary import describe, table
+from natslab.views.accounts.summary import DESCRIBES_STATE, concerns, describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "DESCRIBES_STATE",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

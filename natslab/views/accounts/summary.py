@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.text import sanitize_text, short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
+from natslab.views._faults import is_fault
 from natslab.views.accounts.fold import stop_reason
 from natslab.views.accounts.state import UNIMPORTED, Import, State, Stop, select_rows
+
+DESCRIBES_STATE = False
 
 #: Labels for the reasons in `Stop.why` that are not displayed as they are.
 REASON_LABELS = {
@@ -110,3 +114,10 @@ def table(state: State) -> Table:
         result.keys.append(key)
         result.apart.append(key)
     return result
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault, or a change of what is shared."""
+    if observation.kind in ("shared", "pushed"):
+        return not state.of or any(name in state.of for name in observation.actors)
+    return is_fault(observation)

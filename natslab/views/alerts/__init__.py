@@ -9,9 +9,10 @@ For lessons:
 from natslab.views._faults import keeps_headline
 from natslab.views.alerts.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.alerts.state import State, fold, start
-from natslab.views.alerts.summary import concerns, describe, table
+from natslab.views.alerts.summary import DESCRIBES_STATE, concerns, describe, table
 
 __all__ = [
+    "DESCRIBES_STATE",
     "SIMPLE",
     "SOURCES",
     "TITLE",

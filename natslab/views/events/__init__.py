@@ -14,9 +14,25 @@ For lessons:
 Similar events that happen together share an entry. Times appear in the picture, not in the headline or table.
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.events.fold import fold
 from natslab.views.events.picture import SOURCES, TITLE, draw
 from natslab.views.events.state import Entry, State, start
+from natslab.views.events.steps import DESCRIBES_STATE, NARRATED, concerns
 from natslab.views.events.summary import describe, table
 
-__all__ = ["SOURCES", "TITLE", "Entry", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "DESCRIBES_STATE",
+    "NARRATED",
+    "SOURCES",
+    "TITLE",
+    "Entry",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

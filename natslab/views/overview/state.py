@@ -17,6 +17,7 @@ class State(ViewState, kw_only=True):
     """The doctor's newest report, or None before the first."""
 
     overview: Overview | None = None
+    resolved: list[Finding] = []  # the problems that the latest change of the findings has ended
 
     @property
     def findings(self) -> list[Finding]:
@@ -38,4 +39,8 @@ def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event, keeping the newest overview snapshot."""
     fold_common(state, event)
     if isinstance(event, Snap) and event.what == "overview":
+        before = {(f.name, f.level): f for f in state.findings}
         state.overview = msgspec.convert(event.data, Overview)
+        if (now := {(f.name, f.level) for f in state.findings}) != before.keys():
+            names = {name for name, _ in now}
+            state.resolved = [f for f in before.values() if f.level == "trouble" and f.name not in names][:2]

@@ -6,6 +6,8 @@ from natslab._util.text import spell_number
 from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.overview import Finding, Overview
 from natslab.views._contract import Table, describe_outage
+from natslab.views._findings import format_rule
+from natslab.views._notes import fill_note
 from natslab.views.overview.state import MAX_LISTED, MAX_ROWS, State
 
 #: The kinds of finding that the headline names, as in 'Consumer “billing” needs attention.'
@@ -60,10 +62,16 @@ def coverage(checked: list[str], unchecked: list[str]) -> list[str]:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the headline for the newest report, and a note if the findings are filtered."""
+    """Return the headline for the newest report, and a note on the filter or the first findings."""
     if state.overview is None or not state.overview.servers:
         return describe_outage(state) or "No server has reported yet, so nothing could be checked.", ""
-    return headline(state.overview), "Only findings that match your filter are shown." if state.of else ""
+    notes = ["Only findings that match your filter are shown."] if state.of else []
+    if not state.detail:
+        notes += [
+            f"No longer reported: {short_name(f.name, 24)} ({format_rule(f.rule)})." for f in state.resolved
+        ]
+        notes += [f"{short_name(f.name, 24)}: {sanitize_text(f.sentence)}" for f in state.findings[:2]]
+    return headline(state.overview), fill_note(state, notes)
 
 
 def finding_cells(finding: Finding) -> list[str]:

@@ -5,10 +5,13 @@ from __future__ import annotations
 from natslab._util.subjects import overlaps
 from natslab._util.text import join_names
 from natslab.drawing.text import first_fitting, join_note, sanitize_text, short_name
-from natslab.tape.permissions import INBOX, Right
+from natslab.tape.observations import Observation
+from natslab.tape.permissions import INBOX, OPERATIONS, Right
 from natslab.views._contract import Table, describe_outage
+from natslab.views._notes import fill_note
 from natslab.views.permissions.state import Cell, State, build_cells, find_focus, shown_users
 
+DESCRIBES_STATE = False
 OUTCOMES = {
     "allowed": "allowed",
     "answer": "only as a reply",
@@ -21,7 +24,7 @@ TRY_COMMAND = "natslab permissions try"
 def describe(state: State) -> tuple[str, str]:
     """Return a headline on the permission that a client lacks, and a note on its effect.
 
-    If none is lacking, the note warns about users who can read all inboxes.
+    If none is lacking, they sum up the test, and warn about users who can read all inboxes.
     """
     shown = build_cells(state)
     violation = find_focus(state, shown)[1] or next(reversed(state.violations), None)
@@ -36,7 +39,8 @@ def describe(state: State) -> tuple[str, str]:
         inboxes = Right("subscribe", f"{INBOX}.>")
         readers = [short_name(c.user) for c in shown if c.right == inboxes and c.outcome == "allowed"]
         risk = [f"{join_names(readers)} can read every reply sent to {INBOX}."] if readers else []
-        return "No client in the lab is known to be missing a permission.", join_note([tried, *risk])
+        headline, rules = _describe_test(state, shown)
+        return headline, fill_note(state, [*risk, *rules])
     sentence, effect = sanitize_text(f"{violation.headline}."), "The client call does not raise an error."
     if violation.kind == "inbox":
         closed = (
@@ -49,6 +53,46 @@ def describe(state: State) -> tuple[str, str]:
     elif violation.kind == "answer":
         effect = "The requester sees only a timeout."
     return sentence, join_note([tried, effect] if shown else [tried])
+
+
+def _describe_test(state: State, cells: list[Cell]) -> tuple[str, list[str]]:
+    """Return a headline on which users the test found restricted, and a sentence on each of those."""
+    restricted, sentences = [], []
+    for user in shown_users(state):
+        own = [cell for cell in cells if cell.user == user]
+        if all(cell.outcome == "refused" for cell in own):
+            restricted.append(short_name(user))
+            sentences.append(f"{restricted[-1]} may use none.")
+        elif any(cell.outcome != "allowed" for cell in own):
+            publish, subscribe = (_list_allowed([c for c in own if c.operation == op]) for op in OPERATIONS)
+            restricted.append(short_name(user))
+            sentences.append(f"{restricted[-1]} may publish to {publish}, and subscribe to {subscribe}.")
+    if not restricted:
+        return "Every tested operation is allowed.", []
+    headline = "Of the tested subjects, some are denied to {}."
+    return first_fitting(headline.format(join_names(restricted)), headline.format("several users")), sentences
+
+
+def _list_allowed(cells: list[Cell]) -> str:
+    """Return a short phrase for the subjects of those cells that are allowed."""
+    allowed = [short_name(cell.subject, 32) for cell in cells if cell.outcome == "allowed"]
+    denied = [short_name(cell.subject, 32) for cell in cells if cell.outcome != "allowed"]
+    if not allowed:
+        return "reply subjects" if any(cell.outcome == "answer" for cell in cells) else "none"
+    if not denied:
+        return "all"
+    phrase = min(join_names(allowed), f"all but {join_names(denied)}", key=len)
+    return phrase if len(phrase) <= 40 else "some"
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a change of a shown user, a refusal, or the timeout after one."""
+    if observation.kind in ("configured", "command failed"):
+        words = observation.detail.split()
+        return "user" in words and (not state.of or any(name in words for name in state.of))
+    if observation.kind == "denied":
+        return any(each.right.subject in observation.subjects for each in state.violations[-1:])
+    return observation.kind == "timeout" and any(v.client in observation.actors for v in state.violations)
 
 
 def describe_cell(cell: Cell) -> str:

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from natslab.tape.event import Conn, End, Event, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
+from natslab.tape.event import Conn, End, Event, Leader, Link, Mark, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.views._contract import fold_common
-from natslab.views.raft import publishes, reports, story
+from natslab.views.raft import episodes, publishes, reports, story
 from natslab.views.raft.protocol import apply_message, close_election, deliver_acks, set_leader
 from natslab.views.raft.state import Group, State, Wire, is_tracked, link_key
 
@@ -33,6 +33,8 @@ def fold(state: State, event: Event) -> None:
         publishes.handle_request_end(state, event)
     elif isinstance(event, Conn):
         publishes.handle_connection(state, event)
+    elif isinstance(event, Mark) and (event.what == "fault" or "step-down" in event.text):
+        episodes.end_episodes(state, event.t)
 
 
 def _handle_raft(state: State, event: Raft) -> None:
@@ -144,9 +146,11 @@ def _handle_server(state: State, event: Server) -> None:
             continue
         if text and previous:
             story.add_line(group, event, text, "server", [event.name])
+            episodes.record_change(state, group, event, text)
         if event.state == "up" and previous == "frozen":
             member.thawed = event.t
-        if event.state in ("down", "removed"):
+        # Its last messages may be recorded after its death, and restore its role.
+        if event.state in ("down", "removed", "starting"):
             member.role, member.voted, member.heard = "", "", -1.0
         if event.state in ("down", "removed", "frozen"):
             for election in group.elections:

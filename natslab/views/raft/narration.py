@@ -6,7 +6,8 @@ from typing import NamedTuple
 
 from natslab._util.text import format_int, join_names
 from natslab.views._contract import describe_outage
-from natslab.views.raft import analysis
+from natslab.views._notes import fill_note
+from natslab.views.raft import analysis, episodes
 from natslab.views.raft.protocol import MIN_TIMEOUT, find_election
 from natslab.views.raft.replicas import find_stored
 from natslab.views.raft.state import (
@@ -14,6 +15,7 @@ from natslab.views.raft.state import (
     TIMEOUT_MIN,
     Election,
     Entry,
+    Episode,
     Group,
     Line,
     State,
@@ -58,6 +60,7 @@ class Change(NamedTuple):
     words: str = ""
     line: Line | None = None
     entry: Entry | None = None
+    episode: Episode | None = None  # the one that it is part of
 
 
 def step(state: State) -> str:
@@ -75,6 +78,23 @@ def step(state: State) -> str:
 
 def find_change(state: State, group: Group) -> Change:
     """Return a group's latest visible change. Heartbeats, retries and RAFT's own entries are none."""
+    change, episode = _find_latest(state, group), group.episode
+    cause = change.entry or change.line
+    if not episode or not cause or cause.t > episode.until:
+        return change
+    if any(x.what.startswith(("wire", "peers")) and x.until > episode.t for x in group.story):
+        return change
+    if episode.is_planned:  # a handover has short gaps, which matter only without a majority
+        is_smooth = any(_has_quorum(state, group, p) for p in group.peers)
+    else:
+        is_smooth = leader_of(state, group) is not None and change.kind not in ("stuck", *_ELECTION_KINDS)
+    if not is_smooth:
+        return change
+    return change._replace(words=episodes.name_step(state, group, episode), episode=episode)
+
+
+def _find_latest(state: State, group: Group) -> Change:
+    """Return a group's latest visible change, apart from any episode."""
     line = next((line for line in reversed(group.story) if line.what in _WORDS), None)
     since = line.until if line else -1.0
     if state.now - since >= MIN_TIMEOUT and _find_waiting(state, group):
@@ -129,6 +149,9 @@ def narrate(state: State, group: Group, change: Change) -> Summary:
     if outage := describe_outage(state):
         return outage, "This is the last reported state."
     situation = _describe_situation(state, group)
+    if change.episode:
+        headline, growth = episodes.describe_episode(state, group, change.episode)
+        return headline, fill_note(state, [growth, situation.rpartition(". ")[2] if growth else situation])
     if change.kind == "silence":
         waiting = _find_waiting(state, group)
         seconds = state.now - max(group.members[name].heard for name in waiting)
@@ -207,6 +230,8 @@ def _describe_situation(state: State, group: Group) -> str:
     majority = f"{group.quorum} of {len(group.peers)} servers"
     if leader is None:
         if any(_has_quorum(state, group, p) for p in group.peers):
+            if group.by == "monitoring":  # an election may be over before a report shows it
+                return f"No new leader of {title} has been reported yet."
             return f"Until a leader is elected, {title} cannot store anything new."
         return f"There is no leader, and electing one takes {majority}."
     if not _has_quorum(state, group, leader.name):

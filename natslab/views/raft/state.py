@@ -221,6 +221,19 @@ class Line(msgspec.Struct, omit_defaults=True):
     term: int = 0  # term of the entries it mentions
 
 
+class Episode(msgspec.Struct):
+    """A change of the server `name` and its consequences, which a replay shows as one step."""
+
+    name: str
+    text: str  # that of its story line
+    t: float
+    until: float  # tape time after which a change is no part of it
+    leader: str  # the group's, before it
+    last: int  # the stream's newest sequence before it
+    is_planned: bool  # it follows from lame duck mode
+    version: str = ""  # the server's, before it
+
+
 class Group(msgspec.Struct, omit_defaults=True):
     """One RAFT group: the servers that replicate a stream, a consumer or the JetStream metadata."""
 
@@ -246,6 +259,7 @@ class Group(msgspec.Struct, omit_defaults=True):
     gone: dict[str, Lost] = {}  # "n1>n2" -> counts of lost messages
     twice: list[int] = []  # indexes used by entries of two different terms
     story: list[Line] = []  # in chronological order
+    episode: Episode | None = None
     lines: int = 0  # story lines created so far
     stops: list[tuple[int, int, bool]] = []  # (event number, line id, whether it is a turning point)
     active: float = 0.0  # tape time of the last event about it

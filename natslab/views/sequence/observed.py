@@ -2,15 +2,33 @@
 
 from __future__ import annotations
 
-from natslab.drawing.text import short_name
+from collections import Counter
+
+from msgspec.structs import replace
+
+from natslab._util.text import join_names, pluralize
+from natslab.drawing.text import first_fitting, sanitize_text, short_name
 from natslab.tape.observations import Observation, Significance
+from natslab.views._notes import fill_note
 from natslab.views._stories import OUTAGES
 from natslab.views.sequence.state import State, Step, Tone, is_wanted
 
 NARRATED = True
 DESCRIBES_STATE = False
 
-_UNDRAWN = frozenset(("server started", "linked", "meta leader", "connected", "left", "at limit"))
+_UNDRAWN = frozenset(
+    (
+        "server started",
+        "linked",
+        "meta leader",
+        "connected",
+        "left",
+        "at limit",
+        "visited",
+        "configured",
+        "command failed",
+    )
+)
 _NOTES = {
     "subscribed": "subscribe {subject}",
     "created": "create consumer {consumer}",
@@ -24,6 +42,17 @@ _NOTES = {
     "closed": "disconnected",
     "disconnected": "connection lost",
 }
+#: The kinds of observation that the headline counts, with their singular and plural.
+_COUNTED = {
+    "published": ("publish", "publishes"),
+    "received": ("message received", "messages received"),
+    "requested": ("request", "requests"),
+    "replied": ("reply", "replies"),
+    "stored": ("message stored", "messages stored"),
+    "written": ("write", "writes"),
+    "delivered": ("delivery", "deliveries"),
+    "acked": ("ack", "acks"),
+}
 
 
 def concerns(state: State, observation: Observation) -> bool:
@@ -31,6 +60,8 @@ def concerns(state: State, observation: Observation) -> bool:
     kind, stream = observation.kind, observation.stream
     if kind in _UNDRAWN or (kind == "removed" and observation.significance == Significance.ROUTINE):
         return False
+    if kind in ("shared", "logged in"):  # they explain where a message comes from
+        return True
     if not state.of or observation.significance == Significance.FAULT or kind in OUTAGES or kind == "back":
         return True
     names = [f"{stream} #{first}" for first, _ in observation.seqs[:1]]
@@ -38,7 +69,8 @@ def concerns(state: State, observation: Observation) -> bool:
     clients, recent = [*observation.actors, *observation.others], state.steps[-20:]
     if stream and not clients:  # a PubAck or an audit names the client only later
         if observation.subjects:
-            return any(step.subject in subjects for step in recent)
+            is_waiting = not recent and bool(state.observed and state.observed.observations)  # has subscribed
+            return is_waiting or any(step.subject in subjects for step in recent)
         return any(f" {stream} #" in step.label for step in recent)
     return any(
         is_wanted(state, Step(c, "note", "", subject=s)) for c in clients if c for s in subjects or [""]
@@ -48,6 +80,33 @@ def concerns(state: State, observation: Observation) -> bool:
 def keeps_headline(state: State) -> bool:
     """Return whether this is a run of `explore`, whose fault or comparison is the headline."""
     return bool(state.faults or state.other_name or state.verdict)
+
+
+def summarize_story(state: State) -> tuple[str, str] | None:
+    """Return a headline and a note on the whole experiment; None if nothing of it has been observed."""
+    if state.observed is None:
+        return None
+    story = [each for each in state.observed.observations if each.significance]
+    faults = [each for each in story if each.significance == Significance.FAULT or each.kind == "sigterm"]
+    absent = state.observed.context.absent
+    for name in (name for each in story if each.kind == "disconnected" for name in each.actors):
+        if absent.get(name) == "disconnected":
+            return f"{short_name(name)} lost its connection, and has not reconnected.", ""
+    counts: Counter[str] = Counter()
+    for each in story:
+        if each.kind in _COUNTED and not (faults and each.first < faults[-1].n):
+            counts[each.kind] += each.count
+    totals = join_names([pluralize(n, *_COUNTED[kind]) for kind, n in counts.items()])
+    if faults and faults[-1] is story[-1]:
+        return sanitize_text(story[-1].sentence), sanitize_text(story[-1].cause)
+    if faults:
+        headline, note = f"Earlier: {faults[-1].sentence}", f"Observed since: {totals}." if counts else ""
+    elif counts:
+        headline, note = first_fitting(f"Observed: {totals}.", "Many messages were observed."), ""
+    else:
+        return None
+    last = story[-1] if len(story[-1].sentence) < 100 else replace(story[-1], payloads=())
+    return sanitize_text(headline), fill_note(state, [note, sanitize_text(f"Last: {last.sentence}")])
 
 
 def add_notes(state: State) -> tuple[list[Step], list[int]]:

@@ -8,6 +8,7 @@ from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
 from natslab.views.sequence.comparison import Difference, find_compared_story, find_difference
 from natslab.views.sequence.labels import format_step
+from natslab.views.sequence.observed import summarize_story
 from natslab.views.sequence.rows import select_rows, server_name
 from natslab.views.sequence.state import MAX_STEPS, State, Step
 from natslab.views.sequence.story import Story, find_ids, find_story
@@ -29,6 +30,8 @@ def describe(state: State) -> tuple[str, str]:
     if not state.steps:
         empty = describe_outage(state) or f"No {'matching ' * bool(state.of)}message has been observed yet."
         return empty, REMEDY if state.direct else ""
+    if not state.detail and (summary := summarize_story(state)):
+        return summary[0], _DIRECT if state.direct else summary[1]
     recent = state.steps[-20:] if state.detail else []  # the simple level may no longer show the fault
     step = next((step for step in reversed(recent) if step.fault), state.steps[-1])
     if step.direction == "note":

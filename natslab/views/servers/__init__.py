@@ -11,8 +11,22 @@ For lessons:
 The view can be filtered by server name.
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.servers.picture import SOURCES, TITLE, draw
 from natslab.views.servers.state import State, fold, start
-from natslab.views.servers.summary import describe, table
+from natslab.views.servers.summary import DESCRIBES_STATE, concerns, describe, step, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "DESCRIBES_STATE",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "step",
+    "table",
+]

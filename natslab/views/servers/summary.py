@@ -4,8 +4,12 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, format_size, pluralize
 from natslab.drawing.text import short_name
+from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage
+from natslab.views._faults import is_fault
 from natslab.views.servers.state import MAX_SERVERS, State
+
+DESCRIBES_STATE = False
 
 #: The fields of VARZ that are shown, with their headings.
 FIELDS = {
@@ -15,6 +19,8 @@ FIELDS = {
     "out_msgs": "msgs out/s",
     "connections": "connections",
 }
+_RATES = "rates are reported"
+_BUSY = 500  # messages per second that monitoring alone does not cause
 
 
 def format_value(field: str, value: float) -> str:
@@ -51,9 +57,30 @@ def describe(state: State) -> tuple[str, str]:
     note = (
         "The figures include traffic between servers and natslab's own connections and monitoring requests."
     )
+    peaks = sorted((_peak_rate(state, name), name) for name in state.shown)
+    if step(state) == _RATES and peaks[1:] and peaks[-2][0] >= max(_BUSY, peaks[-1][0] / 2):
+        note = (
+            f"{short_name(peaks[-2][1])} received up to {format_int(peaks[-2][0])}. "
+            "A message that crosses a route is counted by both servers, and monitoring counts too."
+        )
     if len(state.series) > MAX_SERVERS:
         note = "Only servers with problems and the busiest are shown. For another: %natslab view servers NAME"
     return describe_outage(state) or _headline(state), note
+
+
+def step(state: State) -> str:
+    """Return a few words for the headline's topic; "" for an outage, which is an observation."""
+    shown = state.shown
+    if not shown or not all(map(state.answers, shown)):
+        return ""
+    if any(map(state.slow, shown)):
+        return "slow consumers"
+    return "counters are reset" if any(map(state.restarts, shown)) else _RATES
+
+
+def concerns(state: State, observation: Observation) -> bool:
+    """Return whether an observation is a step of the replay: a fault or a benchmark."""
+    return observation.kind == "direct traffic" or is_fault(observation, observation.actors)
 
 
 def _headline(state: State) -> str:

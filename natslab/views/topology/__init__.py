@@ -19,11 +19,12 @@ from natslab.views.topology.graph import dot
 from natslab.views.topology.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.topology.sides import sides
 from natslab.views.topology.state import Client, Node, State, Wire, leader_of, start
-from natslab.views.topology.steps import NARRATED, concerns, keeps_headline
+from natslab.views.topology.steps import DESCRIBES_STATE, NARRATED, concerns, keeps_headline
 from natslab.views.topology.summary import describe
 from natslab.views.topology.table import table
 
 __all__ = [
+    "DESCRIBES_STATE",
     "NARRATED",
     "SIMPLE",
     "SOURCES",

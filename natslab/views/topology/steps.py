@@ -7,13 +7,14 @@ from natslab.views._contract import describe_outage
 from natslab.views.topology.state import State
 
 NARRATED = True
+DESCRIBES_STATE = False
 
 _FAILURES = ("not delivered", "timeout", "denied", "request failed")
 
 
 def concerns(state: State, observation: Observation) -> bool:
-    """Return whether an observation is more than the routine of a consumer or of retention."""
-    is_minor = observation.consumer or observation.kind == "removed"
+    """Return whether an observation is more than the routine of consumers, services, logins or retention."""
+    is_minor = observation.consumer or observation.kind in ("removed", "replied", "logged in", "shared")
     return not is_minor or observation.significance >= Significance.FAULT
 
 

@@ -7,8 +7,23 @@ For lessons:
     state.branches()             each account with its users' rows
 """
 
+from natslab.views._faults import keeps_headline
 from natslab.views.trust.picture import SOURCES, TITLE, draw
 from natslab.views.trust.state import State, fold, start
+from natslab.views.trust.steps import DESCRIBES_STATE, NARRATED, concerns
 from natslab.views.trust.summary import describe, table
 
-__all__ = ["SOURCES", "TITLE", "State", "describe", "draw", "fold", "start", "table"]
+__all__ = [
+    "DESCRIBES_STATE",
+    "NARRATED",
+    "SOURCES",
+    "TITLE",
+    "State",
+    "concerns",
+    "describe",
+    "draw",
+    "fold",
+    "keeps_headline",
+    "start",
+    "table",
+]

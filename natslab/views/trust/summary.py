@@ -90,6 +90,8 @@ def _describe_healthy(state: State) -> tuple[str, str]:
             f"Every signature is valid, from the operator {short_name(operator.name)} down to each user.",
             "The server stores account JWTs but not users. Each user presents its own JWT when it connects.",
         )
+    if all(row.user.method == "certificate" for row in state.rows()):
+        return "No user is known to be locked out.", "The server maps each client's certificate to a user."
     return ("No user is known to be locked out.", SECRETS_NOTE)
 
 
