@@ -74,9 +74,9 @@ class Backlogs:
     def read(self, *, exact: bool) -> Iterator[Reading]:
         """Yield readings of the backlogs that have changed, and stop tracking closed or idle subscriptions.
 
-        A backlog counts once it has dropped a message or lasted 50 ms. Its readings at the start and at a
-        drop, if not yet yielded, precede the current one. With `exact`, a change in the received count alone
-        counts too.
+        A backlog counts once it has dropped a message, lasted 50 ms or outlived its handler. Its readings at
+        the start and at a drop, if not yet yielded, precede the current one. With `exact`, a change in the
+        received count alone counts too.
         """
         for sub, backlog in self._tracked.copy().items():
             at_drop, backlog.at_drop = backlog.at_drop, None
@@ -85,6 +85,7 @@ class Backlogs:
             behind = (
                 backlog.reported
                 or backlog.dropped
+                or (pending and closed and sub._cb is not None)
                 or (pending and backlog.first and now.at - backlog.first.at >= MIN_BACKLOG_TIME)
             )
             previous = backlog.reported if exact else backlog.reported | {"received": now.data["received"]}
@@ -162,7 +163,12 @@ class Services:
                 "version": service._version,
                 "endpoints": [_endpoint_stats(sub, endpoint) for sub, endpoint in endpoints.items()],
             }
-            data = {"name": service.id, "instances": [stats], "gone": stopped}
+            data = {
+                "name": service.id,
+                "client": instance.client.label,
+                "instances": [stats],
+                "gone": stopped,
+            }
             if data != instance.reported:
                 instance.reported = data
                 yield Reading(time.time(), instance.client, data)

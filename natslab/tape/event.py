@@ -480,8 +480,9 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     backlog: the messages that wait in the library of `client` for the handler of `subject`: pending_msgs and
         pending_bytes, each with its _limit, and the totals received and dropped. `name` identifies the
         subscription, and its last reading has gone=True.
+    drain: `client` began to drain its connection while `pending_msgs` messages waited for its handlers.
     services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
-        one of the lab's clients also each endpoint's `sid`, and gone=True in its last reading.
+        one of the lab's clients also `client`, each endpoint's `sid`, and gone=True in its last reading.
     program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`).
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.

@@ -10,7 +10,7 @@ from natslab.drawing.text import short_name
 from natslab.tape.event import Conn, Event, Snap
 
 MAX_CLIENTS = 50
-REMEDY = "To observe a client, run %natslab instrument before it connects, or use %natslab program."
+REMEDY = "natslab observes nats-py clients after %natslab instrument, and any client under %natslab program."
 
 
 class Unobserved(msgspec.Struct, omit_defaults=True):

@@ -15,6 +15,7 @@ class Message(msgspec.Struct, array_like=True, gc=False):
     is_reply: bool
     receivers: tuple[str, ...] = ()
     timed_out: bool = False
+    pattern: str = ""  # of the wildcard subscription that was its only receiver
 
 
 class CoreContext(ClusterContext):
@@ -26,3 +27,9 @@ class CoreContext(ClusterContext):
     subscribers: dict[str, tuple[str, bool]] = {}  # pattern -> its latest client, and whether it is open
     unconfirmed: dict[str, tuple[str, str]] = {}  # client -> the subject and payload that await a PubAck
     missed: tuple[str, str] | None = None  # the latest of those whose client stopped waiting
+    clusters: dict[str, str] = {}  # by server
+    mappings: dict[str, dict[str, list[tuple[str, int]]]] = {}  # server -> source -> destinations and weights
+    imports: list[tuple[str, str, str]] = []  # the importing account, its pattern, and the exporter
+    client_accounts: dict[str, str] = {}
+    unread: dict[str, dict[str, int]] = {}  # frozen server -> "subject client" -> the messages sent to it
+    instances: dict[str, bool] = {}  # of services, by id

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches
 from natslab._util.text import format_interval, pluralize
-from natslab.tape.event import End, Many, Pub, Recv, Snap, Sub
+from natslab.tape.event import Conn, End, Many, Pub, Recv, Server, Snap, Sub
+from natslab.tape.observations import library, mappings
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.core_context import Message
 from natslab.tape.observations.faults import describe_outage
@@ -22,7 +23,10 @@ def on_subscription(context: Context, event: Sub) -> Iterator[Observation]:
         kind = "subscribed" if event.state == "open" else "unsubscribed"
         subjects = (event.subject,)
         remember(context.subscribers, event.subject, (event.client, event.state == "open"))
-        yield Observation(kind, actors=credit(event.client), subjects=subjects, detail=clip(event.queue))
+        observation = Observation(kind, actors=credit(event.client), subjects=subjects)
+        if event.queue:  # the other members' shares depend on its server
+            observation.detail, observation.evidence = clip(event.queue), _name_server(context, event.place)
+        yield observation
 
 
 def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
@@ -49,7 +53,40 @@ def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
         is_reachable = len(context.accounts) < 2 and not describe_outage(context)
         if is_reachable and "no_ack" not in context.streams[name].config:
             observation.reason, observation.evidence = "captured", clip(name)
+    elif kind == "published":
+        _add_connection_state(context, event, observation)
     yield observation
+
+
+def _add_connection_state(context: Context, event: Pub | Many, observation: Observation) -> None:
+    """Add to a publish why it could not reach its server, if that is so."""
+    if event.source == "clients" and context.absent.get(event.client) == "disconnected":
+        observation.reason = "buffered"
+        return
+    if isinstance(event, Pub) and event.place in context.unread:  # a batch may have begun before the freeze
+        unread, key = context.unread[event.place], f"{event.subject} {event.client}"
+        remember(unread, key, unread.get(key, 0) + 1)
+        observation.reason, observation.evidence = "to frozen", clip(event.place)
+
+
+def on_server(context: Context, event: Server) -> Iterator[Observation]:
+    """Observe that the messages sent to a frozen server die with it."""
+    remember(context.clusters, event.name, event.cluster)
+    unread = context.unread.pop(event.name, {})
+    if event.state == "frozen":
+        remember(context.unread, event.name, unread)
+    elif event.why == "killed":
+        for key, count in unread.items():
+            subject, _, client = key.partition(" ")
+            observation = Observation("never read", "", "", {client: count}, [], count, (subject,))
+            observation.reason, observation.evidence = "killed frozen", clip(event.name)
+            yield observation
+
+
+def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
+    """Record a client's account."""
+    remember(context.client_accounts, event.client, event.account)
+    yield from ()
 
 
 def on_receipt(context: Context, event: Recv) -> Iterator[Observation]:
@@ -64,14 +101,31 @@ def on_receipt(context: Context, event: Recv) -> Iterator[Observation]:
         message.receivers = (*message.receivers[:MAX_SAMPLES], event.client)
         observation.payloads = (message.payload,)
         observation.significance = DETAIL if message.timeout else -1  # its reply or timeout says more
+        message.pattern = (
+            event.pattern if event.pattern != event.subject and not message.receivers[1:] else ""
+        )
+        observation.reason = "renamed" if event.id and message.subject != event.subject else ""
+    else:
+        for account, pattern, exporter in context.imports:
+            if account == context.client_accounts.get(event.client) and matches(pattern, event.subject):
+                observation.reason = "imported"
+                observation.evidence = f"{clip(pattern)} from account {clip(exporter)}"
     yield observation
 
 
-def on_many(_: Context, event: Many) -> Iterator[Observation]:
+def _name_server(context: Context, name: str) -> str:
+    """Return a server's name; "" if there is no other."""
+    return clip(name) if len(context.servers) > 1 and name in context.servers else ""
+
+
+def on_many(context: Context, event: Many) -> Iterator[Observation]:
     """Observe messages that were only counted."""
     if not event.subject.startswith(_INBOXES):
         kind, actors = "published" if event.way == "pub" else "received", credit(event.client, event.count)
-        yield Observation(kind, actors=actors, count=event.count, subjects=(event.subject,))
+        observation = Observation(kind, actors=actors, count=event.count, subjects=(event.subject,))
+        if event.way == "pub":
+            _add_connection_state(context, event, observation)
+        yield observation
 
 
 def on_end(context: Context, event: End) -> Iterator[Observation]:
@@ -79,6 +133,8 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
     message = context.messages.get(event.id)
     if message is None or message.is_reply or event.outcome in ("delivered", "answered", "refused"):
         return
+    if event.outcome == "timeout" and event.count and 0 < event.took < 0.9 * message.timeout:
+        return  # it collected replies until they paused
     observation = Observation(event.outcome, actors=credit(message.client), subjects=(message.subject,))
     observation.stream = _find_stream(context, message.subject)
     if outage := describe_outage(context):
@@ -107,6 +163,7 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
             observation.evidence = pluralize(event.count, "reply", "replies")
         elif message.receivers:
             observation.reason, observation.others = "no reply", message.receivers
+            observation.evidence = clip(message.pattern)
     yield observation
 
 
@@ -137,5 +194,12 @@ HANDLERS: Handlers = {
     Recv: on_receipt,
     Many: on_many,
     End: on_end,
+    Server: on_server,
+    Conn: on_connection,
     "violation": on_violation,
+    "accountz": mappings.on_mappings,
+    "accounts": mappings.on_accounts,
+    "backlog": library.on_backlog,
+    "drain": library.on_drain,
+    "services": library.on_service,
 }

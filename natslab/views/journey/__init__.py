@@ -13,7 +13,10 @@ from natslab.views.journey.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.journey.state import State, fold, start
 from natslab.views.journey.summary import concerns, describe, step, table
 
+DESCRIBES_STATE = False
+
 __all__ = [
+    "DESCRIBES_STATE",
     "SIMPLE",
     "SOURCES",
     "TITLE",

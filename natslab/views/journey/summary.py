@@ -12,6 +12,7 @@ from natslab.views._unobserved import REMEDY
 from natslab.views.journey.case import SUSPECTS, Case, Column, Finding, Suspect
 from natslab.views.journey.diagnosis import case_of
 from natslab.views.journey.state import State
+from natslab.views.routing.narration import iter_clients
 
 
 def describe(state: State) -> tuple[str, str]:
@@ -112,4 +113,4 @@ def table(state: State) -> Table:
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is a step of the replay: a fault."""
-    return is_fault(observation, state.received)
+    return is_fault(observation, iter_clients(state))

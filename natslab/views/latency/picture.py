@@ -37,7 +37,8 @@ class _Axis(NamedTuple):
 
 def draw(state: State) -> Scene:
     """Return the scene: a row per run with its throughput bar and, if it was timed, its histogram."""
-    scene = blank_scene(state, "latency", TITLE, SOURCES, *summary.describe(state))
+    describe = summary.describe if state.mode == "live" else summary.describe_latest
+    scene = blank_scene(state, "latency", TITLE, SOURCES, *describe(state))
     scene.width = state.width
     if not state.runs:
         return scene

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int, format_wait
+from natslab.drawing.text import SENTENCE, short_name
 from natslab.tape.measurements import Benchmark
 from natslab.views._contract import Table, describe_outage
 from natslab.views.latency.state import State
@@ -55,6 +56,17 @@ def describe(state: State) -> tuple[str, str]:
         "messages per second.",
         note,
     )
+
+
+def describe_latest(state: State) -> tuple[str, str]:
+    """Return the caption of a replay's step: the latest run's command, and its results."""
+    if (run := state.last) is None:
+        return describe(state)
+    results = [f"{format_rate(run)} messages per second"] * bool(run.rate)
+    results += [f"{name} {format_wait(run.percentiles[name])}" for name in PERCENTILES if run.percentiles]
+    headline = short_name(f"Run {max(state.runs)}: {' '.join(run.words)}", SENTENCE - 1)
+    loop = f" ({run.loop})" * bool(run.percentiles)
+    return f"{headline}.", f"{', '.join(results) or 'It was too short to measure'}{loop}."
 
 
 def step(state: State) -> str:

@@ -8,7 +8,7 @@ from itertools import pairwise
 
 from msgspec.structs import replace
 
-from natslab.tape.event import Conn, Deliver, Drop, End, Event, Hop, Many, Pub, Recv, Server, Snap, Sub
+from natslab.tape.event import Conn, Deliver, Drop, End, Event, Hop, Many, Mark, Pub, Recv, Server, Snap, Sub
 from natslab.tape.subject import overlaps
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._consumers import Receipt
@@ -21,6 +21,7 @@ from natslab.views.queue.groups import (
     join_group,
     separate_groups,
 )
+from natslab.views.queue.rounds import PAUSE, begin_round
 from natslab.views.queue.state import (
     MAX_BRICKS,
     MAX_CLIENTS,
@@ -79,6 +80,8 @@ def fold(state: State, event: Event) -> None:
         _on_connz(state, event)
     elif isinstance(event, Server):
         state.clusters[event.name] = event.cluster
+    elif isinstance(event, Mark) and "--count" in event.text:
+        begin_round(state)  # a notebook that runs all cells makes no pause
 
 
 def _is_wanted(state: State, queue: str, pattern: str) -> bool:
@@ -186,6 +189,7 @@ def _on_sub(state: State, event: Sub) -> None:
     else:
         return
     if group is not None or overlaps_group(state, event.client, [event.subject]):
+        begin_round(state)
         state.change.record("joined" if group else "subscribed", lane.label, event.t)
     lane.past += sum(lane.served.pop(sid) for sid in list(lane.served) if sid not in lane.subs)
     lane.subs[event.sid] = event.subject
@@ -306,6 +310,8 @@ def _on_pub(state: State, event: Pub) -> None:
         return
     due = {group.name: Due(n=group.issued, among=among) for group, among in _issue(state, event, 1)}
     if due:
+        if state.change.kind == "left" or event.t - state.change.t > PAUSE:
+            begin_round(state)
         _count_published(state, event.client, event.subject, 1)
         state.twice += len(due) > 1
         _remember(state, Message(event.id, event.client, event.subject, event.t, due))
@@ -356,6 +362,7 @@ def _count_published(state: State, client: str, subject: str, count: int) -> Non
         publisher = state.publishers[client] = Publisher(client=client, subjects=[])
     publisher.subjects = [*[s for s in publisher.subjects if s != subject][-7:], subject]
     publisher.count += count
+    publisher.place = state.places.get(client, publisher.place)
 
 
 def _remember(state: State, message: Message) -> None:

@@ -63,6 +63,7 @@ class Lane(msgspec.Struct, omit_defaults=True):
     slow: bool = False  # it dropped messages because its handler was too slow
     ended: list[int] = []  # sids of its last closed subscriptions, which may still be draining
     batch_t: float = 0.0  # tape seconds of its latest batch
+    before: int = 0  # its `count` when the latest round began
 
     @property
     def alive(self) -> bool:
@@ -186,6 +187,8 @@ class Publisher(msgspec.Struct):
     subjects: list[str]  # the newest last
     count: int = 0
     is_stream: bool = False  # it stands for the stream from which consumers deliver
+    before: int = 0  # its `count` when the latest round began
+    place: str = ""  # the server to which it last published
 
 
 class State(ViewState, kw_only=True):

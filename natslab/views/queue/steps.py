@@ -4,8 +4,11 @@ from __future__ import annotations
 
 from natslab.drawing.text import short_name
 from natslab.tape.observations import Observation
+from natslab.tape.subject import overlaps
 from natslab.views._faults import is_fault
-from natslab.views.queue.state import State
+from natslab.views.queue.state import State, group_patterns
+
+DESCRIBES_STATE = False
 
 #: kind of change -> (its step, its sentence); without a sentence, the usual headline describes it
 _TEXTS = {
@@ -22,6 +25,9 @@ _TEXTS = {
 def step(state: State) -> str:
     """Return a few words for the latest visible change, such as "members join"; "" before the first."""
     change = state.change
+    is_core = not any(group.consumer for group in state.groups.values())
+    if change.kind in ("joined", "subscribed") and state.observed and is_core:
+        return ""  # an observation names each subscriber
     return _TEXTS[change.kind][0] if change.kind else ""
 
 
@@ -36,8 +42,13 @@ def describe_step(state: State) -> str:
 
 
 def concerns(state: State, observation: Observation) -> bool:
-    """Return whether an observation is a step of the replay: a fault, or a redelivery."""
-    groups = state.groups.values()
-    if observation.kind == "redelivered":
+    """Return whether an observation is a step of the replay: a subscription, a fault or its effect."""
+    kind, groups = observation.kind, state.groups.values()
+    if kind in ("subscribed", "timeout", "no responders", "never read", "unhandled"):
+        return any(overlaps(p, s) for g in groups for p in group_patterns(g) for s in observation.subjects)
+    if kind == "redelivered":
         return any(group.consumer == f"{observation.stream}/{observation.consumer}" for group in groups)
-    return is_fault(observation, (lane.client for group in groups for lane in group.lanes.values()))
+    members = (lane.client for group in groups for lane in group.lanes.values())
+    if kind in ("reconnected", "draining"):
+        return any(name in observation.actors for name in members)
+    return is_fault(observation, members)

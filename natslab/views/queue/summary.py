@@ -12,6 +12,7 @@ from natslab.views.queue.consumers import count_unattributed, describe_consumer,
 from natslab.views.queue.counters import build_chart
 from natslab.views.queue.groups import competes
 from natslab.views.queue.plan import MAX_PLAIN, split_groups, split_lanes
+from natslab.views.queue.rounds import describe_origin, describe_shares
 from natslab.views.queue.state import (
     MIN_EXPECTED,
     P_UNEVEN,
@@ -109,18 +110,22 @@ def describe_simply(state: State) -> tuple[str, str]:
         shares = ", ".join(
             f"{short_name(lane.label)} got {format_int(lane.count)}" for lane in _notable_lanes(group)
         )
-        sentence = first_short(
-            f"{short_name(group.name)} shared {pluralize(group.total, 'message')}: {shares}.", sentence
-        )
+        lead = f"{short_name(group.name)} shared {pluralize(group.total, 'message')}"
+        counts = ", ".join(f"{short_name(x.label)} ({format_int(x.count)})" for x in _notable_lanes(group))
+        sentence = first_short(f"{lead}: {shares}.", f"{lead}: {counts}.", sentence)
         if only := next((lane for lane in group.lanes.values() if lane.count == group.total), None):
             sentence = f"All {pluralize(group.total, 'message')} went to {short_name(only.label)}."
+        sentence = describe_shares(group) or sentence
     if lost := sum(each.losses for each in groups):
         sentence = (
             f"{format_int(lost)} of {pluralize(sum(each.total for each in groups), 'message')} got lost."
         )
     if state.mode != "live":
         sentence = describe_step(state) or sentence
-    return sentence, join_note(_notes(state, groups, fairness=False))
+    # The step says where the messages came from, which leaves the result's note for the reason.
+    is_step = state.mode != "live" and state.change.kind == "shared"
+    origin = describe_origin(state, group) if is_step and len(groups) == 1 else ""
+    return sentence, join_note([origin, *_notes(state, groups, fairness=False)])
 
 
 def _describe_group(group: Group) -> str:
@@ -207,6 +212,8 @@ def _notes(state: State, groups: list[Group], *, fairness: bool = True) -> Itera
     for group in groups:
         yield from _notes_on_undelivered(state, group)
     yield from _notes_on_departures(groups, departed)
+    if not fairness and (plain := [lane.label for lane in plain_lanes(state).values() if lane.count]):
+        yield f"{short_name(plain[-1])} is in no group, so it gets its own copies."
     late = [lane for _, lane in lanes if lane.came and lane.alive]
     if len(late) == 1:
         yield f"{short_name(late[0].label)} joined after message {format_int(late[0].came)}."
@@ -298,6 +305,11 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
 def _describe_choice(state: State, group: Group) -> str:
     """Return a sentence on how the server chooses the member that gets a message."""
     if len(member_clusters(state, group)) < 2:
+        if (
+            len({state.places.get(lane.client) for lane in group.lanes.values() if lane.alive} - {None, ""})
+            > 1
+        ):
+            return "Each message goes to one member, chosen at random from all servers of the cluster."
         return "Each message goes to one member, chosen at random."
     near = "on the publisher's server" if group.apart else "in the publisher's cluster"
     return f"Members {near} are preferred; others receive messages only if there are none."
@@ -323,11 +335,13 @@ def _describe_loss(group: Group, lane: Lane) -> str:
 def _count_missing(state: State, group: Group) -> int:
     """Return how many messages were published to a batch-counted group but reached no member.
 
-    Return 0 until a second after the last arrival, and for groups with an external member.
+    Return 0 until a second after the last publish or arrival, and for groups with an external member.
     """
     if group.mixed or group.consumer:
         return 0  # the server's count for an external member may be outdated
-    return group.issued - group.total if group.bulk and state.now > group.last + 1 else 0
+    newest = state.messages.get(state.newest)
+    latest = max(group.last, newest.t if newest else 0.0)
+    return group.issued - group.total if group.bulk and state.now > latest + 1 else 0
 
 
 def _is_typo(a: str, b: str) -> bool:

@@ -28,7 +28,10 @@ def _describe_empty(state: State) -> tuple[str, str]:
     if describe_outage(state):
         return describe_outage(state), "Requests appear here once a server is running."
     if state.unobserved:
-        return "No request has been observed, but a client connected to the lab directly.", REMEDY
+        return (
+            "No request has been observed, but a client connected to the lab directly.",
+            REMEDY,
+        )
     start = "No requests have been observed yet"
     if state.of:
         return f"{start} for {join_names([short_name(o, 30) for o in state.of])}.", ""
@@ -122,12 +125,27 @@ def _note(state: State) -> str:
         return f"Request {gathered[-1].n} collected {n} replies, because every subscriber can reply."
     if discarded:
         replies = "one reply was" if discarded == 1 else f"{discarded} replies were"
-        return f"Only the first reply is used, so {replies} discarded."
+        text, legs = f"Only the first reply is used, so {replies} discarded.", requests[-1].legs
+        return join_note([text, f"The {len(legs)} responders share no queue group." * (len(legs) > 1)])
     queues = {queue for r in requests for queue in [leg.queue for leg in r.legs.values()] if queue}
     has_choice = state.detail or any(len(r.among) > 1 for r in requests)
     if has_choice and len(queues) == 1 and all(leg.queue for r in requests for leg in r.legs.values()):
         return f"Each request goes to one member of the queue group {short_name(next(iter(queues)))}."
+    if not state.detail and requests and requests[-1].outcome == "answered" and requests[-1].by:
+        return _describe_path(state, requests[-1])
     return "The reply goes to an inbox, a subject that only the requester subscribes to."
+
+
+def _describe_path(state: State, last: Request) -> str:
+    """Return a sentence on how the reply to the `last` request found its way back."""
+    concurrent = [r for r in state.requests if r.requester == last.requester and r.ended > last.t]
+    if len({r.inbox for r in concurrent}) == len(concurrent) > 1:
+        return "Each request has its own inbox subject, so it gets the right reply in any order."
+    requester, responder = short_name(last.requester, 14), short_name(last.by, 14)
+    via = "server" if len(state.servers) < 2 else "NATS"
+    return (
+        f"Request: {requester} → {via} → {responder}. Reply, to its inbox: {responder} → {via} → {requester}."
+    )
 
 
 def table(state: State) -> Table:

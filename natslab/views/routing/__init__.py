@@ -5,15 +5,15 @@ the subscriptions that existed at the time. Differences are marked with a Δ. Me
 not trace are counted along their paths and never drawn individually.
 """
 
-from natslab.views._faults import keeps_headline
 from natslab.views.routing.fold import fold
 from natslab.views.routing.graph import dot
-from natslab.views.routing.narration import concerns, step
+from natslab.views.routing.narration import DESCRIBES_STATE, concerns, keeps_headline, step
 from natslab.views.routing.picture import SIMPLE, SOURCES, TITLE, draw
 from natslab.views.routing.state import Message, Publisher, State, Stream, Subscription, start
 from natslab.views.routing.summary import describe, table
 
 __all__ = [
+    "DESCRIBES_STATE",
     "SIMPLE",
     "SOURCES",
     "TITLE",

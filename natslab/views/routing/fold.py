@@ -24,6 +24,7 @@ from natslab.tape.event import (
     Sub,
     numeric_sid,
 )
+from natslab.tape.observations.mappings import Rules, parse_mappings
 from natslab.tape.subject import matches
 from natslab.views._accounts import client_account, reaches, stream_account
 from natslab.views._contract import fold_common
@@ -31,11 +32,12 @@ from natslab.views.routing.readers import fold_readers
 from natslab.views.routing.state import (
     GAP,
     MAX_MESSAGES,
+    MAX_NAMED,
+    MAX_QUOTED,
     Arrival,
     Burst,
     Message,
     Publisher,
-    Rules,
     Series,
     State,
     Stream,
@@ -200,6 +202,7 @@ def _on_conn(state: State, event: Conn) -> None:
         if event.client in state.strangers:
             state.strangers.remove(event.client)
             state.mqtt = [client for client in state.mqtt if client != event.client]
+            state.websockets = [client for client in state.websockets if client != event.client]
 
 
 def _count_published(state: State, client: str, subject: str, count: int) -> Publisher:
@@ -230,6 +233,7 @@ def _on_pub(state: State, event: Pub) -> None:
         if state.wants_from(event.client, event.subject):
             _extend_burst(state, event)
             _add_to_burst(state.burst, event.client, event.subject, 1)
+            state.burst.size = event.size
             _claim_arrival(state, event)
         return
     message = _find_message(state, event.id)
@@ -237,6 +241,9 @@ def _on_pub(state: State, event: Pub) -> None:
         message = _add_pending(state, Message(id=event.id, n=event.n, t=event.t))
     message.publisher, message.published_as = event.client, event.subject
     message.reply, message.size, message.dry = event.reply, event.size, event.dry
+    message.payload = event.payload if event.size <= MAX_QUOTED else b""
+    if event.headers and len("".join(event.headers[0])) <= MAX_QUOTED:
+        message.headers = event.headers[:1]
 
 
 def _find_message(state: State, id: str) -> Message | None:
@@ -424,7 +431,13 @@ def _extend_series(state: State, message: Message) -> None:
         state.series = Series()
     series = state.series
     series.t, series.count = message.t, series.count + 1
-    series.undelivered += not (message.deliveries or message.seqs)
+    if series.count == 1:
+        series.first = message.payload
+    for names, name in ((series.publishers, message.publisher), (series.subjects, message.published_as)):
+        if len(names) <= MAX_NAMED and name not in names:
+            names.append(name)
+    if not (message.deliveries or message.seqs):
+        series.undelivered, series.undelivered_subject = series.undelivered + 1, message.published_as
     for client in dict.fromkeys(message.receivers):
         series.shares[client] = series.shares.get(client, 0) + 1
 
@@ -613,7 +626,7 @@ def _on_snapshot(state: State, event: Snap) -> None:
         detail = event.data.get("account_detail") or event.data
         if isinstance(detail, dict):
             cluster = state.clusters.get(event.place, "")
-            local = state.rules_at[event.place] = _parse_mappings(detail.get("mappings") or {}, cluster)
+            local = state.rules_at[event.place] = parse_mappings(detail.get("mappings") or {}, cluster)
             merged = {source: to for rules in state.rules_at.values() for source, to in rules.items()}
             _set_rules(state, str(detail.get("account_name", "")), merged | local)
     elif event.what == "jsz":
@@ -639,6 +652,8 @@ def _on_snapshot(state: State, event: Snap) -> None:
             if client in state.strangers:
                 if conn.get("type") == "mqtt" and client not in state.mqtt:
                     state.mqtt.append(client)
+                elif conn.get("type") == "websocket" and client not in state.websockets:
+                    state.websockets.append(client)
                 if conn.get("in_msgs") and (client in state.sent or len(state.sent) < MAX_PENDING):
                     state.sent[client] = int(conn["in_msgs"])
                 _adopt_server_counts(state, client, conn.get("subscriptions") or [])
@@ -733,23 +748,3 @@ def _adopt_server_counts(state: State, client: str, subs: list[dict[str, Any]]) 
         sub = state.subs.get(f"sub/{client}/{numeric_sid(report.get('sid'))}")
         if sub is not None and not state.hides(sub.subject):
             _count_received(state, client, sub, got=int(report.get("msgs", 0)) - sub.got)
-
-
-def _parse_mappings(mappings: dict[str, Any], cluster: str) -> Rules:
-    """Return {source: [(destination, percent)]} from accountz mappings, heaviest destination first.
-
-    Destinations scoped to `cluster` are used if there are any, else the unscoped ones. The server reports
-    weights as sorted running totals that restart for each cluster (measured, 2.15.1).
-    """
-    rules: Rules = {}
-    for source, destinations in mappings.items():
-        scope = cluster if any(d.get("cluster") == cluster for d in destinations) else ""
-        shares, before = [], 0
-        for d in destinations:
-            if d.get("cluster", "") == scope:
-                weight = int(d.get("weight", 100))
-                shares.append((str(d.get("subject", "")), weight - before))
-                before = weight
-        if shares:
-            rules[source] = sorted(shares, key=lambda s: (-s[1], s[0]))
-    return rules

@@ -10,6 +10,7 @@ import msgspec
 from natslab._util.subjects import template_pattern
 from natslab._util.text import natural_key
 from natslab.tape.event import Hop
+from natslab.tape.observations.mappings import Rules
 from natslab.tape.subject import matches, overlaps, tokens
 from natslab.views._accounts import client_account, find_arrivals, reaches, stream_account
 from natslab.views._consumers import Consumers
@@ -19,15 +20,14 @@ from natslab.views._unobserved import Unobserved
 
 MAX_MESSAGES = 50  # traced messages that are kept
 MAX_HOPS = 256  # hops kept per message; all deliveries are still counted
+MAX_QUOTED = 40  # bytes of a payload, or characters of a header
+MAX_NAMED = 3  # publishers or subjects of a series
 GAP = 1.0  # seconds of silence that end a burst of counted messages
 
 #: The kinds of connection between two servers.
 LINKS = ("route", "gateway", "leafnode")
 #: Prefixes of internal subjects, shown only if the view's filters name them.
 INTERNAL_PREFIXES = ("_INBOX.", "_R_.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
-
-#: Subject mappings: source -> its destinations, each with its weight in percent.
-Rules = dict[str, list[tuple[str, int]]]
 
 
 class Subscription(msgspec.Struct, omit_defaults=True):
@@ -97,6 +97,8 @@ class Message(msgspec.Struct, omit_defaults=True):
     passed_on: bool = False  # the rest of its trace belongs to another message
     receipts: list[str] = []  # keys of the subscriptions whose clients have reported it
     seqs: dict[str, int] = {}  # stream -> its sequence there
+    payload: bytes = b""  # if it is short
+    headers: list[tuple[str, str]] = []  # the first, if it is short
 
     @property
     def subject(self) -> str:
@@ -213,6 +215,7 @@ class Burst(msgspec.Struct, omit_defaults=True):
     streams: dict[str, tuple[int, int]] = {}  # always a StreamRanges, which msgspec cannot decode itself
     refused: dict[str, str] = {}  # stream -> why it rejected one of them
     readers: dict[str, int] = {}  # key of a reader -> how many of them a consumer delivered to it
+    size: int = 0  # payload bytes of the newest that was reported individually
 
     def __post_init__(self) -> None:
         """Convert `streams`, a dict or a list of stream names, to a StreamRanges."""
@@ -250,6 +253,10 @@ class Series(msgspec.Struct, omit_defaults=True):
     count: int = 0
     undelivered: int = 0
     shares: dict[str, int] = {}  # by client
+    publishers: list[str] = []  # the first few
+    subjects: list[str] = []  # the first few, as published
+    first: bytes = b""  # the payload of the first
+    undelivered_subject: str = ""  # of the latest that reached nobody
 
 
 class State(ViewState, kw_only=True):
@@ -298,6 +305,7 @@ class State(ViewState, kw_only=True):
     places: dict[str, str] = {}  # client -> the server that it is connected to
     strangers: list[str] = []  # external clients
     mqtt: list[str] = []  # external MQTT clients, which traces omit
+    websockets: list[str] = []  # external WebSocket clients
     sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
     changed: str = ""  # key of the shown subscription that last opened or closed
 

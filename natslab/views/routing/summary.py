@@ -215,7 +215,7 @@ def build_note(state: State, shown: Shown) -> list[Run]:
         pieces.append([(f"Currently, {join_names(down)}.", "")])
     latest = message or shown.burst
     if state.unobserved and latest and state.unobserved.since > latest.t and not shown.unknown:
-        pieces.append([("A client that connected later was not observed; see %natslab instrument.", "")])
+        pieces.append([("A client that connected directly since then was not observed.", "")])
     if not state.servers and not state.subs and not state.published:
         pieces.append([("To start one: ", ""), ("%natslab up", "mono")])
     elif latest is None and state.unobserved:

@@ -13,7 +13,12 @@ from natslab.views.services.picture import SOURCES, TITLE, draw
 from natslab.views.services.state import Endpoint, Instance, State, start
 from natslab.views.services.summary import concerns, describe, table
 
+NARRATED = True
+DESCRIBES_STATE = False
+
 __all__ = [
+    "DESCRIBES_STATE",
+    "NARRATED",
     "SOURCES",
     "TITLE",
     "Endpoint",

@@ -112,9 +112,7 @@ def select_services(state: State) -> list[ServicePanel]:
     wanted = {
         service: instances
         for service, unfiltered in state.services.items()
-        if (
-            instances := [match for instance in unfiltered if (match := _filter_instance(instance, state.of))]
-        )
+        if (instances := [match for instance in unfiltered if (match := filter_instance(instance, state.of))])
     }
     max_rows, max_subjects = (
         (MAX_INSTANCES, MAX_ENDPOINTS) if len(wanted) == 1 else (MAX_INSTANCES // 2, MAX_ENDPOINTS // 2)
@@ -137,7 +135,7 @@ def select_services(state: State) -> list[ServicePanel]:
     return panels
 
 
-def _filter_instance(instance: Instance, of: tuple[str, ...]) -> Instance | None:
+def filter_instance(instance: Instance, of: tuple[str, ...]) -> Instance | None:
     """Return the instance if `of` selects it, a copy with only the matching endpoints, or None."""
     if not of or instance.service in of or instance.name in of:
         return instance

@@ -5,9 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterator
 from statistics import median
 
-from natslab._util.text import format_int, format_wait, pluralize
+from natslab._util.text import format_int, format_wait, pluralize, spell_number
 from natslab.drawing.text import first_fitting, join_note, short_name
 from natslab.tape.observations import Observation
+from natslab.tape.subject import matches
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._faults import is_fault
 from natslab.views.services.state import (
@@ -16,11 +17,15 @@ from natslab.views.services.state import (
     ServicePanel,
     State,
     endpoints_of,
+    filter_instance,
     select_services,
 )
 
 # Versions are compared from this many requests on, and must differ by this many seconds.
 MIN_REQUESTS, MIN_DIFFERENCE = 10, 0.002
+_BY_SUBJECT = frozenset((
+    "requested", "published", "replied", "late reply", "timeout", "no responders", "error reply", "unhandled",
+))  # fmt: skip
 
 
 def format_latency(endpoint: Endpoint) -> str:
@@ -82,7 +87,13 @@ def describe(state: State) -> tuple[str, str]:
     )
     notes = [
         note
-        for find in (_warn_queue_groups, _warn_slow_version, _warn_ended, _describe_errors)
+        for find in (
+            _warn_queue_groups,
+            _warn_slow_version,
+            _warn_ended,
+            _describe_errors,
+            _describe_versions,
+        )
         for hull in services
         for note in find(hull)
     ]
@@ -122,8 +133,19 @@ def _warn_slow_version(hull: ServicePanel) -> Iterator[str]:
                 yield f"{short_name(hull.service)} {slow} takes more than twice as long as {fast}."
 
 
+def _describe_versions(hull: ServicePanel) -> Iterator[str]:
+    """Yield a sentence on the newest version's share, if it is in one queue group with older ones."""
+    versions = [instance.version for instance in hull.rows]
+    queues = {endpoint.queue for endpoint in endpoints_of(hull.rows)}
+    is_whole = len(hull.rows) == len(hull.instances) and not any(row.gone for row in hull.rows)
+    if is_whole and len(set(versions)) > 1 and len(queues) == 1 and all(queues):
+        share = f"{spell_number(versions.count(versions[-1]))} of {spell_number(len(versions))}"
+        yield f"Version {short_name(versions[-1])} runs on {share} instances, which share requests at random."
+
+
 def _warn_ended(hull: ServicePanel) -> Iterator[str]:
     """Yield a sentence for each drawn instance that went silent, died or left requests unanswered."""
+    has_unanswered = any(e.unanswered for e in endpoints_of(row for row in hull.rows if row.gone))
     for instance in hull.rows:
         name = short_name(instance.name)
         if instance.gone == "silent":
@@ -132,6 +154,8 @@ def _warn_ended(hull: ServicePanel) -> Iterator[str]:
             yield f"{name} {instance.gone} before replying to all the requests it had received."
         elif instance.gone == "died":
             yield f"{name} died."
+        elif instance.gone and any(e.answered for e in endpoints_of([instance])) and has_unanswered:
+            yield f"{name} replied to all before stopping."
 
 
 def _describe_errors(hull: ServicePanel) -> Iterator[str]:
@@ -191,8 +215,20 @@ def _count_cells(stats: list[Endpoint]) -> list[str]:
 
 
 def concerns(state: State, observation: Observation) -> bool:
-    """Return whether an observation is a step of the replay: a failed request or a fault."""
-    instances = (each for each in state.instances.values() if not state.of or each.service in state.of)
-    if observation.kind in ("timeout", "no responders", "error reply"):
-        return any(subject in each.endpoints for each in instances for subject in observation.subjects)
+    """Return whether an observation is about the shown instances or their requests, or is a fault."""
+    kind, subjects = observation.kind, observation.subjects
+    instances = (match for each in state.instances.values() if (match := filter_instance(each, state.of)))
+    if kind in _BY_SUBJECT:
+        return any(_is_addressed(each, subject) for each in instances for subject in subjects)
+    if kind in ("instance started", "instance stopped"):
+        return any(observation.detail.startswith(f"{each.service} ") for each in instances)
+    if kind == "draining":
+        return any(each.name in observation.actors for each in instances)
     return is_fault(observation, (instance.name for instance in instances))
+
+
+def _is_addressed(instance: Instance, subject: str) -> bool:
+    """Return whether a subject is for one of an instance's endpoints, or for discovering its service."""
+    if subject.startswith("$SRV.PING"):
+        return subject.split(".")[2:3] in ([], [instance.service])
+    return any(matches(pattern, subject) for pattern in instance.endpoints)

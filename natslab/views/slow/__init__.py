@@ -13,9 +13,12 @@ from natslab.views._faults import keeps_headline
 from natslab.views.slow.fold import fold
 from natslab.views.slow.picture import SOURCES, TITLE, draw
 from natslab.views.slow.state import Lane, State, start
-from natslab.views.slow.summary import concerns, describe, table
+from natslab.views.slow.summary import concerns, describe, step, table
+
+DESCRIBES_STATE = False
 
 __all__ = [
+    "DESCRIBES_STATE",
     "SOURCES",
     "TITLE",
     "Lane",
@@ -26,5 +29,6 @@ __all__ = [
     "fold",
     "keeps_headline",
     "start",
+    "step",
     "table",
 ]

@@ -90,6 +90,8 @@ def lane_figures(lane: Lane) -> list[tuple[str, str, str]]:
 def explain_lane(lane: Lane) -> str:
     """Return a sentence that explains why a lane's messages wait or were lost."""
     if lane.cut:
+        if "Pending" in lane.cut and lane.limit:
+            return f"It read too slowly, so the server closed it at max_pending {format_size(lane.limit)}."
         return "The server closes a connection that reads too slowly."
     if lane.dropped:
         return f"At {' '.join(format_limit(lane))}, the client drops new messages and tells only error_cb."
@@ -149,6 +151,18 @@ def table(state: State) -> Table:
         result.keys.append("more")
         result.apart.append("more")
     return result
+
+
+def step(state: State) -> str:
+    """Return a few words for the trend of the most urgent lane; "" without one."""
+    lane = max(reversed(state.lanes.values()), key=lambda lane: lane.urgency, default=None)
+    if lane is None:
+        return ""
+    if lane.cut or lane.lost:
+        trend = "is disconnected" if lane.cut else "drops messages"
+    else:
+        trend = "catches up" if lane.waiting < lane.peak else "falls behind"
+    return f"{short_name(lane.reader)} {trend}"
 
 
 def concerns(state: State, observation: Observation) -> bool:

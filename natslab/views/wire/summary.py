@@ -30,11 +30,14 @@ def describe(state: State) -> tuple[str, str]:
         )
     capture = max(reversed(state.shown), key=lambda capture: (bool(capture.secret), capture.tls == "none"))
     if capture.secret:
-        note = f"natslab masks it as ****, but the {capture.secret} itself was sent in plain text."
+        operations = ", ".join(short_name(name, 8) for name in capture.readable[:5])
+        note = f"No TLS: {operations} and the {capture.secret} (masked here) were plain text."
     elif capture.tls == "none":
-        note = "This connection does not use TLS."
+        is_greeting = capture.readable == ["INFO"]  # TLS may follow it
+        note = "The client has not responded yet." if is_greeting else "This connection does not use TLS."
     else:
-        note = "The tap can still see which hosts communicate, when, and how much data they send."
+        when = "before" if capture.tls == "first" else "after"
+        note = f"TLS began {when} INFO. The tap still sees hosts, times and sizes."
     if len(state.captures) > MAX_SHOWN:
         note += " For older connections: %natslab view wire NAME"
     return (

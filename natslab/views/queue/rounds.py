@@ -1,0 +1,47 @@
+"""The latest round of messages, whose shares the totals would hide after an earlier experiment."""
+
+from __future__ import annotations
+
+from natslab._util.text import format_int, join_names, pluralize
+from natslab.drawing.text import first_short, short_name
+from natslab.views.queue.state import Group, State, iter_lanes
+
+PAUSE = 1.0  # seconds without a delivery that end a round
+
+
+def begin_round(state: State) -> None:
+    """Record the current counts as those that precede the next round."""
+    for _, lane in iter_lanes(state):
+        lane.before = lane.count
+    for publisher in state.publishers.values():
+        publisher.before = publisher.count
+
+
+def describe_shares(group: Group) -> str:
+    """Return a sentence on the members' shares of the round; "" if it has all messages or at most one."""
+    lanes = [lane for lane in group.lanes.values() if lane.alive or lane.count > lane.before]
+    total = sum(lane.count - lane.before for lane in lanes)
+    if not 1 < total < group.total:
+        return ""
+    shares = [(short_name(lane.label), format_int(lane.count - lane.before)) for lane in lanes]
+    lead = f"Of the last {pluralize(total, 'message')},"
+    return first_short(
+        f"{lead} {join_names(f'{name} got {count}' for name, count in shares)}.",
+        f"{lead} the {len(lanes)} members got {join_names(count for _, count in shares)}.",
+        "",
+    )
+
+
+def describe_origin(state: State, group: Group) -> str:
+    """Return a sentence on the servers of the round's publisher and of the members, if there are several."""
+    names = [name for name, publisher in state.publishers.items() if publisher.count > publisher.before]
+    members: dict[str, list[str]] = {}
+    for lane in group.lanes.values():
+        if lane.alive:
+            members.setdefault(state.places.get(lane.client, ""), []).append(short_name(lane.label, 12))
+    place = state.publishers[names[0]].place if len(names) == 1 else ""
+    if not place or "" in members or set(members) <= {place}:
+        return ""
+    lead = f"From {short_name(names[0], 12)} on {short_name(place)}"
+    targets = join_names(f"{', '.join(labels)} on {short_name(at)}" for at, labels in members.items())
+    return first_short(f"{lead}, for {targets}.", f"{lead}.")
