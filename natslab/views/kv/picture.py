@@ -27,8 +27,8 @@ from natslab.views.kv.plan import (
 from natslab.views.kv.state import Bucket, Entry, Key, State, Try, Watcher, effective_ttl
 from natslab.views.kv.summary import (
     REMOVAL_TEXTS,
+    abridge_value,
     describe,
-    fit_value,
     format_initial,
     format_kept,
     format_settings,
@@ -301,7 +301,7 @@ class _Section:
                 "value",
                 left + width / 2,
                 4,
-                fit_value(key, entry, width - 8, style),
+                abridge_value(key, entry, width - 8, style),
                 style_,
                 max_width=width - 8,
             )
@@ -348,7 +348,7 @@ class _Section:
             return
         assert entry is not None
         style = "mono t14 w6" if entry.size else "t13 ink3"
-        text = fit_value(key, entry, self.plan.at.latest, style)
+        text = fit(abridge_value(key, entry, plan.at.latest, style), plan.at.latest, style)
         self.pen.label(mark_key, x, y + 1, text, style, title=self.format_tooltip(key, entry))
         runs = [(fit(f"revision {format_int(entry.rev)}", plan.at.latest + 16, "t11"), "t11 ink3 num")]
         ttl = effective_ttl(self.bucket, entry)

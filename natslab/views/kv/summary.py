@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import first_short, fit, join_note, sanitize_text, short_name, text_width
+from natslab.drawing.text import first_short, join_note, sanitize_text, short_name, text_width
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views.kv.plan import latest_attempt, plan_bucket, split_buckets, visible_watchers
 from natslab.views.kv.state import STREAM_PREFIX, Bucket, Entry, Key, State, Try, Watcher
@@ -254,11 +254,11 @@ def format_value(entry: Entry) -> str:
     return entry.value if entry.op == "marker" else ""
 
 
-def fit_value(key: Key, entry: Entry, width: float, style: str) -> str:
-    """Return a revision's value in `width` pixels. A long one keeps what differs from its neighbour."""
+def abridge_value(key: Key, entry: Entry, width: float, style: str) -> str:
+    """Return a revision's value; if wider than `width` pixels, from near where its neighbour differs."""
     text = sanitize_text(format_value(entry))
     if text_width(text, style) <= width:
-        return fit(text, width, style)
+        return text
     puts = [each for each in key.entries if each.op == "put" and each.value != entry.value]
     neighbours = [each for each in puts if each.rev < entry.rev][-1:] or puts[:1]
     words, *others = (_split_value(format_value(each)) for each in (entry, *neighbours))
@@ -268,7 +268,7 @@ def fit_value(key: Key, entry: Entry, width: float, style: str) -> str:
         start < changed and text_width(f"…{''.join(words[start : changed + 1]).rstrip(', ')}…", style) > width
     ):
         start += 1
-    return fit("…" * bool(start) + "".join(words[start:]), width, style)
+    return "…" * bool(start) + "".join(words[start:])
 
 
 def _split_value(text: str) -> list[str]:
