@@ -12,6 +12,7 @@ from typing import Any, Literal
 import nats.errors
 from nats.aio.msg import Msg
 
+from natslab._util.times import unix_time
 from natslab.clients.records import Delivered
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import NatslabError
@@ -25,6 +26,7 @@ from natslab.sources.cluster_subscription import ClusterSubscription, SubjectLis
 from natslab.sources.consumer_file import ConsumerState, StateFile
 from natslab.sources.leader_reports import AssetReport, MergedReport
 from natslab.sources.monitor import Monitor
+from natslab.sources.stream_events import deleted_consumer_stream, deleted_stream
 from natslab.sources.stream_files import VERSIONS
 from natslab.sources.tracked_consumer import (
     MAX_ENTRIES,
@@ -459,13 +461,27 @@ class AckSource:
                 tracked.attempts.apply_ack(event.seq, event.verb, event.t, below=tracked.ack_all)
                 tracked.last_ack_at = max(tracked.last_ack_at, event.t)
             elif isinstance(event, Snap) and event.what == "consumer" and "config" in event.data:
-                self._track(event.data["stream"], event.data["name"]).configure(event.data["config"])
+                key = event.data["stream"], event.data["name"]
+                if event.source == "advisories" and self._track(*key).deleted_at <= event.t:
+                    del self._consumers[key]
+                    self._track(*key).replaced_at = event.t
+                self._track(*key).configure(event.data["config"])
+            elif stream := deleted_stream(event) or deleted_consumer_stream(event):
+                self._note_deletion(stream, getattr(event, "data", {}).get("consumer", ""), event.t)
+
+    def _note_deletion(self, stream: str, consumer: str, t: float) -> None:
+        """Mark a consumer, or with "" all of a stream, as deleted. Its last acks may still arrive."""
+        for key, tracked in self._consumers.items():
+            is_older = unix_time(tracked.created) - self._tape.started < t and tracked.replaced_at < t
+            if key[0] == stream and consumer in ("", key[1]) and is_older:
+                tracked.deleted_at = t
 
     def _on_report(self, report: MergedReport) -> None:
         """Update the tracked consumers from a monitor report; drop those deleted or never reported.
 
         May append a Snap "pending" for lost acks. An unreported consumer is dropped after FORGET_AFTER.
         """
+        self._read_tape()
         for asset in report.present:
             if len(asset.key) > 1:
                 self._update_consumer(asset)
@@ -474,7 +490,8 @@ class AckSource:
             self._tape.now() - FORGET_AFTER
         )  # by then a consumer that was acked is either reported or gone
         for key, tracked in tuple(self._consumers.items()):
-            if key in gone or (not tracked.created and tracked.first_seen < cutoff):
+            is_replaced = tracked.replaced_at > -math.inf and not tracked.created
+            if (key in gone and not is_replaced) or (not tracked.created and tracked.first_seen < cutoff):
                 del self._consumers[key]
 
     def _update_consumer(self, asset: AssetReport) -> None:
@@ -485,6 +502,8 @@ class AckSource:
         """
         key, info = (asset.key[0], asset.key[1]), asset.info
         tracked = self._consumers.get(key)
+        if tracked is not None and asset.requested < tracked.replaced_at and not tracked.created:
+            return  # it may be about the deleted one
         if tracked is None or tracked.created not in ("", asset.created):
             tracked = self._consumers[key] = TrackedConsumer(self._tape.now())
         tracked.configure(info.get("config") or {})

@@ -22,6 +22,8 @@ class TrackedConsumer:
         self.attempts = AttemptTracker()
         self.first_seen = first_seen
         self.created = ""
+        self.deleted_at = math.inf  # tape seconds
+        self.replaced_at = -math.inf  # when it took the name of a deleted one, tape seconds
         self.leader = ""  # the leader's server name
         self.leader_since = math.inf  # when that server became leader, unix seconds
         self.moved_at = -math.inf  # last leader change, time.monotonic()

@@ -214,3 +214,31 @@ def test_an_ack_after_a_consumer_reset_is_not_ignored():
             assert [(ack.cseq, ack.ignored) for ack in w.all(Ack)] == [(2, False), (1, False)]
 
     run(go())
+
+
+@pytest.mark.parametrize("with_stream", [False, True])
+def test_consumer_that_is_created_again_was_not_reset(with_stream):
+    async def go():
+        async with watching() as w:
+            js = (await w.hub.connect("a", w.fleet.login())).jetstream()
+
+            async def consume():
+                before = len(w.all(Snap, what="consumer", source="advisories"))
+                await make(js)
+                await put(js, "s.1")
+                subscription = await js.pull_subscribe("", "c", "S")
+                await until(
+                    lambda: any(
+                        "config" in e.data for e in w.all(Snap, what="consumer", source="advisories")[before:]
+                    )
+                )
+                await subscription.fetch(1, TIMEOUT)
+
+            await consume()
+            await stop_polling(w)
+            await (js.delete_stream("S") if with_stream else js.delete_consumer("S", "c"))
+            await consume()
+            await until(lambda: len(w.all(Deliver)) == 2)
+            assert w.all(Snap, what="reset") == []
+
+    run(go())
