@@ -69,7 +69,8 @@ def concerns(state: State, observation: Observation) -> bool:
     clients, recent = [*observation.actors, *observation.others], state.steps[-20:]
     if stream and not clients:  # a PubAck or an audit names the client only later
         if observation.subjects:
-            is_waiting = not recent and bool(state.observed and state.observed.observations)  # has subscribed
+            earlier = state.observed.observations[-1:] if state.observed and not recent else []
+            is_waiting = kind == "stored" and any(each.kind == "subscribed" for each in earlier)
             return is_waiting or any(step.subject in subjects for step in recent)
         return any(f" {stream} #" in step.label for step in recent)
     return any(
