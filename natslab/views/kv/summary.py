@@ -263,11 +263,11 @@ def abridge_value(key: Key, entry: Entry, width: float, style: str) -> str:
     neighbours = [each for each in puts if each.rev < entry.rev][-1:] or puts[:1]
     words, *others = (_split_value(format_value(each)) for each in (entry, *neighbours))
     pairs = zip(words, others[0] if others else (), strict=False)
-    changed, start = next((i for i, (a, b) in enumerate(pairs) if a != b), 0), 0
-    while (
-        start < changed and text_width(f"…{''.join(words[start : changed + 1]).rstrip(', ')}…", style) > width
-    ):
-        start += 1
+    changed = next((i for i, (a, b) in enumerate(pairs) if a != b), 0)
+    for start in range(changed + 1):
+        part = "…" * bool(start) + "".join(words[start : changed + 1]).rstrip(", ")
+        if text_width(part + "…" * (changed + 1 < len(words)), style) <= width:
+            break
     return "…" * bool(start) + "".join(words[start:])
 
 
