@@ -11,8 +11,8 @@ cause only if the events show it. Its text is in the past tense, so it stays tru
 """
 
 from natslab.tape.observations.fold import observe
-from natslab.tape.observations.kinds import Significance
 from natslab.tape.observations.observation import Observation
 from natslab.tape.observations.story import Story, merge_similar
+from natslab.tape.observations.texts.kinds import Significance
 
 __all__ = ["Observation", "Significance", "Story", "merge_similar", "observe"]

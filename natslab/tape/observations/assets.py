@@ -10,7 +10,6 @@ from natslab._util.text import pluralize
 from natslab.tape.event import Snap
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
-from natslab.tape.observations.kinds import CHANGE, DAMAGE, DETAIL
 from natslab.tape.observations.observation import Handlers, Observation, clip, format_seqs
 from natslab.tape.observations.settings import (
     describe_changes,
@@ -18,6 +17,7 @@ from natslab.tape.observations.settings import (
     format_setting,
     reduce_config,
 )
+from natslab.tape.observations.texts.kinds import CHANGE, DAMAGE, DETAIL
 
 _AUDITED = re.compile(r"\.API\.(?:STREAM|CONSUMER)\.(?:DURABLE\.)?(CREATE|UPDATE|DELETE)\.([^.]+)\.?([^.]*)")
 _UNPINNED = {"admin": "An unpin was requested", "timeout": "It had not fetched within the priority timeout"}

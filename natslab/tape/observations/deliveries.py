@@ -8,7 +8,6 @@ from typing import Any
 from natslab._util.text import format_ns, pluralize
 from natslab.tape.event import SKIPPED_WAIT, Ack, Conn, Deliver, End, Pub, Snap
 from natslab.tape.observations.context import Consumer, Context, Delivery, Stream, credit, remember
-from natslab.tape.observations.kinds import DETAIL, NOTABLE
 from natslab.tape.observations.observation import (
     Handlers,
     Observation,
@@ -19,6 +18,7 @@ from natslab.tape.observations.observation import (
     quote,
 )
 from natslab.tape.observations.settings import format_setting, get_setting
+from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE
 
 MAX_HELD = 1_000  # deliveries of one consumer; the default max_ack_pending
 MAX_DONE = 32

@@ -9,8 +9,8 @@ from natslab._util.text import format_int, format_interval, inflect, join_names,
 from natslab.tape.event import Conn, Leader, Link, Server, Snap
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
-from natslab.tape.observations.kinds import DETAIL, FAULT, NOTABLE
 from natslab.tape.observations.observation import Handlers, Observation, clip, is_user, merge_ranges
+from natslab.tape.observations.texts.kinds import DETAIL, FAULT, NOTABLE
 
 SEVERED = "its connection was cut"  # `Conn.why` after `%natslab kill`
 _HUNG_UP = "the server closed the connection"  # a program's, which may then open another

@@ -11,8 +11,8 @@ from natslab.tape.observations import library, mappings
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.core_context import Message
 from natslab.tape.observations.faults import describe_outage
-from natslab.tape.observations.kinds import DETAIL, NOTABLE
 from natslab.tape.observations.observation import MAX_SAMPLES, Handlers, Observation, clip, quote
+from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE
 
 _INBOXES = ("_INBOX", "_R_.")
 

@@ -11,10 +11,10 @@ from natslab.tape.event import LOST, Drop, Pub, Snap, Store
 from natslab.tape.observations.context import LAG, Context, Stream, credit, remember
 from natslab.tape.observations.deliveries import observe_backlogs
 from natslab.tape.observations.faults import describe_outage
-from natslab.tape.observations.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.observations.observation import Handlers, Observation, clip, quote
 from natslab.tape.observations.settings import format_setting, get_setting, shorten_times
 from natslab.tape.observations.texts import CAUSES
+from natslab.tape.observations.texts.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE
 
 MAX_REVISIONS = 24  # of one key
 MAX_PAYLOADS = 64  # of one stream

@@ -8,8 +8,8 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from natslab.tape.observations.context import Context
-from natslab.tape.observations.kinds import CHANGE, DETAIL, FAULT, SURPRISE
 from natslab.tape.observations.observation import Observation
+from natslab.tape.observations.texts.kinds import CHANGE, DETAIL, FAULT, SURPRISE
 
 MAX_OBSERVATIONS = 160
 MAX_LOOKBACK = 40  # observations among which a late report of an actor finds its own

@@ -1,6 +1,6 @@
 """The sentences and causes for servers, links and clients."""
 
-from natslab.tape.observations.kinds import CHANGE, DAMAGE, FAULT, NOTABLE, ROUTINE, SURPRISE, Kind
+from natslab.tape.observations.texts.kinds import CHANGE, DAMAGE, FAULT, NOTABLE, ROUTINE, SURPRISE, Kind
 
 KINDS = {
     # servers and links

@@ -1,6 +1,6 @@
 """The sentences and causes for core NATS."""
 
-from natslab.tape.observations.kinds import DAMAGE, DETAIL, NOTABLE, ROUTINE, SURPRISE, Kind
+from natslab.tape.observations.texts.kinds import DAMAGE, DETAIL, NOTABLE, ROUTINE, SURPRISE, Kind
 
 KINDS = {
     "subscribed": Kind(ROUTINE, "{Who} subscribed to {subjects}[ in queue group {detail}][ on {evidence}]."),

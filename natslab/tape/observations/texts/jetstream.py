@@ -1,6 +1,6 @@
 """The sentences and causes for JetStream."""
 
-from natslab.tape.observations.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE, Kind
+from natslab.tape.observations.texts.kinds import CHANGE, DAMAGE, NOTABLE, ROUTINE, SURPRISE, Kind
 
 KINDS = {
     # streams and consumers
