@@ -185,7 +185,8 @@ def _explain_verdicts(state: State, shown: Shown) -> Iterator[str]:
     for v in verdicts:
         name = short_name(v.sub.client)
         if v.unknown and v.sub.client in state.mqtt:
-            yield f"{name} matches too, but MQTT is not traced."
+            counted = f"The server counted {format_int(v.sub.received)} so far for MQTT client {name}."
+            yield counted if v.sub.received else f"{name} matches too, but MQTT is not traced."
         elif v.got and v.sub.client in state.websockets:
             yield f"{name} got it over WebSocket."
         elif "no echo" in v.reason:
@@ -244,7 +245,7 @@ def concerns(state: State, observation: Observation) -> bool:
         return False  # it belongs to an earlier experiment
     if kind in ("dropped", "draining", "reconnected"):
         return any(client in observation.actors for client in iter_clients(state))
-    if kind == "command":
+    if kind in ("command", "configured"):
         return bool(state.subscriptions)
     return is_fault(observation, iter_clients(state))
 
