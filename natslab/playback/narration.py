@@ -80,6 +80,12 @@ def lay_out(sentences: tuple[str, ...], state: str, width: int) -> tuple[str, st
     return shorten(headline, WIDTH - 48, _WIDE[_HEADLINE]) if width == WIDTH else headline, note
 
 
+def fits_whole(sentences: tuple[str, ...]) -> bool:
+    """Return whether a caption is drawn in the pane without a cut."""
+    headline, note = lay_out(sentences, "", NARROW)
+    return _fits(headline, _HEADLINE, NARROW) and _fits(note, _NOTE, NARROW)
+
+
 def to_sentences(observation: Observation) -> tuple[str, ...]:
     """Return an observation's sentence and its cause, if any. Payloads and subjects give way to the cause."""
     variants = [observation, replace(observation, payloads=())]
@@ -135,6 +141,7 @@ def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> Itera
         sentences = to_sentences(each)
         if each.first < previous:
             lead = _COMMON_WORD.sub(lambda match: match[0].lower(), sentences[0])
+            lead = sentences[0] if sentences[0].partition(" ")[0] in (*each.actors, each.stream) else lead
             sentences = longer if _split(longer := (f"Meanwhile, {lead}", *sentences[1:])) else sentences
         previous = each.n
         summary = "delivered again" if each.kind == "redelivered" else each.kind

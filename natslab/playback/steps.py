@@ -10,9 +10,8 @@ from collections.abc import Iterator
 import msgspec
 
 from natslab._util.text import pluralize
-from natslab.drawing.scene import NARROW
 from natslab.drawing.text import sanitize_text
-from natslab.playback.narration import _HEADLINE, _NOTE, Beat, Captioned, _fits, lay_out, narrate
+from natslab.playback.narration import Beat, Captioned, fits_whole, narrate
 from natslab.playback.player import Player
 from natslab.tape.event import Link, Server
 from natslab.tape.observations import Significance, Story
@@ -115,12 +114,6 @@ def _find_output(tape: Tape, first: int, latest: int, last: int) -> tuple[str, .
     return ()
 
 
-def fits_whole(sentences: tuple[str, ...]) -> bool:
-    """Return whether a caption is drawn without a cut."""
-    lines = zip(lay_out(sentences, "", NARROW), (_HEADLINE, _NOTE), strict=True)
-    return all(_fits(text, font, NARROW) for text, font in lines)
-
-
 class _Search:
     """Finds a view's own steps, from the newest events backwards, with a bounded amount of work."""
 
@@ -141,6 +134,8 @@ class _Search:
         stride = sum(b - a for a, b in stretches) // samples + 1
         if not (runs := [run for a, b in stretches for run in _find_runs(player, a, b, stride)]):
             return []
+        if runs[1:] and _describe(player, runs[0][1][-1]) == _describe(player, first):
+            del runs[0]  # only a late report on the previous experiment
         opening, runs = _condense(player.tape, runs)
         beats = []
         for i, (words, positions) in enumerate(runs):
@@ -201,7 +196,9 @@ def _condense(tape: Tape, runs: list[_Run]) -> tuple[range, list[_Run]]:
             return runs[0][1], [runs[i] for i in kept]
 
     def is_fault(n: int) -> bool:
-        return any(isinstance(event, Server | Link) for event in tape.order.between(n - 1, n))
+        with tape.order.lock:
+            events = tape.order.between(n - 1, tape.order.find_step_end(n))
+        return any(isinstance(event, Server | Link) for event in events)
 
     last = [runs[i] for i in ends[-MAX_STEPS:]]
     start = next(
@@ -214,6 +211,11 @@ def _find_last_change(player: Player, positions: range) -> int:
     """Return the position of a run's last visible change, which polls may follow for minutes."""
     final = _content(player, positions[-1])
     return positions[bisect.bisect(positions, False, key=lambda n: _content(player, n) == final)]
+
+
+def _describe(player: Player, n: int) -> tuple[str, str]:
+    """Return the words and the headline of a step at event `n`."""
+    return player.step_words(n), player.headline(Captioned(n))
 
 
 def _content(player: Player, n: int) -> object:

@@ -107,6 +107,7 @@ class StreamLedger:
         self._purges: deque[Purge] = deque(maxlen=20)
         self._unread: dict[int, float] = {}  # removed before they were read: seq -> when noticed
         self._unexplained = 0  # messages missing in the last report, without explanation
+        self._reported = (0, 0)  # first_seq and messages of the last report
         self._unexplained_since = 0.0  # when that count last changed
         self._deleted_consumers: dict[
             str, float
@@ -338,7 +339,9 @@ class StreamLedger:
         before, self._unexplained = self._unexplained, excess
         if excess != before:
             self._unexplained_since = time.time()
-        if excess < 0 and before == excess and not newer and not unseen:
+        # While messages are leaving, every report lags behind the files.
+        is_steady, self._reported = self._reported == (first, state["messages"]), (first, state["messages"])
+        if excess < 0 and before == excess and is_steady and not newer and not unseen:
             self.messages -= excess  # more messages than were tracked: trust the counters
             self._unexplained = 0
         excess = min(excess, before) if time.time() - self._unexplained_since >= grace else 0

@@ -9,21 +9,39 @@ from __future__ import annotations
 
 import heapq
 import math
+import re
 from collections.abc import Iterable
 from operator import attrgetter
 from typing import Any
 
 import msgspec
 
-from natslab.tape.event import LOST, Ack, Deliver, Drop, End, Event, Hop, Recv, Server, Snap, Store
+from natslab.tape.event import (
+    LOST,
+    Ack,
+    Conn,
+    Deliver,
+    Drop,
+    End,
+    Event,
+    Hop,
+    Link,
+    Mark,
+    Recv,
+    Server,
+    Snap,
+    Store,
+)
 
 MAX_DELAY = 10.0  # seconds by which an event can move back; beyond that, the clock may have been set
 REPORT_LAG = 0.5  # seconds by which a report or a state file may be outdated
+EXIT_LAG = 0.25  # seconds by which peers may notice a server's death before the lab does
 MAX_RANGE = 200  # messages of one removal whose deliveries are looked up
 
 _IN_OWN_ORDER = frozenset(("clients", "raft"))
 _TIMED = frozenset(("acks", "advisories", "streams", "lab"))
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
+_SOURCE = re.compile(r"(\S+) ([0-9]{1,20})\b")
 # Message 3 is followed by its PubAck, then by the reports whose last sequence is 3, then by message 4.
 _PUB_ACK, _REPORT = 0.25, 0.5
 
@@ -39,6 +57,7 @@ class Entry(msgspec.Struct, eq=False):
     asset: _Asset = ("", "")
     number: float = 0  # in the sequence of its asset
     receipt: Entry | None = None  # the Recv of a Deliver
+    original: tuple[str, int] | None = None  # the stream and sequence that a message was copied from
     joined: bool = False  # no frame may separate it from the entry before it
     latest: float = math.inf  # the tape seconds to which `sort_entries` has moved it back
 
@@ -53,6 +72,9 @@ class Intake:
         self._source_times: dict[str, float] = {}
         self._trace_times: dict[str, float] = {}  # message id -> its latest arrival at a server
         self._exact_streams: set[str] = set()  # those that stamp a message when they store it
+        self._origins: dict[
+            str, str
+        ] = {}  # mirror -> the stream in its own account and domain that it copies
 
     def add(self, event: Event, entries: list[Entry]) -> None:
         """Append the event's entry to `entries`. A deletion also limits the times of the earlier ones."""
@@ -98,6 +120,8 @@ class Intake:
         stream, consumer = entry.asset
         if entry.role == "delivery" and event.source == "clients":
             entry.receipt, self._receipt = self._receipt, None
+        elif entry.role == "message":
+            entry.original = self._find_original(event)
         elif entry.role == "removal" and not event.by and event.why in _LIMITS:
             # Before `Drop.by` existed, such a removal directly followed its cause.
             if previous.asset == entry.asset and previous.role in ("message", "removal"):
@@ -107,6 +131,10 @@ class Intake:
             # A replicated message is stamped before it is committed, and a mirror keeps the original's stamp.
             exact = isinstance(config, dict) and config.get("num_replicas") == 1 and not config.get("mirror")
             (self._exact_streams.add if exact else self._exact_streams.discard)(stream)
+            self._origins.pop(stream, None)
+            match config:
+                case {"mirror": {"name": str(origin), **others}} if not others.get("external"):
+                    self._origins[stream] = origin
         elif entry.role == "deletion":
             if not consumer and event.source == "streams":
                 self._exact_streams.discard(stream)  # a restore brings back old stamps
@@ -114,6 +142,14 @@ class Intake:
                 is_about_it = earlier.asset[0] == stream and consumer in ("", earlier.asset[1])
                 if is_about_it and earlier.event.source == event.source:
                     earlier.time = min(earlier.time, entry.time)
+
+    def _find_original(self, event: Store) -> tuple[str, int] | None:
+        """Return the stream and sequence from which a mirror or a source has copied a message, if any."""
+        account = "".join(event.stream.partition("@")[1:])
+        if origin := self._origins.get(event.stream):
+            return origin + account, event.seq
+        match = _SOURCE.match(dict(event.headers).get("Nats-Stream-Source", "")) if event.headers else None
+        return (match[1] + account, int(match[2])) if match else None
 
 
 def _find_role(event: Event) -> tuple[str, _Asset, float]:
@@ -179,6 +215,7 @@ class _Sorter:
         self._current: dict[_Asset, _Sequence] = {}
         #: entry -> its sequence, that of its stream, and its key in the former
         self._places: dict[Entry, tuple[_Sequence, _Sequence, tuple[float, int]]] = {}
+        self._origins: dict[Entry, _Sequence] = {}  # of copies
         for entry in entries:
             self._register(entry)
 
@@ -208,6 +245,8 @@ class _Sorter:
             number = 0  # it may still have the previous numbering
         if role in ("message", "delivery") and event.how == "observed":
             own.seen.add(number)
+        if entry.original:
+            self._origins[entry] = self._get_sequence((entry.original[0], ""))
         key = number, len(self._places)
         self._places[entry] = own, stream, key
         # A state file does not move back: one that looks outdated may be the first sign of a reset.
@@ -224,6 +263,8 @@ class _Sorter:
         own, stream, key = self._places[entry]
         event, removals = entry.event, []
         self._place_until(own, key, time)
+        if entry.original:
+            self._place_until(self._origins[entry], (entry.original[1] + _REPORT, -1), time)
         if entry.role == "delivery":
             self._place_until(stream, (event.seq + _REPORT, -1), time)
             self.place(own.retries.get((event.seq, event.attempt - 1)), time)
@@ -283,6 +324,20 @@ def _delay_crossed_removals(by_time: list[Entry]) -> bool:
     return found
 
 
+def _join_disconnects(entries: list[Entry]) -> None:
+    """Make a server's death, the last entry, one step with the disconnects that were noticed first."""
+    death, first = entries[-1], len(entries) - 1
+    for i in reversed(range(first)):
+        event = entries[i].event
+        if death.time - entries[i].time > EXIT_LAG or (type(event) is Mark and event.what == "fault"):
+            break
+        is_link = type(event) is Link and event.connected is False and death.event.name in (event.a, event.b)
+        if is_link or (type(event) is Conn and event.state == "lost" and event.place == death.event.name):
+            first = i
+    for entry in entries[first + 1 :]:
+        entry.joined = True
+
+
 def sort_entries(entries: list[Entry]) -> list[Entry]:
     """Return entries, given in the order of arrival, in causal order; set their `latest` and `joined`."""
     by_time = sorted(entries, key=attrgetter("time"))
@@ -295,4 +350,6 @@ def sort_entries(entries: list[Entry]) -> list[Entry]:
         elif entry not in sorter.placed:
             entry.latest = math.inf
             sorter.result.append(entry)
+            if type(entry.event) is Server and entry.event.why == "killed" and entry.event.source:
+                _join_disconnects(sorter.result)
     return sorter.result

@@ -483,7 +483,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     drain: `client` began to drain its connection while `pending_msgs` messages waited for its handlers.
     services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
         one of the lab's clients also `client`, each endpoint's `sid`, and gone=True in its last reading.
-    program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`).
+    program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`,
+        and as `error` the type of an exception in its output).
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
     reply ignored: a message of `client` to the ack subject `reply` that is no acknowledgement: its `size`,

@@ -270,3 +270,14 @@ def test_sequences_that_were_reported_early_leave_a_range():
         (5, 5, 1),
         (1, 9, 2),
     ]
+
+
+def test_reports_that_lag_behind_a_draining_queue_invent_no_message():
+    ledger = StreamLedger({"retention": "workqueue"})
+    for seq in range(1, 4):
+        ledger.add_message(seq, MessageInfo("jobs", 1.0))
+    for seq in range(1, 4):
+        ledger.note_erased(seq)
+        ledger.settle()
+        assert ledger.reconcile({"first_seq": seq, "last_seq": 3, "messages": 4 - seq}) == []
+    assert ledger.messages == 0

@@ -8,7 +8,7 @@ from msgspec.structs import replace
 from natslab.playback.player import Player
 from natslab.playback.timeline import Timeline
 from natslab.tape import causes, journal, order
-from natslab.tape.event import Ack, Deliver, Drop, End, Hop, Pub, Recv, Server, Snap, Store
+from natslab.tape.event import Ack, Deliver, Drop, End, Hop, Link, Mark, Pub, Recv, Server, Snap, Store
 from natslab.tape.order import Position
 from natslab.tape.tape import Tape
 
@@ -39,6 +39,10 @@ def trace(t, id="c/1/1"):
 
 def store(t, seq, client=""):
     return Store(t=t, source="clients" if client else "streams", stream="S", seq=seq, client=client)
+
+
+def copy(t, seq, *headers):
+    return replace(store(t, seq), stream="M", headers=list(headers))
 
 
 def drop(t, seq, why="max_msgs", by=0):
@@ -76,6 +80,7 @@ def server(t, state):
 RECEIPT = Recv(t=3, source="clients", id="", client="w", sid=1, subject="s")
 RESET = snap(1.1, "reset", stream="S", consumer="c", seq=1)
 CROSSING = deliver(1.2, 3, seq=1, attempt=2)
+MIRROR = snap(0, "stream", name="M", config={"mirror": {"name": "S"}}, state={"last_seq": 0})
 ORDERS = {
     "late ack": ([deliver(1, 1), deliver(3, 2), ack(2, 1)], [1, 3, 2]),
     "late creation": ([store(2, 1, "shop"), consumer(1)], [2, 1]),
@@ -97,6 +102,11 @@ ORDERS = {
     "exact stamp": ([stream(0), publish(2), store(1, 1)], [1, 3, 2]),
     "replicated stamp": ([stream(0, num_replicas=3), publish(2), store(1, 1)], [1, 2, 3]),
     "mirrored stamp": ([stream(0, mirror={"name": "T"}), publish(2), store(1, 1)], [1, 2, 3]),
+    "mirrored before it is read": ([MIRROR, copy(1, 1), store(2, 1), store(2, 2)], [1, 3, 2, 4]),
+    "sourced before it is read": (
+        [copy(1, 7, ("Nats-Stream-Source", "S 1 > >")), store(2, 1), store(2, 2)],
+        [2, 1, 3],
+    ),
     "restored stamp": ([stream(0), snap(2, "stream", name="S", gone=True), store(1, 1)], [1, 2, 3]),
     "limit": ([store(1, 2, "shop"), store(2, 3, "shop"), drop(3, 1, by=2)], [1, 3, 2]),
     "limit on a released tape": ([stream(0), store(1, 2), drop(3, 1), store(2, 3)], [1, 2, 3, 4]),
@@ -118,6 +128,17 @@ ORDERS = {
 def test_order(case):
     events, expected = ORDERS[case]
     assert shown(record(*events)) == expected
+
+
+@pytest.mark.parametrize(
+    ("peer", "t", "between", "end"),
+    [("n1", 1.1, "run", 3), ("n3", 1.1, "run", 1), ("n1", 2, "run", 1), ("n1", 1.1, "fault", 1)],
+)
+def test_no_frame_has_a_broken_link_without_the_kill_that_broke_it(peer, t, between, end):
+    link = Link(t=1, a=peer, b="n2", type="route", connected=False)
+    tape = record(link, Mark(t=1, what=between), replace(server(t, "down"), why="killed"))
+    tape.order.update()
+    assert tape.order.find_step_end(1) == end
 
 
 def test_attached_system_keeps_the_order_of_arrival():

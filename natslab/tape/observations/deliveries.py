@@ -56,6 +56,8 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
             previous.client = event.client
             observation.kind, observation.detail = "actor", "delivered,redelivered,repeated"
             yield observation
+        elif event.client not in ("", previous.client) and previous.attempt == 1:
+            yield observation  # another subscriber of a push consumer
         return
     consumer.last, consumer.is_unattended = max(consumer.last, event.cseq), False
     consumer.pending = event.pending if event.how == "observed" else -1

@@ -147,6 +147,7 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
             client
             for pattern, (client, is_open) in context.subscribers.items()
             if (not is_open or client in context.absent) and matches(pattern, message.subject)
+            if not pattern.startswith(("*", ">"))  # a tap on everything was not the intended receiver
         )[-1:]
         observation.reason = observation.reason or ("subscriber gone" if observation.others else "not kept")
     elif event.outcome == "error":

@@ -254,6 +254,7 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         )
         return
     stream.messages -= event.count
+    stream.is_interrupted &= why != "purged"
     seqs = [(event.seq, last)] if event.seq and event.count == last - event.seq + 1 else []
     observation = Observation("removed", event.stream, "", {}, seqs, event.count)
     if why in ("acked", "terminated"):

@@ -29,7 +29,7 @@ CAUSES = {
     "no stream": "No available stream or subscriber was listening to that subject.",
     "batch": "An atomic batch is stored only when it is committed.",
     "captured": "Stream {evidence} stores that subject, so it answers with a PubAck.",
-    "subscriber gone": "{Others} had subscribed, but was no longer listening, and core NATS stores nothing.",
+    "subscriber gone": "{Others} had subscribed, but had stopped listening, and core NATS stores nothing.",
     "not kept": "Core NATS keeps nothing for later subscribers.",
     "to frozen": "{evidence} was frozen, so {they} waited unread.",
     "buffered": "Without a connection, the client kept {it} in its reconnect buffer.",
