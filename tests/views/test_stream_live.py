@@ -189,6 +189,8 @@ def test_duplicates_inside_and_outside_the_window(desk: Desk) -> None:
     desk.pub("orders.eu", 2, "-H Nats-Msg-Id:a")
     orders = desk.until(lambda s: s.duplicates == 1)
     assert orders.kept == [1] and orders.slots[1].twice == 1 and orders.slots[1].id == "a"
+    # The server restarts its timer before it stores the new window, so the timer may read the previous one.
+    desk.do("js stream edit ORDERS --dupe-window 200ms -f")
     desk.do("js stream edit ORDERS --dupe-window 100ms -f")
     shortened = desk.lab.tape.now()
     desk.wait(lambda: desk.lab.tape.now() > shortened + 1)
