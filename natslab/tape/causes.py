@@ -60,6 +60,7 @@ class Entry(msgspec.Struct, eq=False):
     original: tuple[str, int] | None = None  # the stream and sequence that a message was copied from
     joined: bool = False  # no frame may separate it from the entry before it
     latest: float = math.inf  # the tape seconds to which `sort_entries` has moved it back
+    is_final: bool = False  # its position can no longer change
 
 
 class Intake:
@@ -268,7 +269,7 @@ class _Sorter:
         if entry.role == "delivery":
             self._place_until(stream, (event.seq + _REPORT, -1), time)
             self.place(own.retries.get((event.seq, event.attempt - 1)), time)
-            if entry.receipt is not None and entry.time > time:
+            if entry.receipt is not None and entry.receipt.time > time and not entry.receipt.is_final:
                 self.placed.add(entry.receipt)
                 self._append(entry.receipt, time)
         elif entry.role in ("message", "pub ack"):

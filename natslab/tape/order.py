@@ -139,8 +139,9 @@ class CausalOrder:
             highest = max(self._blocks[-1].highest, *(row.n for row in rows))
             self._blocks.append(_Block(rows[-1].position, highest, _pack(rows)))
             start = end
-        closed = set(entries[:start])
-        self._arrived = [entry for entry in self._arrived if entry not in closed]
+        for entry in entries[:start]:
+            entry.is_final = True
+        self._arrived = [entry for entry in self._arrived if not entry.is_final]
         del entries[:start], self._positions[:start], self._numbers[:start], self._events[:start]
 
     def _open_row(self, i: int) -> _Row:

@@ -242,3 +242,17 @@ def test_accepted_login_shows_that_its_account_was_pushed(answer):
     login = snap(2, "login", id="U1", user="web", account="SHOP", method="JWT", answer=answer)
     state = Player(record(snap(1, "trust", accounts=[account]), login), "trust").at()
     assert bool(state.row("web").fault) == bool(answer)
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_every_event_is_shown_once_wherever_positions_become_final(seed, monkeypatch):
+    monkeypatch.setattr(order, "MAX_OPEN", 7)
+    monkeypatch.setattr(order, "BLOCK_SIZE", 2)
+    r, tape = random.Random(seed), Tape()
+    for i in range(1, 60):
+        t, n = i - r.choice([0, 0, 3]), i + r.randint(0, 4)
+        others = consumer(t - 5, n), store(t, n), drop(t, n, "acked"), ack(t, n), server(t, "starting")
+        for event in (replace(RECEIPT, t=t - r.choice([0, 0.5])), deliver(t, i), *r.sample(others, 2)):
+            tape.append(replace(event, place=str(tape.head)))
+            tape.order.update()
+    assert sorted(shown(tape)) == list(range(1, tape.head + 1))
