@@ -172,7 +172,9 @@ def test_crash_rolls_back_an_open_transaction(tmp_path):
     assert names["db"].execute("select count(*) from t").fetchone() == (1,)
 
 
-GET_THEN_PUT = "if key in [k for k in await kv.keys()]: return False\nawait kv.put(key, b'')\nreturn True"
+# Not kv.keys(): nats-py finds none if the consumer's info overtakes its deliveries.
+GET_THEN_PUT = """try: await kv.get(key); return False
+except nats.js.errors.KeyNotFoundError: await kv.put(key, b""); return True"""
 LOCKING = f"""
 while True:
     try: await kv.create("lock", b""); break
@@ -195,7 +197,6 @@ finally: await kv.delete("lock")"""
 def test_other_writer_acts_before_every_step(lab, body, winners):
     async def test(js):
         kv = await js.create_key_value(bucket="SEATS")
-        await kv.put("other", b"")
         source = "lock = asyncio.Lock()\nasync def book(key):\n" + textwrap.indent(body, "    ")
         book, results = cell(source, kv=kv)["book"], []
         for interleave in checks.interleavings():

@@ -96,7 +96,11 @@ async def watches(client: Client) -> None:
     for n in range(12):
         await bucket.put(f"tea.{n}", b"1")
         assert (await bucket.get(f"tea.{n}")).value == b"1"
-    assert len(await bucket.keys()) == 12
+    watcher, keys = await bucket.watchall(meta_only=True), set()
+    while len(keys) < 12:  # nats-py can mark the end of the initial values too early
+        if entry := await watcher.updates():
+            keys.add(entry.key)
+    await watcher.stop()
 
 
 async def stores(client: Client) -> None:
