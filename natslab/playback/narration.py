@@ -20,6 +20,11 @@ from natslab.tape.order import Position
 LONG_PAYLOAD = 20  # characters above which a message gets its own step, if there is room
 
 _ENDS = ("deleted", "gone")
+#: The summaries of the stages in a message's life, in order.
+_STAGES = (
+    "published", "requested", "received", "stored", "copied", "delivered", "nak", "delivered again",
+    "replied", "handled", "acked", "removed",
+)  # fmt: skip
 _HEADLINE, _NOTE = "t15 w5", "t12"
 _WIDE = {_HEADLINE: "t16", _NOTE: "t13"}
 _COMMON_WORD = re.compile(r"^(?:A|The|You|Account|Consumer|Stream|Bucket|Servers?|Messages?)(?= )")
@@ -113,7 +118,7 @@ def narrate(
     brief = [each for each in chaptered if len(each) <= limit + 1 and _count_overlaps(each) < 2]
     crowded = [each for each in chaptered if len(each) <= 2.5 * limit]
     for version in [*brief, *crowded, chaptered[-1] if len(chaptered[-1]) <= 4 * limit else merged]:
-        beats = [*_to_beats(version, find_end)]
+        beats = _to_beats(version, find_end)
         moments = {beat.n for beat in beats}
         beats = sorted([*beats, *(beat for beat in own if beat.n not in moments)], key=lambda beat: beat.n)
         if len(steps := _pack(beats, limit)) <= limit:
@@ -134,20 +139,40 @@ def _count_overlaps(story: list[Observation]) -> int:
     return sum(b.first < a.n for a, b in itertools.pairwise(story))
 
 
-def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> Iterator[Beat]:
-    """Yield a beat for each observation. One that began before its predecessor ended says so."""
+def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> list[Beat]:
+    """Return a story's beats. Overlapping observations share one if they fit, or else say "Meanwhile"."""
+    beats: list[Beat] = []
     previous = 0
     for each in story:
-        sentences = to_sentences(each)
-        if each.first < previous:
-            lead = _COMMON_WORD.sub(lambda match: match[0].lower(), sentences[0])
-            lead = sentences[0] if sentences[0].partition(" ")[0] in (*each.actors, each.stream) else lead
-            sentences = longer if _split(longer := (f"Meanwhile, {lead}", *sentences[1:])) else sentences
-        previous = each.n
         summary = "delivered again" if each.kind == "redelivered" else each.kind
         if each.kind in ("created", "deleted"):
             summary = f"{'consumer' if each.consumer else 'stream'} {summary}"
-        yield Beat(each.first, find_end(each.n), summary, each.significance, sentences, each.kind in _ENDS)
+        sentences = to_sentences(each)
+        beat = Beat(each.first, find_end(each.n), summary, each.significance, sentences, each.kind in _ENDS)
+        if each.first < previous:
+            if joined := _join_stages(beats[-1], beat):
+                beat = joined
+                del beats[-1]
+            else:
+                beat = beat._replace(sentences=_say_meanwhile(each, sentences))
+        previous = each.n
+        beats.append(beat)
+    return beats
+
+
+def _join_stages(a: Beat, b: Beat) -> Beat | None:
+    """Return one beat for two stages of the same run, with the earlier stage first; None if that fails."""
+    if a.sentences[0].startswith("Meanwhile") or not {a.summary, b.summary}.issubset(_STAGES):
+        return None
+    joined = _join(*sorted((a, b), key=lambda each: _STAGES.index(each.summary)))
+    return joined._replace(n=b.n) if _split(joined.sentences) else None
+
+
+def _say_meanwhile(observation: Observation, sentences: tuple[str, ...]) -> tuple[str, ...]:
+    lead = sentences[0]
+    if lead.partition(" ")[0] not in (*observation.actors, observation.stream):
+        lead = _COMMON_WORD.sub(lambda match: match[0].lower(), lead)
+    return longer if _split(longer := (f"Meanwhile, {lead}", *sentences[1:])) else sentences
 
 
 def _summarize(observations: list[Observation], limit: int) -> Iterator[list[Observation]]:

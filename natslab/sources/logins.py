@@ -84,6 +84,9 @@ class LoginSource:
             if server not in self._fleet.servers.values():
                 data["account"] += f" of {server.name}"
             data |= {"answer": attempt.answer, **_fault_field(reason)}
+            callout = self._fleet.callout
+            if callout and (decision := callout.decision(server.id, attempt.info.get("client_id", 0))):
+                data["callout"] = decision.outcome
             self._loop.call_soon_threadsafe(self._record_attempt, server.name, attempt, data)
         return dataclasses.replace(verdict, reason=reason)
 

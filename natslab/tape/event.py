@@ -467,6 +467,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     disconnect: an external client that has left: its `name`, `in_msgs`, `out_msgs`, and `since` when.
     login: a login attempt whose outcome differs from that user's last: id, user, account, method, the
         server's `answer` ("" if accepted), and the `fault` that natslab diagnosed: label, why, fix.
+        `callout` is the outcome of an auth callout that was asked.
     trust: the `users` that `server` would accept; in operator mode `operator` and `accounts`, with faults.
     accounts: if a lab has several, each by name: `exports` ([type, subject], ...) and `imports` ([type,
         exporter, its subject, local subject], ...).

@@ -2,9 +2,10 @@
 
 import pytest
 
+from natslab.playback.narration import narrate
 from natslab.playback.player import Player
 from natslab.playback.steps import MAX_STEPS, find_steps
-from natslab.tape.event import Conn, Drop, End, Pub, Recv, Server, Snap, Store, Sub
+from natslab.tape.event import Conn, Deliver, Drop, End, Pub, Recv, Server, Snap, Store, Sub
 from natslab.tape.observations import Observation, merge_similar
 from natslab.tape.observations.faults import SEVERED
 from natslab.tape.observations.story import HEADLINE_AGE, MAX_OBSERVATIONS
@@ -262,3 +263,27 @@ def test_damaged_reports_are_ignored(run):
     for what in ("empty fetch", "api error", "kv read", "program"):
         run.emit(Snap(what=what, data={"client": 1}))
     assert run.story().observations == before
+
+
+def test_overlapping_events_share_a_step_with_the_cause_first():
+    ack = Observation("acked", "S", "c", {"w": 1}, [(1, 1)], significance=1, first=2, n=2)
+    deliveries = Observation("delivered", "S", "c", {"w": 2}, [(1, 2)], 2, significance=1, first=1, n=3)
+    (step,), _ = narrate([ack, deliveries], [], MAX_STEPS, lambda n: n)
+    assert (step.first, step.n, step.sentences) == (1, 3, (deliveries.sentence, ack.sentence))
+
+
+def test_push_consumer_delivers_to_each_of_its_subscribers(run):
+    for client in ("a", "a", "b"):
+        run.emit(Deliver(stream="ORDERS", consumer="billing", seq=1, cseq=1, client=client))
+    assert [each.actors for each in run.story().observations if each.kind == "delivered"] == [
+        {"a": 1},
+        {"b": 1},
+    ]
+
+
+@pytest.mark.parametrize(("why", "reason"), [("no servers available for connection", "gave up"), ("", "")])
+def test_client_that_stops_reconnecting_has_a_cause_only_if_it_ran_out_of_attempts(run, why, reason):
+    run.emit(Conn(client="till", state="lost"))
+    run.emit(Conn(client="till", state="closed", why=why))
+    last = run.story("events").observations[-1]
+    assert (last.kind, last.reason) == ("stayed away", reason)

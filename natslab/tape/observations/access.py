@@ -15,7 +15,9 @@ def on_login(_: Context, event: Snap) -> Iterator[Observation]:
     """Observe that a server accepts or refuses a user's credentials."""
     login = event.data
     if not login["answer"]:
-        yield _observe_login(login["user"], login["account"], login["method"])
+        observation = _observe_login(login["user"], login["account"], login["method"])
+        observation.reason = "callout" if login.get("callout") else ""
+        yield observation
         return
     why = clip(login.get("fault", {}).get("why", ""), 140)
     yield Observation(

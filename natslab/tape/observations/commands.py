@@ -29,7 +29,9 @@ def on_mark(context: Context, event: Mark) -> Iterator[Observation]:
     elif match := _PUSHES.match(line):
         yield Observation("pushed", actors=credit(match[1]))
     elif _CONFIGURES.match(line):
-        yield Observation("configured", detail=text)
+        yield Observation(
+            "configured", detail=text, reason="handshake" * line.startswith("natslab cert rotate")
+        )
     elif match := _CONNECTS_DIRECTLY.match(line):
         yield Observation("direct traffic", actors=credit("you"), subjects=(match[1] or "",), detail=text)
     elif is_fault and (match := _TERMINATES.match(line)):

@@ -77,7 +77,7 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         observation.reason, observation.evidence = _explain_repeat(stream, consumer, event)
         observation.kind = "repeated" if observation.reason else "delivered"
         if observation.reason == "other consumer":
-            observation.significance = NOTABLE
+            observation.kind = "also delivered"
     elif event.stream.startswith("KV_") and event.seq <= consumer.created_after:
         is_watch = consumer.config.get("deliver_policy") == "last_per_subject"
         observation.reason = "initial" * (

@@ -99,7 +99,10 @@ def on_connection(context: Context, event: Conn) -> Iterator[Observation]:
         if kind == "reconnected":
             _clear_fate(context, client)
         significance = DETAIL if is_user(client) else -1
-        yield Observation(kind, actors=credit(client), others=(event.place,), significance=significance)
+        detail = "had" * (event.source == "monitor")  # a poll finds it only later
+        yield Observation(
+            kind, actors=credit(client), others=(event.place,), detail=detail, significance=significance
+        )
 
 
 def _observe_disconnect(context: Context, event: Conn) -> Iterator[Observation]:
@@ -114,7 +117,7 @@ def _observe_disconnect(context: Context, event: Conn) -> Iterator[Observation]:
             each.kind = kind if is_lost else "expelled"
             each.reason, each.evidence = "error", clip(event.why, 80)
         elif was_lost and each.kind == "left":
-            each.kind = "stayed away"
+            each.kind, each.reason = "stayed away", "gave up" * event.why.startswith("no servers available")
         yield each
 
 

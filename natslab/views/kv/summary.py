@@ -80,9 +80,12 @@ def describe(state: State) -> tuple[str, str]:
     return _headline(bucket), note
 
 
+_BUCKET = re.compile(r"\w[\w-]*", re.ASCII)
+
+
 def _create_hint(name: str) -> str:
-    """Return a hint with the command that creates bucket `name`, or CFG if it is not an identifier."""
-    return f"To create one: %js kv add {name if name.isidentifier() else 'CFG'}"
+    """Return a hint with the command that creates bucket `name`, or CFG if that is invalid."""
+    return f"To create one: %js kv add {name if _BUCKET.fullmatch(name) else 'CFG'}"
 
 
 def _headline(bucket: Bucket) -> str:
@@ -182,7 +185,8 @@ def _notes(state: State, bucket: Bucket) -> Iterator[str]:
             yield "Its watchers no longer receive updates."
         return
     if not bucket.keys and not bucket.messages:
-        yield f"To write a key: %js kv put {bucket.name if bucket.name.isidentifier() else 'CFG'} color blue"
+        name = bucket.name if _BUCKET.fullmatch(bucket.name) else "CFG"
+        yield f"To write a key: %js kv put {name} color blue"
         return
     key = bucket.keys.get(bucket.last)
     attempt = latest_attempt(bucket, bucket.last)

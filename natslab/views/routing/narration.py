@@ -76,6 +76,11 @@ def narrate(state: State, shown: Shown) -> tuple[list[Run], list[Run]]:
     change, details = _describe_change(state, sub)
     if shown.subject and state.mode == "live" and not sub.open:  # a script's cleanup is not its result
         return sentence, [(join_note("".join(text for text, _ in runs) for runs in (note, change)), "")]
+    if sub.open and not details and state.mode != "live":
+        since = _find_last_publish(state)
+        ended = [s for s in state.subs.values() if not s.open and max(s.spans[-1]) > since]
+        if ended := [s for s in ended if state.concerns(s.subject) and not state.hides(s.subject)]:
+            details = _describe_change(state, ended[-1])[0]
     if details or not shown.subject:
         return change, details or sentence
     if shown.message and not shown.reached and sub.open and matches(sub.subject, shown.subject):

@@ -98,7 +98,7 @@ def explain_lane(lane: Lane) -> str:
     if lane.lost:
         return "Pending messages are lost when a subscription ends without draining."
     return {
-        "library": "Messages wait in the client library while the handler is busy.",
+        "library": "Messages wait in the client library until they are handled.",
         "server": "Data that does not fit in the socket buffers waits on the server.",
         "stream": "A stream stores the backlog, up to its limits.",
     }[lane.where]

@@ -22,7 +22,7 @@ KINDS = {
     "new leader": Kind(NOTABLE, "{Who} became the leader of {stream}."),
     "quorum lost": Kind(FAULT, "{Asset} lost its quorum[ on {who}]."),
     # clients
-    "connected": Kind(ROUTINE, "{Who} connected[ to {others}]."),
+    "connected": Kind(ROUTINE, "{Who} [{detail} ]connected[ to {others}]."),
     "left": Kind(ROUTINE, "{Who} disconnected."),
     "visited": Kind(ROUTINE, "{Who} had connected directly to {others}, and {detail}."),
     "expelled": Kind(FAULT, "The connection of {who} was closed by an error."),
@@ -51,6 +51,9 @@ CAUSES = {
     "unacked": "Without an ack, the server waits out the ack wait[ of {evidence}].",
     "crashed": "The last error in its output was {evidence}.",
     "stale": "Its pings got no reply (“stale connection”)[ while {evidence}].",
+    "gave up": "It had used up max_reconnect_attempts for every server.",
+    "handshake": "A certificate is checked only in the TLS handshake, so open connections are not affected.",
+    "callout": "The server had asked the auth callout service, which granted that.",
     "old jwt": "The server keeps using the previous JWT until the next push.",
     "outage": "At that time, {evidence}.",
 }

@@ -22,7 +22,9 @@ KINDS = {
     "stale read": Kind(SURPRISE, "{Who} read {keys} and got the outdated {messages}[: {payloads}]."),
     "overwritten": Kind(DAMAGE, "{Who} overwrote a newer value of {keys}."),
     "marker": Kind(NOTABLE, "The server stored a marker for {subjects} as {messages}."),
-    "duplicate": Kind(SURPRISE, "{stream} did not store {duplicates}[ of {messages}][ from {named}]."),
+    "duplicate": Kind(
+        SURPRISE, "{stream} did not store {duplicates}[ of {messages}][ from {named}][, sent to {subjects}]."
+    ),
     "rejected": Kind(SURPRISE, "{Owner} rejected [{detail}|{content}][ from {named}][ for {subjects}]."),
     "unconfirmed": Kind(SURPRISE, "{Who} sent {amount} to {subjects} without asking for a PubAck."),
     "gap": Kind(NOTABLE, "{stream} left a gap for {messages}."),
@@ -37,6 +39,7 @@ KINDS = {
     "delivered": Kind(ROUTINE, "{Consumer} delivered {messages}[ to {shares}]."),
     "redelivered": Kind(SURPRISE, "{Consumer} delivered {messages} again[, to {who}][ ({attempts})]."),
     "repeated": Kind(SURPRISE, "{Consumer} delivered {messages}[ to {who}], although already acked."),
+    "also delivered": Kind(NOTABLE, "{Consumer} also delivered {messages}[ to {who}]."),
     "at limit": Kind(NOTABLE, "{Consumer} reached max_ack_pending {detail}, so later messages had to wait."),
     "unattended": Kind(NOTABLE, "{Consumer} had messages to deliver, but {who} had {detail}."),
     "position kept": Kind(NOTABLE, "{Consumer} kept its position, so acked messages are not sent again."),
@@ -96,7 +99,7 @@ CAUSES = {
     "erased": "{They} {were} deleted[ by {others}], and overwritten on disk.",
     "fired": "A schedule is removed once it has fired for the last time.",
     "purged": "{They} {were} purged.",
-    "lost": "{They} had been stored, but {were} missing after the outage.",
+    "lost": "{They} {were} missing after the outage. By default, a PubAck does not wait for a disk sync.",
     # deliveries
     "awaits reply": "Its request to {subjects} had got no reply.",
     "initial": "A new watcher first gets the latest revision of each key.",
@@ -108,7 +111,7 @@ CAUSES = {
     "skipped": "No ack had come[ from {others}], and natslab skipped the ack wait.",
     "ack too late": "The ack wait[ of {evidence}] had ended before the ack[ from {others}] arrived.",
     "ack lost": "[{Others}|A client] had sent an ack, but it had not taken effect.",
-    "other consumer": "The acks went to consumer {evidence}; each consumer has its own position.",
+    "other consumer": "The earlier acks went to consumer {evidence}; each consumer has its own position.",
     "new consumer": "It is a new consumer, which knows nothing of an earlier one’s acks.",
     "ephemeral": "Without a durable name it is a new consumer, which knows nothing of earlier acks.",
     "reset": "The reset made it forget its acks.",
