@@ -134,9 +134,11 @@ class _Search:
         stride = sum(b - a for a, b in stretches) // samples + 1
         if not (runs := [run for a, b in stretches for run in _find_runs(player, a, b, stride)]):
             return []
-        if runs[1:] and _describe(player, runs[0][1][-1]) == _describe(player, first):
-            del runs[0]  # only a late report on the previous experiment
         opening, runs = _condense(player.tape, runs)
+        if runs[1:] and _describe(player, runs[0][1][-1]) == _describe(
+            player, max(first, opening[0] - stride)
+        ):
+            del runs[0]  # it would repeat the opening frame's caption
         beats = []
         for i, (words, positions) in enumerate(runs):
             # A headline is about the event that brought it.
