@@ -12,7 +12,7 @@ MIN_ENTRIES = 1_000  # that are kept at any age
 
 
 class RecentDict(dict[K, V]):
-    """Keeps at most `limit` entries and, beyond MIN_ENTRIES, each for `seconds` to twice as long."""
+    """Keeps at most `limit` entries. Beyond MIN_ENTRIES, new ones push out those older than `seconds`."""
 
     def __init__(self, limit: int, seconds: float) -> None:
         super().__init__()
