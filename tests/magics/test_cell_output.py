@@ -60,3 +60,9 @@ def test_long_secret_or_earlier_output_is_no_step(ip, code):
 def test_output_is_not_saved(ip, tmp_path):
     assert "private" in closing_text(ip, "print('private')")
     assert "private" not in natslab.current().tape.save(tmp_path / "a.tape").read_text()
+
+
+@pytest.mark.parametrize("code", ["print('nats://a:hunter22@x')", "['nats://a:hunter22@x']"])
+def test_secret_that_would_fit_is_no_step(ip, code):
+    assert "nats://x" in closing_text(ip, code.replace("a:hunter22@", ""))
+    assert closing_text(ip, code) == ""
