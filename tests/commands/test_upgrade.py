@@ -127,6 +127,17 @@ def test_a_kernel_that_dies_during_the_download_leaves_nothing(tmp_path):
             until(lambda: [path.name for path in tmp_path.rglob("*")] == ["natslab"])
 
 
+def test_a_stalled_download_is_reported_with_its_time_limit(tmp_path, monkeypatch):
+    with socket.create_server(("127.0.0.1", 0)) as index:  # which never answers
+        monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
+        monkeypatch.setenv("PIP_CONFIG_FILE", os.devnull)
+        monkeypatch.setenv("PIP_INDEX_URL", f"http://127.0.0.1:{index.getsockname()[1]}")
+        monkeypatch.setattr(releases, "_INSTALL_TIMEOUT", 0.25)
+        with pytest.raises(NatslabError, match=r"\b0\.25 s"):
+            releases.program("2.14.6")
+    assert not list((tmp_path / "natslab").iterdir())
+
+
 def test_a_warning_does_not_stop_an_upgrade():
     with Lab.up(watch=False) as lab:
         lab.configure("ping_interval: 30")

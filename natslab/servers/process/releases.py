@@ -138,9 +138,9 @@ def _installers() -> dict[str, list[str]]:
 
 
 async def _run_installer(command: list[str], wheel: str, folder: Path) -> bool:
-    """Run an install command for `wheel` into `folder`, and return whether it succeeded in time.
+    """Run an install command for `wheel` into `folder`, and return whether it succeeded.
 
-    It runs under the supervisor, so a dying kernel leaves nothing behind. It is killed after 300 s.
+    It runs under the supervisor, so a dying kernel leaves nothing. Raises ServerError if it takes too long.
     """
     argv = [*command, "--no-deps", "--only-binary", ":all:", "--target", str(folder), wheel]
     exit_code: asyncio.Future[int] = asyncio.get_running_loop().create_future()
@@ -155,4 +155,9 @@ async def _run_installer(command: list[str], wheel: str, folder: Path) -> bool:
     await asyncio.wait([exit_code], timeout=_INSTALL_TIMEOUT)
     if not exit_code.done():
         await supervisor().signal(pid, Signal.SIGKILL)
-    return await exit_code == 0
+        await exit_code
+        raise ServerError(
+            f"The installation of {wheel} did not finish within {_INSTALL_TIMEOUT} s.",
+            "Check the connection to your package index, and try again.",
+        )
+    return exit_code.result() == 0
