@@ -5,6 +5,7 @@ import random
 import pytest
 from playwright.sync_api import expect
 
+from natslab._util.cell_titles import remove_title
 from natslab.learning import progress
 from natslab.learning.lesson_copy import LessonCopy
 from tests.browser.jupyter import READY, running
@@ -227,7 +228,7 @@ def test_a_random_walk_loses_no_edit_and_shows_no_wrong_verdict(learner, jupyter
         learner.step(first.id)
         sources = {cell: learner.source(cell.id) for cell in before}
         assert sources == before or action in ("edit", "ask", "restore"), log
-        edited = [cell for cell, source in sources.items() if source != cell.original]
+        edited = [cell for cell, source in sources.items() if remove_title(source) != cell.original]
         is_changed = any(cell.section == first.section and cell.index <= first.index for cell in edited)
         failed = {error.partition(":")[0] for error in learner.page.evaluate(ERRORS)}
         assert not failed & {cell.id for cell in hidden + [first] * (not is_changed)}, log
