@@ -522,6 +522,8 @@ def test_healthy_rolling_restarts(start, how):
         wait_until(lambda other=other: other.request("S", "x", timeout=1))
         server.start()
         wait_until_healthy(servers)
+    # An incoming route does not name its server, so only the next attempt, a second later, shows the end.
+    wait_until(lambda: all(find_levels(s.log).get("route-unreachable") != "problem" for s in servers))
     assert_healthy(*servers)
 
 
