@@ -170,7 +170,7 @@ format: $(STAMP) $(LINT_MODULES)  ## format the code, and apply the linters' fix
 	$(WITH_NODE) node labextension/lint/check.mjs --fix
 
 # Without npm there is no proxy, and the JupyterHub test is skipped.
-soak: $(COLAB)/.installed $(NODE_MODULES)  ## run the long versions of the tests
+soak: $(COLAB)/.installed $(NODE_MODULES)  ## run the long versions of the tests: several hours
 	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6' $(SELENIUM)
 	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
 	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) --maxschedchunk 1 -m soak --timeout 900 tests --ignore=tests/browser \
