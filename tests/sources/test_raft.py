@@ -474,8 +474,8 @@ def test_isolated_leader_is_superseded_by_the_later_term() -> None:
             # The old leader has campaigned alone. If it has passed term 2, that forces another election.
             elected = [e for e in lab.all(Leader, head, group=group) if e.leader]
             assert old not in {e.leader for e in elected} and len({e.term for e in elected}) == len(elected)
-            said = {s.place: s.data for s in lab.all(Snap, what="raft") if s.data["group"] == group}
-            last = said[elected[-1].leader]
+            reports = {s.place: s.data for s in lab.all(Snap, what="raft") if s.data["group"] == group}
+            last = reports[elected[-1].leader]
             assert (last["state"], last["term"]) == ("LEADER", elected[-1].term)
             assert lab.all(Quorum, group=group) == []
 
