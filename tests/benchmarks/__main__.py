@@ -71,6 +71,17 @@ def _run(name: str) -> list[Row]:
         return [Row(name, None, "", False, note="it failed; see the error above")]
 
 
+def _write_report(results: dict[str, list[Row]]) -> None:
+    report = {
+        "at": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
+        "python": platform.python_version(),
+        "cores": os.cpu_count(),
+        "load": os.getloadavg(),
+        "benchmarks": results,
+    }
+    Path("bench.json").write_bytes(msgspec.json.format(msgspec.json.encode(report), indent=1) + b"\n")
+
+
 def main(names: list[str]) -> int:
     """Run the named benchmarks, or all. Return the exit code: 1 if a target was missed, 2 for an unknown
     name.
@@ -82,16 +93,9 @@ def main(names: list[str]) -> int:
     for name in names or NAMES:
         print(f"{name} ...", file=sys.stderr, flush=True)
         results[name] = _run(name)
+        _write_report(results)  # an interrupted run keeps what it has measured
     rows = [row for found in results.values() for row in found]
     print(_table(rows))
-    report = {
-        "at": time.strftime("%Y-%m-%dT%H:%M:%S%z"),
-        "python": platform.python_version(),
-        "cores": os.cpu_count(),
-        "load": os.getloadavg(),
-        "benchmarks": results,
-    }
-    Path("bench.json").write_bytes(msgspec.json.format(msgspec.json.encode(report), indent=1) + b"\n")
     missed = sum(row.met is False for row in rows)
     print(f"\n{missed} of {len(rows)} aims missed; bench.json has every sample.")
     return 1 if missed else 0
