@@ -566,6 +566,7 @@ def test_runs_share_one_proxy_process_and_replace_it_if_it_dies():
                 with pytest.raises(ConnectionError):
                     await asyncio.open_connection("127.0.0.1", copy.port)
                 if run == 1:
+                    await asyncio.wait([supply._next])  # so that the next run begins before the exit is seen
                     os.kill(pids[-1], signal.SIGKILL)
         finally:
             await supply.close()

@@ -77,6 +77,12 @@ class ClientProxy(HelperProcess):
     async def start_from(self, idle: list[IdleProxy]) -> None:
         """Take a process out of `idle`, or start one if there is none. Raises ServerError."""
         self._idle = idle
+        while idle:
+            await self.start()
+            await self.sync(0)  # the process may have died before its exit is reported
+            if self._transport is not None:
+                return
+            self.starts = 0  # it has numbered no client
         await self.start()
 
     async def return_to(self, idle: list[IdleProxy]) -> None:
