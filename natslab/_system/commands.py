@@ -19,11 +19,12 @@ UTF8_OUTPUT = {"PYTHONIOENCODING": "utf-8"} if _IS_WINDOWS else {}
 UTF8_MODE = {"PYTHONUTF8": "1"} if _IS_WINDOWS else {}
 USES_CMD = _IS_WINDOWS  # as its shell
 EXPANDED_ON_WINDOWS = re.compile('[$`%"\u201c-\u201e]')  # by cmd.exe or PowerShell, within double quotes
-_PLAIN = re.compile(r"(?!-(?!-).*[.:])[\w./\\:=+-]+")  # PowerShell splits -a.b and -a:b
 _SHELL_OPTIONS = ["/d", "/s", "/c"]  # no AutoRun commands, and the line is taken as it is between two quotes
-_QUOTED_OR_PLAIN = re.compile(r"""'[^']*'|"(?:\\"|[^"])*"|(?:\\"|[^'"])+""")
-_SERVER_NAME = re.compile(r"\\[\w.?-]+\\")  # after the first backslash of \\server\share
-_SPECIAL_IN_CMD = re.compile(r'["%!^&|<>\r\n]')
+# Only Windows needs these patterns, so they are not compiled whenever a command starts.
+_PLAIN = r"(?!-(?!-).*[.:])[\w./\\:=+-]+"  # PowerShell splits -a.b and -a:b
+_QUOTED_OR_PLAIN = r"""'[^']*'|"(?:\\"|[^"])*"|(?:\\"|[^'"])+"""
+_SERVER_NAME = r"\\[\w.?-]+\\"  # after the first backslash of \\server\share
+_SPECIAL_IN_CMD = r'["%!^&|<>\r\n]'
 
 
 def is_path_separator(word: str, rest: str) -> bool:
@@ -31,7 +32,7 @@ def is_path_separator(word: str, rest: str) -> bool:
     if not _IS_WINDOWS:
         return False
     if not word or word.endswith("="):
-        return bool(_SERVER_NAME.match(rest) or re.match(r"[\w.]", rest))
+        return bool(re.match(_SERVER_NAME, rest) or re.match(r"[\w.]", rest))
     ends_path = rest[:1] in ("", " ") and ("\\" in word or re.search(r"\b[A-Za-z]:$", word))
     return bool(ends_path or re.match(r"[\w.(]|\{=", rest))
 
@@ -42,7 +43,7 @@ def split_line(line: str) -> list[str]:
     def double_backslashes(part: re.Match[str]) -> str:
         return part[0] if part[0].startswith("'") else re.sub(r'\\(?!")', r"\\\\", part[0])
 
-    return shlex.split(_QUOTED_OR_PLAIN.sub(double_backslashes, line) if _IS_WINDOWS else line)
+    return shlex.split(re.sub(_QUOTED_OR_PLAIN, double_backslashes, line) if _IS_WINDOWS else line)
 
 
 def join_words(words: Sequence[str]) -> str:
@@ -58,13 +59,13 @@ def join_for_cmd(words: Sequence[str]) -> str:
         text = re.sub(r'(\\+)(?="|\Z)', r"\1\1", word).replace('"', '""')
         return '"' + re.sub(r"%(\w)", r'%"\1"', text) + '"'  # the inner quotes keep %NAME% from expanding
 
-    return " ".join(word if _PLAIN.fullmatch(word) else quote(word) for word in words)
+    return " ".join(word if re.fullmatch(_PLAIN, word) else quote(word) for word in words)
 
 
 def join_for_powershell(words: Sequence[str]) -> str:
     """Return the arguments of a command for PowerShell."""
     doubled = (re.sub("['\u2018-\u201b]", r"\g<0>\g<0>", word) for word in words)
-    return " ".join(word if _PLAIN.fullmatch(word) else f"'{word}'" for word in doubled)
+    return " ".join(word if re.fullmatch(_PLAIN, word) else f"'{word}'" for word in doubled)
 
 
 def shell_command(line: str) -> list[str]:
@@ -91,7 +92,7 @@ def find_bash(path: str) -> tuple[str, list[str]] | None:
 def check_arguments(argv: Sequence[str]) -> None:
     """Raise OSError if cmd.exe, which Windows uses for every batch file, would interpret an argument."""
     is_batch = _IS_WINDOWS and argv[0].rstrip(". ").lower().endswith((".bat", ".cmd"))
-    if is_batch and (special := _SPECIAL_IN_CMD.search("".join(argv))):
+    if is_batch and (special := re.search(_SPECIAL_IN_CMD, "".join(argv))):
         raise OSError(
             errno.EINVAL, f"cmd.exe would interpret the {special[0]!r} in the command of a batch file"
         )
