@@ -17,6 +17,7 @@ import msgspec
 
 from tests.benchmarks.measure import Row, child
 
+TIMEOUT = 2400  # seconds for one benchmark; `rewind` takes about a quarter of an hour
 NAMES = [
     "startup",
     "load_ext",
@@ -65,7 +66,7 @@ def _table(rows: list[Row]) -> str:
 def _run(name: str) -> list[Row]:
     """Run a benchmark in its own process. A failure becomes a missed row, so that the others still run."""
     try:
-        return msgspec.convert(child("__main__", "--rows", name, timeout=1200), list[Row])
+        return msgspec.convert(child("__main__", "--rows", name, timeout=TIMEOUT), list[Row])
     except (RuntimeError, subprocess.TimeoutExpired) as error:
         print(error, file=sys.stderr, flush=True)
         return [Row(name, None, "", False, note="it failed; see the error above")]
