@@ -54,7 +54,7 @@ gate: export LEFT_OUT = $(addprefix --ignore=,$(FIRST_LESSONS))
 gate: $(STAMP)  ## run what CI runs: test, lint, every lesson and the slow tests that fit into 20 minutes
 	@$(call run_targets,lint fast nbval slow reading); $(list_missing); $(report_targets)
 
-test-all: $(STAMP)  ## run lint and every test but the long versions: about an hour
+test-all: $(STAMP)  ## run lint and every test but the long versions: more than an hour
 	@$(call run_targets,$(TIERS)); $(list_missing); $(report_targets)
 
 check: lint quick  ## run lint and the tests that start no process
