@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import contextlib
 import gzip
+import os
 import shutil
 import subprocess
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
+from unittest import mock
 
 from tests.benchmarks.measure import ROOT, Row, at_most, middle
 
@@ -51,6 +55,14 @@ def _ours(profile: dict[str, Any]) -> float:
     return sum(delta for number, delta in pairs if is_mine(number)) / 1000
 
 
+@contextlib.contextmanager
+def _prefer_release_build() -> Iterator[None]:
+    """Make Jupyter serve the build that users get; an editable install has a development build."""
+    with tempfile.TemporaryDirectory() as data, mock.patch.dict(os.environ, JUPYTER_PATH=data):
+        shutil.copytree(BUILT.parent, Path(data, "labextensions", "natslab"))
+        yield
+
+
 def _loads() -> list[float]:
     from playwright.sync_api import sync_playwright
 
@@ -62,6 +74,7 @@ def _loads() -> list[float]:
         return []
     found = []
     with (
+        _prefer_release_build(),
         tempfile.TemporaryDirectory() as folder,
         running(Path(folder), lessons=None) as jupyter,
         sync_playwright() as playwright,
