@@ -29,6 +29,7 @@ def edit_as_learner(path: Path) -> bytes:
     return path.read_bytes()
 
 
+@pytest.mark.slow
 def test_documented_handout_commands_work(typed: Typed) -> None:
     page = (ROOT / "docs" / "teaching.md").read_text(encoding="utf-8")
     section = page.partition("## Distributing lessons")[2].partition("\n## ")[0]
@@ -42,6 +43,7 @@ def test_documented_handout_commands_work(typed: Typed) -> None:
     assert lessons.resolve_lesson("30", Path("workshop")) == "30-parking-garage.ipynb"
 
 
+@pytest.mark.slow
 def test_new_selection_removes_only_unedited_lessons(typed: Typed) -> None:
     typed("natslab lessons w --only 0,3,15")
     work = edit_as_learner(REPLY)

@@ -329,6 +329,7 @@ def test_p_value_matches_chi_square_table() -> None:
             assert group.p == pytest.approx(p, rel=0.2), (k, p)
 
 
+@pytest.mark.slow
 def test_two_sigma_band_covers_95_percent() -> None:
     """About 95 % of fair shares are within two sigma, even as members join and leave; few count as unfair."""
     inside = total = uneven = unfair = 0

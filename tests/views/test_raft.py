@@ -199,6 +199,7 @@ def test_state_matches_last_report_of_each_server(real: Tape) -> None:
     assert group.quorum == 2
 
 
+@pytest.mark.slow
 def test_picture_is_valid_throughout_a_recorded_run(real: Tape) -> None:
     state = raft.start(("ORDERS",))
     deltas = SceneEncoder()

@@ -30,6 +30,7 @@ def replay_with_delays(events, rng):
 
 
 @pytest.mark.parametrize("traced", [True, False])
+@pytest.mark.slow
 def test_labels_do_not_overlap(traced):
     story = three_outcomes()
     story.traced = traced
