@@ -21,9 +21,8 @@ _CONTINUING = (*_ASSIGNMENTS, "||", "??", "&&", "+", "?", ":", ".", "=>")
 _KEYWORDS = ("var", "const", "let", "if", "else", "return", "await", "new", "in", "not", "lambda")
 #: The parameters of libraries' functions, by a pattern for the name in lower case and without underscores.
 _SIGNATURES = {
-    r"userinfo|user(?:name)?(?:and)?pass|(?:basic|digest|proxy)auth|credentials$|^(?:login|authenticate)$": (
-        "user", SECRET,
-    ),
+    r"userinfo|user(?:name)?(?:and)?pass|(?:basic|digest|proxy)auth|credentials$|^(?:login|authenticate)$"
+    r"|^sasl(?:plain|scram)": ("user", SECRET),
     r"^createhmac$|^jwt\.(?:en|de)code$|^jwt\.(?:sign|verify)$": ("", SECRET),
     r"jwtandseed|jwtauthenticator": (SECRET, SECRET),
     r"(?:token|nkey|creds)authenticator|tokenhandler|from(?:raw)?seed|^secret(?:str|bytes)$|^hmac\.new$"
@@ -58,6 +57,12 @@ def _read_key(tokens: list[Token]) -> str:
 def _find_text(tokens: list[Token]) -> str:
     """Return the text of the first token; "" if it is no string."""
     return tokens[0].text.value if tokens else ""
+
+
+def _list_format_fields(template: str) -> list[str]:
+    """Return the owners of a format's arguments, if one of them is the password or token in a URL."""
+    login = re.match(f"[^@]*://[^@/]*{HOLE}@", template)
+    return [*[""] * (login[0].count(HOLE) - 1), SECRET] if login else []
 
 
 def _find_name(tokens: list[Token]) -> str:
@@ -254,11 +259,21 @@ class Owners:
                     self.flows[token.word] |= (
                         {SECRET} if any("://" in t.text.value for t in tokens) else NOBODY
                     )
+            elif token.word == "(" and (fields := self._find_fields(tokens[max(0, index - 3) : index])):
+                for position, argument in enumerate(filter(None, _split(token.tokens, (",",)))):
+                    self._read_item(argument, frozenset(fields[position : position + 1]))
             elif token.word == "(" and is_applied:
                 self._read_call(receiver if dot == "." else "", previous, token.tokens, owners)
             elif token.kind == "group":
                 for statement in self._split_statements(token.tokens):
                     self._read_statement(statement, NOBODY if token.word == "[" and is_applied else owners)
+
+    @staticmethod
+    def _find_fields(before: list[Token]) -> list[str]:
+        """Return the owners of the arguments after these tokens, if they are `"…" %` or `"…".format`."""
+        words = [token.word for token in before]
+        template = before[-2:] if words[-1:] == ["%"] else before if words[1:] == [".", "format"] else []
+        return _list_format_fields(_find_text(template))
 
     def _read_call(self, receiver: str, function: str, tokens: list[Token], owners: Names) -> None:
         """Read the arguments of a call whose result `owners` own."""
@@ -268,8 +283,8 @@ class Owners:
         self.sequences.append([argument[0].text for argument in arguments])
         name = function.lower().replace("_", "")
         parameters = self._find_parameters(receiver, function, len(arguments))
-        if name == "sprintf" and (login := re.match(f"[^@]*://[^@/]*{HOLE}@", _find_text(tokens))):
-            parameters = [*[""] * login[0].count(HOLE), SECRET]
+        if name == "sprintf":
+            parameters = ["", *_list_format_fields(_find_text(tokens))]
         keys = ["" if _OUTPUT.search(name) else _read_key(argument) for argument in arguments]
         # As in getenv("TOKEN", "…") and flag.StringVar(&token, "t", "…", "usage").
         key_index = next((index for index, key in enumerate(keys[:2]) if key), None)

@@ -294,6 +294,24 @@ def _write_prelude(tree: ast.Module) -> list[str]:
     return [statement for name, statement in _PRELUDE.items() if name in missing]
 
 
+def _replace_nonlocal(tree: ast.Module) -> None:
+    """Make `nonlocal` mean `global` in the functions of a fragment that was cut out of a coroutine."""
+    functions = (ast.FunctionDef, ast.AsyncFunctionDef)
+
+    def list_scope(scope: ast.AST) -> list[ast.AST]:
+        nodes = list(ast.iter_child_nodes(scope))
+        for node in nodes:
+            nodes += () if isinstance(node, (*functions, ast.ClassDef)) else ast.iter_child_nodes(node)
+        return nodes
+
+    outermost = list_scope(tree)
+    if any(isinstance(node, (ast.Await, ast.AsyncWith, ast.AsyncFor)) for node in outermost):
+        for function in (node for node in outermost if isinstance(node, functions)):
+            for node in list_scope(function):
+                if isinstance(node, ast.Nonlocal):
+                    node.__class__ = ast.Global  # type: ignore[assignment]  # it has the same fields
+
+
 def _has_handler(client: Any) -> bool:
     """Return whether a nats-py client has a subscription with a callback of the snippet's."""
     callbacks = (getattr(each, "_cb", None) for each in getattr(client, "_subs", {}).values())
@@ -327,6 +345,7 @@ def _is_own_task(task: Any, path: str) -> bool:
 def _run(copy: str, path: str, names: dict[str, Any]) -> None:
     with open(copy, encoding="utf-8") as file:
         tree = ast.parse(file.read(), path)
+    _replace_nonlocal(tree)
     if prelude := _write_prelude(tree):
         _tell(f"this ran first, because the code relies on it: {'; '.join(prelude)}")
     flags, is_coroutine = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, 0x80

@@ -22,6 +22,8 @@ password = input("Password: "); token = os.environ["SHOP"]; secret = open("a.txt
 a = "«»"; b = a; connect(password=b)
 a = "«»"; connect(f"nats://{user}:{a}@host"); url = "nats://%s:%s@host" % login
 a = "«»"; url = "nats://ann:" + a + "@host"; print("token=" + token)
+a = "nats://%s:%s@%s" % ("ann", "«»", "host"); b = "nats://{}:{}@host".format("ann", "«»")
+a = "%s and %s" % ("ann", "bob"); security = SASLPlaintext("ann", "«»")
 connect(f"nats://ann:«»@{host}"); connect("«»@localhost"); mail("ann@example.com")
 headers = {"Authorization": "Bearer «»", "Accept": "text"}; get(url, auth=("ann", "«»"))
 parser.add_argument("-p", "--password", default="«»", help="the login")

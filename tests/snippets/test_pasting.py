@@ -233,6 +233,14 @@ def test_a_refusal_has_the_line_and_the_reason(text, line, word):
         Source.from_cell(text)
 
 
+@pytest.mark.parametrize(
+    "declaration", ['import (\n\tnats "example.com/nats"\n)', "type app struct {\n\tnats natsConn\n}"]
+)
+def test_a_name_in_a_programs_brackets_is_no_command(declaration):
+    code = GO.replace("\n", f"\n{declaration}\n", 1)
+    assert extract(code) == ("go", code)
+
+
 def test_a_fence_in_a_comment_is_no_markdown():
     code = f"/**\n * ```js\n * f();\n * ```\n */\n{JAVASCRIPT}"
     assert extract(code) == ("javascript", code)

@@ -87,6 +87,22 @@ def test_other_forms_reach_only_the_lab(own, decoy, code, capsys, monkeypatch, t
     assert "hunter22" not in capsys.readouterr().out + format_report(result._snippet, result.answers)
 
 
+def test_nonlocal_works_in_a_fragment_of_a_coroutine_but_not_in_a_script(own):
+    functions = """count = 0
+def add():
+    nonlocal count
+    step = 0
+    def prepare():
+        nonlocal step
+        step = 7
+    prepare()
+    count += step
+add()
+"""
+    assert own.run("natslab snippet --wait 60s", f"{functions}await nc.flush()\nexit(count)").exit_code == 7
+    assert own.run("natslab snippet --wait 60s", f"{functions}exit(count)").exit_code == 1
+
+
 def test_a_file_keeps_its_own_path_and_runs_with_the_chosen_python(own, tmp_path):
     python = tmp_path / "python"
     python.write_text(f'#!/bin/sh\nCHOSEN=yes exec {sys.executable} "$@"\n')

@@ -12,6 +12,7 @@ from natslab.snippets.pasting.languages import (
     Finding,
     find_data,
     find_languages,
+    list_depths,
     parse_python,
     remove_literals,
 )
@@ -180,8 +181,10 @@ def _is_terminal(transcript: Transcript, lines: list[str], label: str) -> bool:
         if entry.unquoted and entry.start < end and (entry.is_complete or entry.calls_nats):
             others[entry.start : entry.start + len(entry.lines)] = [""] * len(entry.lines)
     if findings := find_languages(others, weak=True):
-        bare = remove_literals(lines)
-        if not (calls := [entry for entry in calls if has_commands and "nats" in bare[entry.start]]):
+        # In a program's strings and brackets, `nats` is a name, such as that of an import or a field.
+        depths = list_depths(bare := remove_literals(lines))
+        calls = [entry for entry in calls if "nats" in bare[entry.start] and depths[entry.start] <= 0]
+        if not (calls and has_commands):
             return False
         raise PasteError(
             calls[0].start, f"is a shell command, but other lines are {findings[0].name}", SPLIT_LANGUAGES

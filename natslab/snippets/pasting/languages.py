@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import functools
+import itertools
 import re
 import warnings
 from typing import NamedTuple
@@ -163,6 +164,12 @@ def remove_literals(lines: list[str]) -> list[str]:
         return ('""' if match["string"] else "") + "\n" * match[0].count("\n")
 
     return _STRING_OR_COMMENT.sub(replace, "\n".join(lines)).split("\n")
+
+
+def list_depths(bare: list[str]) -> list[int]:
+    """Return how many brackets are open at the start of each line. The lines must have no literals."""
+    changes = (sum(map(line.count, "([{")) - sum(map(line.count, ")]}")) for line in bare)
+    return list(itertools.accumulate(changes, initial=0))
 
 
 def find_languages(lines: list[str], *, weak: bool = False) -> list[Finding]:
