@@ -20,6 +20,7 @@ shows these two lines instead of a traceback, and the cell still fails.
 from __future__ import annotations
 
 from collections.abc import Iterable
+from typing import Literal
 
 from natslab._util.escaping import escape_line
 from natslab._util.redaction import redact
@@ -79,6 +80,13 @@ class LabError(NatslabError):
     >>> lab.down()
     >>> lab.run("rtt")  # raises LabError
     """
+
+    #: For natslab's own recovery. Subclasses would change the name that notebooks have stored.
+    _reason: Literal["no lab", "another lab", ""] = ""
+
+    def _because(self, reason: Literal["no lab", "another lab"]) -> LabError:
+        self._reason = reason
+        return self
 
 
 class ServerError(LabError):

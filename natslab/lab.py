@@ -362,7 +362,7 @@ class Lab(metaclass=_LabType):
                     )
                 raise LabError(
                     "Another lab is already running in this kernel.", "Stop it first: %natslab down"
-                )
+                )._because("another lab")
             return lab
 
     @classmethod

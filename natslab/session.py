@@ -47,6 +47,8 @@ class Session:
     cell_errors: by the stripped source of each cell whose latest run failed, the error's type, a colon, and
         the message if the error is natslab's.
     stopped_labs: for each earlier lab that is still referenced, the slice of `cells()` during which it ran.
+    has_had_lab: whether a lab has ever been started.
+    is_lab_implicit: whether `lab` started because a command needed one, so that `%natslab up` may replace it.
     earlier_runs: for every earlier lab, the index in `cells()` at which it started, and its cells.
 
     Examples
@@ -67,6 +69,8 @@ class Session:
         self.stopped_labs: weakref.WeakKeyDictionary[Lab, slice] = weakref.WeakKeyDictionary()
         self.earlier_runs: list[tuple[int, list[str]]] = []
         self._first_cell = 0  # the index in `cells()` at which `lab` started
+        self.has_had_lab = False
+        self.is_lab_implicit = False
         self.start_lock = threading.Lock()  # a cell and the workbench may start a lab at the same time
         self._target_listeners: Listeners[[]] = Listeners()
         self._states: dict[type, object] = {}
@@ -107,7 +111,7 @@ class Session:
                 if self.attached
                 else "To start one, run: %natslab up"
             )
-            raise LabError("There is no lab running in this kernel.", hint)
+            raise LabError("There is no lab running in this kernel.", hint)._because("no lab")
         return self.lab
 
     def target(self) -> Lab | Attached:
@@ -135,6 +139,7 @@ class Session:
                 if during := cells[self._first_cell :]:
                     self.earlier_runs.append((self._first_cell, during))
             self._first_cell = max(0, len(cells) - 1)
+            self.has_had_lab, self.is_lab_implicit = True, False
         self.lab = lab
         self.select(self.selected if lab is None else None)
 

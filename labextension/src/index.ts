@@ -5,6 +5,7 @@ import { dockPlugin } from './dock/plugin';
 import { completerPlugin, editorPlugin } from './editor/plugin';
 import { panePlugin } from './pane/plugin';
 import { lessonPlugin } from './lesson/plugin';
+import { notebookPlugin } from './notebook/plugin';
 import { panelPlugin } from './panel/plugin';
 import { resumePlugin } from './resume/plugin';
 import { startPlugin } from './start';
@@ -13,4 +14,4 @@ import { stillPlugin } from './still';
 import { workPlugin } from './work/plugin';
 import { workbenchPlugin } from './workbench';
 
-export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, panePlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, lessonPlugin, resumePlugin, workPlugin];
+export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, panePlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, lessonPlugin, notebookPlugin, resumePlugin, workPlugin];

@@ -57,13 +57,13 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
     });
 
     /** Create an untitled Python notebook with these code cells in the folder `cwd` or else beside the lessons, and open it. */
-    const createNotebook = async (cells: string[], cwd: unknown, scratch = false): Promise<unknown> => {
+    const createNotebook = async (cells: string[], cwd: unknown): Promise<unknown> => {
       const path = typeof cwd === 'string' ? cwd : await lessons.refresh().then(() => lessons.folder ?? '');
       const { contents, kernelspecs } = serviceManager;
       await kernelspecs.ready;
       const model = await contents.newUntitled({ path, type: 'notebook' });
       const { name, display } = findPythonKernel(kernelspecs.specs);
-      const content = buildNotebook(cells, name, display, scratch);
+      const content = buildNotebook(cells, name, display);
       await contents.save(model.path, { ...model, content, format: 'json', type: 'notebook' });
       return commands.execute('docmanager:open', { path: model.path });
     };
@@ -74,7 +74,7 @@ export const startPlugin: JupyterFrontEndPlugin<void> = {
       describedBy: { args: null },
       execute: async args => {
         allowPane();
-        const panel = await createNotebook(TEMPLATES.lab, args.cwd, true);
+        const panel = await createNotebook(TEMPLATES.lab, args.cwd);
         if (panel instanceof NotebookPanel) { // Notebook 7 opens it in another tab
           await Promise.all([panel.context.ready, panel.sessionContext.ready]);
           panel.content.activeCellIndex = 1;

@@ -16,7 +16,7 @@ import { h } from './stage/dom';
 import { isDarkTheme } from './stage/theme';
 import { IWorkbench } from './tokens';
 
-const VIEW_MIME = 'application/vnd.natslab.view+json';
+export const VIEW_MIME = 'application/vnd.natslab.view+json';
 const CARD_MIME = 'application/vnd.natslab.card+json';
 const BUTTONS_MIME = 'application/vnd.natslab.buttons+json'; // nothing of them is saved
 const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';

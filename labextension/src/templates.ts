@@ -36,13 +36,8 @@ export function findPythonKernel(specs: KernelSpec.ISpecModels | null): { name: 
   return { name, display: specByName[name]?.display_name ?? name };
 }
 
-/** Return whether a notebook with this metadata has a live pane that follows its last cell. */
-export function isScratch(metadata?: Record<string, unknown>): boolean {
-  return (metadata?.natslab as { scratch?: unknown } | null | undefined)?.scratch === true;
-}
-
 /** Return the JSON of a notebook with these code cells, for the named kernel. */
-export function buildNotebook(cells: string[], kernel: string, displayName: string, scratch = false): INotebookContent {
+export function buildNotebook(cells: string[], kernel: string, displayName: string): INotebookContent {
   return {
     cells: cells.map((source, i) => ({
       cell_type: 'code',
@@ -52,7 +47,7 @@ export function buildNotebook(cells: string[], kernel: string, displayName: stri
       outputs: [],
       execution_count: null
     })),
-    metadata: { kernelspec: { name: kernel, display_name: displayName }, language_info: { name: 'python' }, ...(scratch && { natslab: { scratch } }) },
+    metadata: { kernelspec: { name: kernel, display_name: displayName }, language_info: { name: 'python' } },
     nbformat: 4,
     nbformat_minor: 5
   };

@@ -5,8 +5,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import inspect
-from collections.abc import Coroutine, Mapping
-from typing import TYPE_CHECKING, Any
+from collections.abc import Callable, Coroutine, Mapping
+from typing import TYPE_CHECKING, Any, cast
 
 from natslab import frontend
 from natslab._util import notices
@@ -19,6 +19,7 @@ from natslab.commands.common.registry import NATSLAB, ROOTS, Parsed, parse_comma
 from natslab.commands.common.results import Help, Result
 from natslab.commands.explain import explain
 from natslab.commands.jetstream.failures import explain_failure
+from natslab.commands.jetstream.info import Info
 from natslab.commands.jetstream.qualified_names import select_account
 from natslab.commands.jetstream.unreachable import staleness_note
 from natslab.errors import Cancelled, ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
@@ -55,6 +56,8 @@ class Command:
         self.line = _terminal_form(mask_credentials(parsed.expanded or shell_words.strip_semicolon(line)[0]))
         self.verb = parsed.path.partition(" ")[2]
         self.values = parsed.values
+        self._path = parsed.path
+        self._is_dry = parsed.verb is None or bool(parsed.common.get("explain"))  # it only describes itself
         self.is_offline = parsed.is_offline
         self.is_read_only = parsed.verb is None or not parsed.verb.records
         self.warnings: list[str] = []
@@ -95,6 +98,8 @@ class Command:
         if parsed.verb is None:
             help = Help(parsed.help.rstrip())
             help.exits(int(parsed.incomplete))
+            if self._body:
+                help.warn("the cell body was not used, because the first line asks for help.")
             return help
         context = Context(self.line, parsed.path, dict(parsed.common), self._body)
         context.raw_text = self._raw_text
@@ -127,6 +132,9 @@ class Command:
             if isinstance(e, NatslabError):
                 if context.attached is not None:
                     client_errors.remove_lab_hints(e)
+                elif _needs_cluster(context, e):
+                    e.hint = f"To replace it with a cluster, run `%natslab up --servers 3`. {e.hint}"
+                    e.args = (e.what, e.hint)
                 if isinstance(e, ClientError) and context.warnings:  # an unused flag may be the cause
                     e.hint = " ".join(
                         [e.hint, *(f"Note: {redact(text)}" for text in context.warnings)]
@@ -139,6 +147,8 @@ class Command:
                 ) from None
             raise
         self.warnings = [*parsed.notes, *map(redact, context.warnings), *dict.fromkeys(context.problems)]
+        if parsed.is_described and isinstance(result, Info):
+            result.omit_sections()  # the cell shows them
         if isinstance(result, Result):
             result.warn(*self.warnings)
             if context.problems and not result.exit_status:
@@ -188,6 +198,11 @@ def run_nested(line: str, caller: Context) -> Any:
         caller.trace += result.wire
         result.notes = [note for note in result.notes if note not in command.warnings]
     return result
+
+
+def _needs_cluster(context: Context, error: NatslabError) -> bool:
+    """Return whether a server that the user has not chosen refused replicas."""
+    return getattr(error, "code", 0) == 10074 and context.session.is_lab_implicit and not context.is_external
 
 
 def _terminal_form(line: str) -> str:
@@ -270,15 +285,16 @@ class Script:
         self.lines = lines
         self._variables = variables
 
-    def run(self) -> Results:
-        """Run the commands in order and return their results.
+    def run(self, run_command: Callable[[Command], Any] = Command.run) -> Results:
+        """Run the commands in order, each with `run_command`, and return their results.
 
         Stops at the first that fails, and raises its NatslabError with the line number prepended.
         """
         results: list[Any] = []
         for number, text in self.lines:
             try:
-                results.append(parse(text, names=self._variables).run())
+                # It is no script, because that needs a body.
+                results.append(run_command(cast(Command, parse(text, names=self._variables))))
             except NatslabError as e:
                 e.what = f"Line {number}, {_shorten(mask_credentials(text))}: {e.what}"
                 e.args = (e.what, e.hint)

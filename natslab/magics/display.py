@@ -19,6 +19,14 @@ def show(result: Any) -> None:
     _mark_as_shown(result)
 
 
+def show_remark(text: str) -> None:
+    """Display one of natslab's own sentences, more quietly than a result. It must be valid as HTML."""
+    from IPython.display import display
+
+    markup = f'<div class="natslab-result" style="opacity:.7">{text}</div>'
+    display({"text/plain": text, "text/html": markup}, raw=True)  # type: ignore[no-untyped-call]
+
+
 def defer_warnings(warnings: list[str]) -> None:
     """Keep a command's warnings for `print_warnings`, in case its result is not displayed with them."""
     _unshown.update(dict.fromkeys(warnings))

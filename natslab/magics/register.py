@@ -20,6 +20,7 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 from natslab._util import cell_titles
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
+from natslab.magics.cell_commands import CellCommands
 from natslab.magics.cell_output import OutputRecorder
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.obstacles import ObstacleHints
@@ -39,7 +40,7 @@ _IMPORT_TIMEOUT = 10.0  # seconds that a cell waits for the background imports; 
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
-    """Run a `nats` CLI command on this notebook's lab.
+    """Run a `nats` CLI command on this notebook's lab. The first one that needs a server starts it.
 
     %nats pub orders.new hello          publish a message
     h = %nats sub 'orders.>'            subscribe; messages are collected in h.messages
@@ -66,7 +67,7 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
     %js consumer next ORDERS billing --ack        fetch and ack the next message
     %js kv put CFG colour blue                    store a value under a key
 
-    %%js stream add ORDERS                        the cell body is the configuration in YAML or JSON
+    %%js stream                                   the cell body is the configuration in YAML or JSON
     %%js kv put CFG colour                        the cell body is the value
 
     For all commands and flags, see %js --help or, for example, %js stream add --help.
@@ -103,6 +104,7 @@ def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, An
 
     try:
         from natslab.commands import parse
+        from natslab.commands.run import Command
 
         names = None  # the notebook's variables
         if _loaded is not None:
@@ -110,7 +112,8 @@ def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, An
             if local_ns is not None and local_ns is not _loaded.ip.user_ns:
                 names = ChainMap(dict(local_ns), _loaded.ip.user_ns)  # a function's locals come first
         command = parse(f"{name} {line}", _cell_body(cell), names=names)
-        result = command.run()
+        run = Command.run if _loaded is None else _loaded.commands.run
+        result = run(command) if isinstance(command, Command) else command.run(run)
         display.defer_warnings(getattr(command, "warnings", []))  # a script displays its own
         return result
     except Cancelled:
@@ -216,6 +219,7 @@ class Loaded:
         shell = Shell(ip, self.needs, self.proofs.visit_Assert, print_warnings, interrupts.explained)
         self.rewinds = RewindHook(shell, self._connect_when_imported)
         self._hints = ObstacleHints(self._wait_for_warm_up, self._is_lesson)
+        self.commands = CellCommands(self._is_lesson, self._has_widgets)
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
@@ -256,6 +260,7 @@ class Loaded:
         ip.events.register("post_run_cell", self._outputs.finish)
         ip.events.register("pre_run_cell", self._hints.start_cell)
         ip.events.register("post_run_cell", self._hints.finish_cell)
+        ip.events.register("post_run_cell", self.commands.finish_cell)
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
             self._hints.start_cell(running.info)
@@ -291,6 +296,12 @@ class Loaded:
         """Return whether this kernel's notebook is a lesson."""
         guide = self.rewinds.load_guide()
         return guide is not None and guide.lesson.is_lesson
+
+    def _has_widgets(self) -> bool:
+        """Return whether a user reads the running cell's output in a notebook."""
+        from natslab import frontend
+
+        return self._comm_targets is not None and frontend.is_interactive()
 
     def _ast_transformers(self) -> list[ast.NodeTransformer]:
         """Return the AST transformers in order; a cell's body must be wrapped before the others run."""
@@ -419,6 +430,7 @@ class Loaded:
             ip.events.unregister("post_run_cell", self._outputs.finish)
             ip.events.unregister("pre_run_cell", self._hints.start_cell)
             ip.events.unregister("post_run_cell", self._hints.finish_cell)
+            ip.events.unregister("post_run_cell", self.commands.finish_cell)
         self._outputs.stop()
         self._hints.uninstall()
         self.rewinds.uninstall()

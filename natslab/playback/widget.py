@@ -53,8 +53,9 @@ class ViewWidget(anywidget.AnyWidget):
     view = traitlets.Unicode("").tag(sync=True)
     of = traitlets.List(traitlets.Unicode()).tag(sync=True)  # the view's filters
     attached = traitlets.Unicode("").tag(sync=True)  # the name of the attached NATS; "" for the lab
-    #: For a view that looks like a lesson's pane: the position at which its Replay ends, or 0 for the newest.
-    replay = traitlets.Int(None, allow_none=True).tag(sync=True)
+    replay = traitlets.Int(0).tag(sync=True)  # the position at which Replay ends, or 0 for the newest
+    #: Whether More detail also brings the timeline, the table and the keys, which a lesson's pane lacks.
+    timeline = traitlets.Bool(True).tag(sync=True)
     #: Folds the view into buttons below a lesson's picture; see labextension/src/stage/picture-buttons.ts.
     picture = traitlets.Dict(default_value=None, allow_none=True).tag(sync=True)
     title = traitlets.Unicode("").tag(sync=True)
@@ -67,16 +68,21 @@ class ViewWidget(anywidget.AnyWidget):
         watched: Callable[[int], None] | None = None,
         replay: int | None = None,
     ) -> None:
-        """Open the widget's comm, create its `FrameSender`, and register it for `take_snapshot`."""
+        """Open the widget's comm, create its `FrameSender`, and register it for `take_snapshot`.
+
+        With a `replay`, it looks like a lesson's pane at both levels.
+        """
         attached = player.tape.lab if player.tape.foreign else ""
         super().__init__(
             view=player.name,
             of=list(player.filters),
             attached=attached,
             _css=_stylesheets(),
-            replay=replay,
+            replay=replay or 0,
+            timeline=replay is None,
             title=player.view.TITLE,
         )
+        self.layout.flex = "1 1 auto"  # in an HBox, it has no width of its own
         use_subshell(self.comm)
         self.player = player
         _widgets[self.model_id] = self

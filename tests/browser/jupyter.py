@@ -52,6 +52,9 @@ RUN = """async (i) => {
   await window.jupyterapp.commands.execute('notebook:run-cell');
 }"""
 
+#: As for a user who has closed it once, only lessons open the pane. A test of the pane empties this key.
+PANE_KEY = "localStorage['natslab:pane-closed']"
+
 # Matches natslab's frames in a stack trace: the extension, or the renderer loaded as a widget module.
 OURS = re.compile(r"extensions/natslab/|blob:")
 PUT_AWAY = """async () => {
@@ -177,6 +180,12 @@ class Notebook:
         """Run the cell and wait for its reply."""
         self.page.evaluate(RUN, index)
 
+    def run_in_detail(self, index: int) -> None:
+        """Run a cell with a live view, and choose More detail, which brings its timeline."""
+        self.run(index)
+        self.cell(index).get_by_role("button", name="More detail").click()
+        self.cell(index).get_by_role("slider").wait_for()
+
     def start(self, index: int) -> None:
         """Run the cell without waiting."""
         self.page.evaluate(RUN.replace("async (i)", "(i)").replace("await ", ""), index)
@@ -201,6 +210,7 @@ def open_notebook(
 ) -> Notebook:
     """Open a notebook from the docs folder in a new page, and wait until its kernel is ready."""
     page = browser.new_page(viewport={"width": width, "height": height}, device_scale_factor=scale)
+    page.add_init_script(f"if (window === top) {PANE_KEY} ??= 'true'")
     console: list[str] = []
     page.on("console", lambda m: console.append(f"{m.type}: {m.text}"))
     page.on("pageerror", lambda e: console.append(f"pageerror: {e} {e.stack}"))

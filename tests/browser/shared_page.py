@@ -1,6 +1,6 @@
 """A JupyterLab page that many tests share, because loading it takes longer than most of them."""
 
-from tests.browser.jupyter import close_notebook, next_notebook, open_notebook, put_away
+from tests.browser.jupyter import PANE_KEY, close_notebook, next_notebook, open_notebook, put_away
 
 
 class SharedPage:
@@ -24,6 +24,7 @@ class SharedPage:
         page = self._notebook.page
         if passed:
             put_away(self._notebook)
+            page.evaluate(f"{PANE_KEY} = 'true'")
             page.mouse.move(0, 0)
             page.evaluate("window.jupyterapp.shell.activateById('filebrowser')")
             return

@@ -55,7 +55,7 @@ def routing(notebook: Callable[..., Any]) -> Any:
         ],
     )
     nb.run(0)
-    nb.run(1)
+    nb.run_in_detail(1)
     expect(nb.page.locator(STAGE)).to_be_visible()
     expect(nb.page.locator(f"{STAGE} [data-key='sentence']")).to_be_visible()
     return nb

@@ -28,7 +28,7 @@ STAGE = ".natslab.nl"
 def test_killing_the_leader_replays_the_election_slowly(notebook: Callable[..., Any]) -> None:
     nb = notebook("raft.ipynb", CELLS)
     nb.run(0)
-    nb.run(1)
+    nb.run_in_detail(1)
     page = nb.page
     stage = page.locator(STAGE)
     sentence = stage.locator("[data-key='sentence']")
@@ -96,7 +96,7 @@ def isolating_drag(stage: Any, view: str) -> tuple[tuple[float, float], tuple[fl
 def test_drag_across_a_servers_links_isolates_it(notebook: Callable[..., Any], view: str) -> None:
     nb = notebook(f"cut-{view}.ipynb", [CELLS[0], f"%natslab view {view}", ROUTES, "%natslab down"])
     nb.run(0)
-    nb.run(1)
+    nb.run_in_detail(1)
     page = nb.page
     stage = page.locator(STAGE)
     expect(stage.locator("[data-key='srv/n3']")).to_be_visible()

@@ -38,8 +38,9 @@ def lab(notebook: Callable[..., Any]) -> Any:
         ACKED,
     ]
     nb = notebook("machine.ipynb", cells)
-    for i in range(3):
-        nb.run(i)
+    nb.run(0)
+    for i in 1, 2:
+        nb.run_in_detail(i)
     for name in ("acks", "stream"):
         expect(view(nb.page, name).locator("[data-key='sentence']")).to_be_visible()
     return nb
@@ -71,7 +72,7 @@ def test_open_and_new_views_share_the_playback_position(lab: Any) -> None:
         page.keyboard.press("ArrowLeft")
     expect(second.locator(".nl-pill")).to_have_text("PAUSED", timeout=SHORT)
     wait_for_same_time(first, second)
-    lab.run(3)
+    lab.run_in_detail(3)
     later = page.locator('.natslab.nl[data-view="acks"]').nth(1)
     expect(later.locator(".nl-pill")).to_have_text("PAUSED", timeout=SHORT)
     wait_for_same_time(first, later)

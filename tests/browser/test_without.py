@@ -27,7 +27,7 @@ def test_views_need_no_extension(browser: Browser, tmp_path_factory: pytest.Temp
         page = nb.page
         assert not page.evaluate("() => window.jupyterapp.commands.hasCommand('natslab:open')")
         for i in range(len(CELLS)):
-            nb.run(i)
+            (nb.run_in_detail if "view" in CELLS[i] else nb.run)(i)
         expect(nb.cell(3)).to_contain_text("Docking needs JupyterLab")
         routing = nb.cell(3).locator(".natslab.nl")
         expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new reached no subscribers")

@@ -23,13 +23,27 @@ function render({ model, el }: { model: CardModel & ProbedModel; el: HTMLElement
   el.append(card);
   card.addEventListener(GUESS_EVENT, event => model.send({ say: ['\tguess', ...(event as CustomEvent<string[]>).detail].join('\n') }));
 
+  let isPressed = false;
+  let isStale = false;
   /** Replace the card's HTML and re-enable it. */
-  const update = (): void =>
-    keepFocus(card, () => {
-      card.innerHTML = model.get('html');
-      card.inert = false;
-      card.classList.remove('nl-ended');
-    });
+  const update = (): void => {
+    isStale = isPressed;
+    if (!isPressed) {
+      keepFocus(card, () => {
+        card.innerHTML = model.get('html');
+        card.inert = false;
+        card.classList.remove('nl-ended');
+      });
+    }
+  };
+  // Replacing a button between press and release would lose the click.
+  const release = (): void => {
+    isPressed = false;
+    setTimeout(() => isStale && update());
+  };
+  card.addEventListener('pointerdown', () => (isPressed = true));
+  window.addEventListener('pointerup', release, { capture: true, signal: lifetime.signal });
+  window.addEventListener('pointercancel', release, { capture: true, signal: lifetime.signal });
   /** Make the card inert and mark it as ended, because its connection has changed. */
   const disable = (): void => {
     card.inert = true;

@@ -2,49 +2,21 @@
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { CodeCell, type Cell } from '@jupyterlab/cells';
-import type { ICell } from '@jupyterlab/nbformat';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 import { COMMANDS } from '../ids';
-import { isLesson, sourceOf } from '../panel/progress';
-import { cellsOf, describeCell, isUnscored, LOAD_ONCE } from '../resume/run';
+import { cellsOf, describeCell, isUnscored } from '../resume/run';
 import { IWorkbench } from '../tokens';
 import { addControls } from '../what-if/controls';
 import { Edits } from '../what-if/edits';
 import { addLabel } from './label';
 import { Prediction } from './prediction';
+import { holdsLesson, isCopy } from './recognition';
 import { answerIndex, roleOf } from './roles';
 import { RunMonitor } from './run-monitor';
 import { Stepper } from './stepper';
 
 const STEPPING_CLASS = 'natslab-stepping';
-
-/** Return whether a notebook is a learner's copy of a lesson, under any name. */
-function isCopy({ context }: NotebookPanel): boolean {
-  const metadata = context.model.getMetadata('natslab') as { lesson?: unknown; originals?: unknown } | undefined;
-  return !!(metadata?.lesson ?? metadata?.originals);
-}
-
-/** Return whether a notebook is a lesson, or a renamed copy of one. Other projects number their notebooks too. */
-function holdsLesson(panel: NotebookPanel): boolean {
-  return isCopy(panel) || (isLesson(panel.context.path) && cellsOf(panel).some(loadsNatslab));
-}
-
-function loadsNatslab(cell: ICell): boolean {
-  return cell.cell_type === 'code' && sourceOf(cell).includes('%load_ext natslab');
-}
-
-/** Load natslab before a cell that the learner has skipped to in a new kernel, so that the kernel can catch up. */
-function loadOnDemand(panel: NotebookPanel, { links }: IWorkbench): void {
-  NotebookActions.executionScheduled.connect((_, { notebook, cell }) => {
-    if (notebook === panel.content && isCopy(panel) && links.linkFor(panel)?.phase !== 'live') {
-      const loading = cellsOf(panel).findIndex(loadsNatslab);
-      if (loading >= 0 && loading < notebook.widgets.indexOf(cell)) {
-        panel.sessionContext.session?.kernel?.requestExecute({ code: LOAD_ONCE, silent: true, stop_on_error: false });
-      }
-    }
-  }, panel);
-}
 
 /** Give a lesson's present and future cells their labels, cards and controls. */
 function decorateCells(panel: NotebookPanel, stepper: Stepper, { trans, links }: IWorkbench): void {
@@ -119,7 +91,6 @@ export const lessonPlugin: JupyterFrontEndPlugin<void> = {
         panel.content.addClass(STEPPING_CLASS);
         decorateCells(panel, stepper, workbench);
         followResults(panel, stepper);
-        loadOnDemand(panel, workbench);
       }
     };
     tracker.forEach(panel => runInBackground(present(panel)));

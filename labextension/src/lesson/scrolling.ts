@@ -5,6 +5,7 @@ import type { Notebook } from '@jupyterlab/notebook';
 
 const MARGIN = 16; // pixels
 const CODE_CONTEXT = 80; // pixels of an experiment's code that stay visible above its output
+const ONE_LINE = 40; // pixels of a cell with one line of code
 const NEXT_SHARE = 0.6; // the largest part of the window that is cleared for the next cell
 
 const holds = new WeakMap<Notebook, AbortController>();
@@ -53,6 +54,15 @@ export function revealOutcome(notebook: Notebook, cell: Cell): void {
     const { top, bottom } = cell.node.getBoundingClientRect();
     const code = cell.inputArea?.node.getBoundingClientRect().bottom ?? top;
     return Math.min(Math.max(top - MARGIN - view.top, bottom + MARGIN - view.bottom), code - CODE_CONTEXT - view.top);
+  });
+}
+
+/** Scroll as little as necessary to show a cell's output whole, with its last line of code and, if it fits, the next cell. */
+export function revealOutput(notebook: Notebook, cell: Cell): void {
+  holdScroll(notebook, view => {
+    const { top, bottom } = cell.node.getBoundingClientRect();
+    const code = cell.inputArea?.node.getBoundingClientRect().bottom ?? top;
+    return Math.min(Math.max(0, bottom + ONE_LINE + MARGIN - view.bottom), code - ONE_LINE - view.top);
   });
 }
 

@@ -1,4 +1,4 @@
-// The pane beside a lesson or a scratch notebook: one live view, which follows the cells that the learner selects and runs.
+// The pane beside a lesson or any other notebook: one live view, which follows the cells that the learner selects and runs.
 
 import type { Cell } from '@jupyterlab/cells';
 import { PathExt } from '@jupyterlab/coreutils';
@@ -9,17 +9,22 @@ import { Panel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { DockedView, type DockServices, type Invitation } from '../dock/docked';
 import { isSameView } from '../dock/placement';
+import { holdsLesson } from '../lesson/recognition';
 import { roleOf } from '../lesson/roles';
 import { natsIcon } from '../panel/icons';
 import { ranAsExpected } from '../panel/progress';
 import { cellsOf } from '../resume/run';
-import { isScratch } from '../templates';
 import { h } from '../stage/dom';
 import { asksForDetail, cueAt, findStart, isExperiment, selectionLeads, type Cue } from './cues';
 import { hasOriginalRun, RunSwitch } from './runs';
 import { lastPictureOf, type PictureInfo } from './strip';
 
 const FIRST_CUE: Cue = { view: 'routing', of: [], detail: false };
+
+/** Return whether a notebook is a lesson whose pictures choose the pane's view. In any other, the last cell does. */
+export function hasPictures(panel: NotebookPanel): boolean {
+  return holdsLesson(panel) && cueAt(cellsOf(panel), 0) !== null;
+}
 
 /** Shows the view that belongs to the current place in one lesson, unless the learner has picked another. */
 export class LessonPane extends Panel {
@@ -67,7 +72,7 @@ export class LessonPane extends Panel {
     if (lesson === this.lesson) {
       return;
     }
-    const pictured = isScratch(lesson.model?.metadata) ? null : cueAt(cellsOf(lesson), lesson.content.activeCellIndex);
+    const pictured = hasPictures(lesson) ? cueAt(cellsOf(lesson), lesson.content.activeCellIndex) : null;
     const cue = pictured ?? FIRST_CUE;
     this.followsCells = !pictured;
     this.lesson?.content.activeCellChanged.disconnect(this.onSelected, this);

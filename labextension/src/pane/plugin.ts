@@ -1,4 +1,4 @@
-// Opens one pane beside the current lesson or scratch notebook, and connects its pictures to it.
+// Opens one pane beside the current notebook, and connects its pictures to it.
 
 import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ICommandPalette, WidgetTracker } from '@jupyterlab/apputils';
@@ -8,31 +8,45 @@ import { Signal } from '@lumino/signaling';
 import { DockLayout, DockPanel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
-import { isLesson } from '../panel/progress';
+import { holdsLesson } from '../lesson/recognition';
+import { opensView } from '../notebook/magics';
+import type { KernelLinks } from '../panel/links';
+import { sourceOf } from '../panel/progress';
+import { hasTarget } from '../panel/wire';
 import { cellsOf } from '../resume/run';
-import { isScratch } from '../templates';
+import { openStorage } from '../stage/storage';
 import { IWorkbench } from '../tokens';
-import { cueAt } from './cues';
-import { LessonPane } from './pane';
+import { hasPictures, LessonPane } from './pane';
 import { PictureStrip } from './strip';
 
 const SVG_MIME = 'image/svg+xml';
-const CLOSED_KEY = 'natslab:pane-closed'; // in the storage of this browser tab
+const CLOSED_KEY = 'natslab:pane-closed';
 const MIN_WINDOW_WIDTH = 1100; // pixels; in a narrower window, pictures stay in the notebook
 const SIDEBAR_WINDOW_WIDTH = 1700; // from which there is room for the sidebar too
 const PANE_SHARE = 0.43; // of the width that the lesson had
 
-/** Return whether a notebook opens the pane by itself: a lesson with pictures, or a scratch notebook. */
-function needsPane(panel: NotebookPanel | null): panel is NotebookPanel {
+const lastingStorage = openStorage();
+
+/** Return whether a notebook opens the pane by itself: a lesson with pictures, or another that has a lab and no view of its own. */
+function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is NotebookPanel {
   if (!panel || panel.isDisposed) {
     return false;
   }
-  return isScratch(panel.model?.metadata) || (isLesson(panel.context.path) && cueAt(cellsOf(panel), 0) !== null);
+  if (holdsLesson(panel)) {
+    return hasPictures(panel);
+  }
+  return hasTarget(links.linkFor(panel)?.state) && !cellsOf(panel).some(cell => cell.cell_type === 'code' && opensView(sourceOf(cell)));
+}
+
+/** Return where a closed pane is remembered. Lessons are written for it, so they get it back in the next browser tab. */
+function storageFor(panel: NotebookPanel): Pick<Storage, 'getItem' | 'setItem'> {
+  return holdsLesson(panel) ? sessionStorage : lastingStorage;
 }
 
 /** Let the next notebook that needs the pane open it, although the user has closed it. */
 export function allowPane(): void {
   sessionStorage.removeItem(CLOSED_KEY);
+  lastingStorage.setItem(CLOSED_KEY, '');
 }
 
 /** Move the handle between a lesson and its new pane, which JupyterLab has put in the middle. */
@@ -77,7 +91,7 @@ function keepUncovered(pane: LessonPane): void {
 
 export const panePlugin: JupyterFrontEndPlugin<void> = {
   id: 'natslab:pane',
-  description: 'Shows a live view beside a lesson, and replays its experiments.',
+  description: 'Shows a live view beside a notebook, and replays its experiments.',
   autoStart: true,
   requires: [IWorkbench, INotebookTracker, INotebookWidgetFactory],
   optional: [ILabShell, ILayoutRestorer, ICommandPalette],
@@ -94,7 +108,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       return; // Notebook 7 shows one document at a time
     }
     const { commands } = app;
-    const { trans, settings } = workbench;
+    const { trans, settings, links } = workbench;
     const tracker = new WidgetTracker<LessonPane>({ namespace: 'natslab-pane' });
     const changed = new Signal<unknown, void>(tracker);
     let pane: LessonPane | null = null;
@@ -113,7 +127,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
         // "Close All Tabs" closes the lesson too, and is no decision against the pane.
         setTimeout(() => {
           if (created.lesson && !created.lesson.isDisposed) {
-            sessionStorage.setItem(CLOSED_KEY, 'true');
+            storageFor(created.lesson).setItem(CLOSED_KEY, 'true');
           }
           runInBackground(followCurrent());
         });
@@ -149,13 +163,13 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       if (lesson !== notebooks.currentWidget) {
         return;
       }
-      if (needsPane(lesson)) {
+      if (needsPane(lesson, links)) {
         const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
-        pane ??= fits && settings.lessonPane && !sessionStorage.getItem(CLOSED_KEY) ? createPane(lesson) : null;
+        pane ??= fits && settings.lessonPane && !storageFor(lesson).getItem(CLOSED_KEY) ? createPane(lesson) : null;
         pane?.follow(lesson);
       } else if (pane && (pane.lesson?.isDisposed ?? true)) {
         await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));
-        const other = notebooks.find(needsPane);
+        const other = notebooks.find(panel => needsPane(panel, links));
         if (other) {
           pane?.follow(other);
         } else {
@@ -184,6 +198,14 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
     }
     notebooks.widgetAdded.connect((_, panel) => panel.disposed.connect(() => runInBackground(followCurrent())));
     notebooks.currentChanged.connect(() => runInBackground(followCurrent()));
+    let hadLab = false;
+    links.activeChanged.connect(() => {
+      const hasLab = hasTarget(links.active?.state);
+      if (hasLab && !hadLab) {
+        runInBackground(followCurrent());
+      }
+      hadLab = hasLab;
+    });
     runInBackground(followCurrent());
 
     factory.widgetCreated.connect((_, { content: { rendermime }, context }) => {

@@ -17,7 +17,8 @@ export interface PopoverHost {
   picture: Picture;
   focus: MarkFocus;
   tooltip: Tooltip;
-  bottomBar: HTMLElement; // the element below the picture that must stay visible
+  /** Return the element below the picture that must stay visible. */
+  bottomBar(): HTMLElement;
   /** Send a message to the kernel. */
   send(message: ToKernel): void;
   /** Return whether the view is live, so that actions may run. */
@@ -66,14 +67,14 @@ export class Popovers {
 
   /** Open and focus the action menu of a mark, closing the inspector and the tooltip. */
   openMenu(item: MarkItem): void {
-    const { tooltip, focus, bottomBar } = this.host;
+    const { tooltip, focus } = this.host;
     if (this.inspector.isOpen) {
       this.closeInspector();
     }
     tooltip.hide();
     focus.setTabStop(item);
     this.menu.show(item.mark, this.host.isLive(), this.canAskWhy(item));
-    this.menu.place(item.el, bottomBar);
+    this.menu.place(item.el, this.host.bottomBar());
     this.menu.focus();
   }
 
@@ -111,7 +112,7 @@ export class Popovers {
       const item = itemByKey.get(this.menu.key);
       if (item && hasMenu(item.mark)) {
         this.menu.show(item.mark, this.host.isLive(), this.canAskWhy(item));
-        this.menu.place(item.el, this.host.bottomBar);
+        this.menu.place(item.el, this.host.bottomBar());
       } else {
         this.closeMenu();
       }
@@ -188,7 +189,7 @@ export class Popovers {
   private placeInspector(item: MarkItem): void {
     const body = this.host.picture.el;
     const oldPadding = parseFloat(body.style.paddingBottom) || 0;
-    const padding = this.inspector.place(item.el, body, this.host.bottomBar, oldPadding);
+    const padding = this.inspector.place(item.el, body, this.host.bottomBar(), oldPadding);
     body.style.paddingBottom = padding ? `${Math.ceil(padding)}px` : '';
   }
 }

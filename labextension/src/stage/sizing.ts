@@ -7,8 +7,10 @@ const HYSTERESIS = 24; // extra px needed to switch back to wide, so that a scro
 const MAX_WIDTH = 1400;
 const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
 const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
+const CELL_CONTEXT = 96; // px of the window that a view in a cell leaves to its command and to the next cell
+const APP_BARS = 220; // px of the screen that a browser and a notebook application take
 
-/** Sets a stage's size variables and classes from its width. */
+/** Sets a stage's size variables and classes from its width and, in a cell, from the window's height. */
 export class Sizing {
   narrow = false; // whether to request the narrow picture
 
@@ -42,9 +44,20 @@ export class Sizing {
     el.style.setProperty('--edge', `${(24 * Math.max(wide ? MIN_WIDE_WIDTH / WIDTH : 0, pictureScale)).toFixed(2)}px`);
     el.classList.toggle('nl-narrow', width < WRAP_WIDTH * unit);
     el.classList.toggle('nl-small', wide && width < MIN_WIDE_WIDTH);
+    if (el.classList.contains('nl-in-cell')) {
+      const bars = el.offsetHeight - (el.querySelector<HTMLElement>('.nl-body')?.offsetHeight ?? 0);
+      el.style.setProperty('--font', String(fontScale));
+      el.style.setProperty('--tallest', `${measureWindow(el) - CELL_CONTEXT - bars}px`);
+    }
     this.narrow = width < minWideWidth(fontScale) + (this.narrow ? HYSTERESIS : 0);
     return unit;
   }
+}
+
+/** Return the height in px of the part of the window in which the notebook scrolls. */
+function measureWindow(el: HTMLElement): number {
+  // In Colab and VS Code, an output has a frame that is as high as its content.
+  return el.closest('.jp-WindowedPanel-outer')?.clientHeight ?? (window.top === window ? innerHeight : screen.availHeight - APP_BARS);
 }
 
 /** Return the width in px that a wide picture needs at this font scale. */

@@ -82,7 +82,7 @@ export class Stage {
   private keyHints = new KeyHints();
   private crossGesture: CrossGesture;
   private highlighter: Highlighter;
-  private pane: PaneControls | null = null; // in a lesson's pane, or a cell's view that looks like one
+  private pane: PaneControls | null = null; // in the pane, or in a cell
 
   /** Build the stage inside `host` and request the first scene. Aborting `signal` stops it. */
   constructor(
@@ -148,7 +148,7 @@ export class Stage {
       picture: this.picture,
       focus: this.focus,
       tooltip: this.tooltip,
-      bottomBar: (this.pane?.steps ?? this.scrubber).el,
+      bottomBar: () => (this.pane?.showsTimeline === false ? this.pane.steps : this.scrubber).el,
       send: message => this.kernel.send(message),
       isLive: () => this.isLive,
       selection: () => this.selection,
@@ -183,16 +183,26 @@ export class Stage {
     const { el, kernel, signal } = this;
     const until = (): number | undefined => Number(this.model.get('replay')) || undefined;
     const steps = new StepBar(message => kernel.send(message.op === 'replay' ? { ...message, n: until() } : message), () => this.preferences.reducedMotion, signal);
-    const pane = (this.pane = new PaneControls(steps, signal));
+    const pane = (this.pane = new PaneControls(steps, this.model.get('timeline') === true, signal));
+    const isInCell = this.model.get('pane') !== true;
+    const setLayout = (): void => {
+      el.classList.toggle('nl-pane', !pane.showsTimeline);
+      el.classList.toggle('nl-in-cell', isInCell && !pane.showsTimeline);
+    };
     pane.requireDetail(this.model.get('detail') === true);
+    setLayout();
     pane.onLevelChange = () => {
+      if (pane.showsTimeline) {
+        steps.end();
+      }
+      setLayout();
       this.picture.skipTransitions = true;
       kernel.requestScene();
     };
-    el.classList.add('nl-pane');
-    if (this.model.get('pane') !== true) {
-      el.classList.add('nl-in-cell');
-      this.header.el.prepend(h('strong', { class: 'nl-name' }, printable(String(this.model.get('title')))));
+    if (isInCell) {
+      const filters = this.model.get('of');
+      const name = [this.model.get('title'), Array.isArray(filters) && filters.join(', ')].filter(Boolean).join(' \u00b7 ');
+      this.header.el.prepend(h('strong', { class: 'nl-name' }, printable(name)));
     }
     this.header.legend.before(pane.state, pane.toggle);
     this.scrubber.el.after(steps.el);
@@ -341,7 +351,7 @@ export class Stage {
 
   /** Resize the picture, the header and the legend to the scene's dimensions. */
   private fitToScene(): void {
-    this.picture.resize(this.info, this.pane !== null && this.isLive);
+    this.picture.resize(this.info, this.pane?.showsTimeline === false && this.isLive);
     this.header.resize(this.info);
     this.legend.resize(this.info);
   }
@@ -352,7 +362,7 @@ export class Stage {
    */
   private autoPlayBurst(): void {
     const { burst } = this.info;
-    if (!burst?.auto || this.pane || this.seenBursts.has(burst.key)) {
+    if (!burst?.auto || this.pane?.showsTimeline === false || this.seenBursts.has(burst.key)) {
       return;
     }
     this.seenBursts.add(burst.key);
@@ -442,7 +452,7 @@ export class Stage {
         this.output.start(actions[i].line, item.el);
         this.tooltip.hide();
       } else {
-        this.notice.start([actions[i].line], !!this.pane);
+        this.notice.start([actions[i].line], this.pane?.showsTimeline === false);
       }
       this.kernel.send({ op: 'act', key, i });
     }

@@ -14,7 +14,7 @@ from natslab.commands.bench.streams import StreamCounter, max_bytes_for
 from natslab.commands.buckets.config import MAX_HISTORY, kv_stream_config
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import NUMBER, Number, flag
-from natslab.commands.stream.manage import find_stream
+from natslab.commands.jetstream.replication import find_stream
 
 _DEFAULT_BUCKET = "benchbucket"  # a run creates this one if it does not exist
 #: Flag -> the field of an existing bucket's stream that it changes.

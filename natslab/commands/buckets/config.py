@@ -1,7 +1,7 @@
 """Bucket configuration flags, and their translation to the configuration of the backing stream.
 
-A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20). Except in
-`create_bucket`, `kind` is "k" for a key-value bucket and "o" for an object store.
+A key-value bucket is the stream KV_<name> (ADR-8), an object store the stream OBJ_<name> (ADR-20).
+`kind` is "k" for a key-value bucket and "o" for an object store.
 """
 
 from __future__ import annotations
@@ -13,19 +13,25 @@ import click
 
 from natslab._util.escaping import one_line
 from natslab._util.text import format_ns, format_size
-from natslab.clients.jsapi import Api, JetStreamError
+from natslab.clients.jsapi import Api
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import MESSAGE_SIZE, NANOS, SIZE, Number, flag, multi_flag
 from natslab.commands.common.protocol_lines import api_request_lines, format_argument
-from natslab.commands.jetstream.config_schema import KV, OBJECT, Schema, check_no_conflict, parse_config
+from natslab.commands.jetstream.config_schema import (
+    KV,
+    OBJECT,
+    TEXT,
+    Schema,
+    check_no_conflict,
+    parse_config,
+    take_name,
+)
 from natslab.commands.jetstream.info import STREAM_INFO, Info, Pairs
 from natslab.commands.jetstream.info_pairs import cluster_pairs, format_limit, title_case
 from natslab.commands.jetstream.json_view import wrap_json
-from natslab.commands.jetstream.replication import create_stream
 from natslab.commands.stream.config_flags import apply_placement, parse_metadata, parse_sources
-from natslab.commands.stream.loss import check_losses, predict_stream_losses
 from natslab.errors import CommandError
 
 F = TypeVar("F", bound=Callable[..., Any])
@@ -108,20 +114,20 @@ _FLAG_FIELDS = {
 }
 
 
-def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the bucket settings from the cell body and the flags, keyed by bucket configuration field.
+def read_settings(
+    kind: str, bucket: str, body: str | None, flags: Mapping[str, Any]
+) -> tuple[str, dict[str, Any]]:
+    """Return the bucket's name, and its settings from the cell body and the flags, by configuration field.
 
     Settings that were not given are absent. `kind` is "k" (key-value) or "o" (object store). Raises
     CommandError for contradictory or invalid values.
     """
     schema, noun = (KV, "bucket") if kind == "k" else (OBJECT, "object store")
-    settings = parse_config(body, schema, noun) if body is not None else {}
+    settings = parse_config(body, {**schema, "name": TEXT}, noun) if body is not None else {}
+    bucket = take_name(settings, ["bucket", "name"], bucket, "bucket") or ""
+    if body is not None and not bucket:
+        raise CommandError(f"The {noun} has no name.", "Add a line such as: name: FILES")
     from_body = dict(settings)
-    if settings.get("bucket", bucket) != bucket:
-        raise CommandError(
-            f"The command names the bucket {bucket}, but the configuration names it {settings['bucket']}.",
-            "Specify the bucket name in only one place.",
-        )
     for flag_name, field in _FLAG_FIELDS.items():
         value = flags.get(flag_name)
         if value is not None and not isinstance(value, DefaultInt):
@@ -170,8 +176,7 @@ def read_settings(kind: str, bucket: str, body: str | None, flags: Mapping[str, 
         if isinstance(subject, str) and subject:
             check_subject(subject, wildcards=True)
     check_no_conflict(from_body, settings, schema)
-    settings.pop("bucket", None)
-    return settings
+    return check_bucket(bucket, noun), settings
 
 
 def kv_stream_config(bucket: str, settings: Mapping[str, Any]) -> dict[str, Any]:
@@ -304,11 +309,6 @@ def explain_watch(stream: str, subject: str) -> list[str]:
     return api_request_lines(f"CONSUMER.CREATE.{stream}", {"stream_name": stream, "config": config})
 
 
-def explain_create(config: Mapping[str, Any]) -> list[str]:
-    """Return the protocol lines, for `--explain`, that create a bucket's stream with this configuration."""
-    return api_request_lines(f"STREAM.CREATE.{config['name']}", config)
-
-
 def to_bucket_config(kind: str, config: Mapping[str, Any]) -> dict[str, Any]:
     """Convert a stream configuration to bucket fields; `kind` "k" adds those of a key-value bucket."""
     settings = {
@@ -406,35 +406,3 @@ async def list_bucket_streams(api: Api, prefix: str) -> list[dict[str, Any]]:
     streams = await api.list_all("STREAM.LIST", "streams")
     matches = [s for s in streams if str(s["config"]["name"]).startswith(prefix)]
     return sorted(matches, key=lambda s: str(s["config"]["name"]))
-
-
-async def create_bucket(
-    api: Api, config: dict[str, Any], kind: str, bucket: str, group: str
-) -> dict[str, Any]:
-    """Create a bucket's stream, wait briefly for its replicas and return its info. Raises JetStreamError.
-
-    `kind` ("bucket" or "object store") and `group` ("kv" or "object") word the error for a name in use.
-    """
-    try:
-        return await create_stream(api, config)
-    except JetStreamError as e:
-        if e.code != 10058:
-            raise
-        raise JetStreamError(
-            f"The {kind} {bucket} already exists with a different configuration (error {e.code}).",
-            f"To change it, run `%js {group} edit {bucket}`. To inspect it, run `%js {group} info {bucket}`.",
-            e.code,
-            e.status,
-            e.description,
-        ) from None
-
-
-async def refuse_data_loss(
-    api: Api, before: Mapping[str, Any], wanted: Mapping[str, Any], label: str, force: bool
-) -> None:
-    """Raise CommandError if updating a stream (info `before`) to `wanted` would delete stored values.
-
-    May request its subject counts; does nothing with `force`. `label` names the bucket in the error.
-    """
-    if not force:
-        check_losses(await predict_stream_losses(api, before, wanted), label)

@@ -14,20 +14,16 @@ from natslab import frontend
 from natslab._util.escaping import one_line
 from natslab._util.text import available_hint, command, format_count, format_ns, format_size, pluralize
 from natslab.clients.keyvalue import DEL, PURGE, STREAM_PREFIX, KeyValue, check_bucket, check_key
+from natslab.commands.buckets.changes import add_bucket, explain_add, update_bucket
 from natslab.commands.buckets.config import (
     WATCH_EXPLANATION,
     BucketInfo,
     apply_kv,
     bucket_argument,
     config_options,
-    create_bucket,
-    explain_create,
     explain_watch,
-    kv_stream_config,
     list_bucket_streams,
     read_settings,
-    refuse_data_loss,
-    to_bucket_config,
 )
 from natslab.commands.buckets.kv_results import Entries, Keys, Value, Written, format_value
 from natslab.commands.buckets.kv_watch import Watch
@@ -37,8 +33,7 @@ from natslab.commands.common.flags import COUNT, DURATION, FORCE, NUMBER, flag, 
 from natslab.commands.common.protocol_lines import INBOX, api_request_lines, format_argument, publish_lines
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Result, Text
-from natslab.commands.jetstream.config_schema import KV as FIELDS
-from natslab.commands.jetstream.info import STREAM_INFO, Change, Listing, Names, diff_configs
+from natslab.commands.jetstream.info import STREAM_INFO, Change, Listing, Names
 from natslab.commands.jetstream.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.errors import ClientError, CommandError
 
@@ -123,25 +118,20 @@ def read_value(context: Context, value: str | None) -> bytes:
         "max_msgs_per_subject sets how many revisions of a key it keeps, and keys are purged with rollup "
         "messages."
     ),
-    wire=lambda context: explain_create(
-        kv_stream_config(
-            bucket_argument(context),
-            read_settings("k", bucket_argument(context), context.body, context.values),
-        )
-    ),
+    wire=lambda context: explain_add(context, "k"),
 )
 @click.argument("bucket")
 @config_options("k", "a")
-async def add(context: Context, bucket: str, **flags: Any) -> Result:
+async def add(context: Context, **values: Any) -> Result:
     """Create a bucket.
 
-    The cell body can hold the configuration, as YAML or JSON: history, ttl, limit_marker_ttl, max_value_size,
-    max_bytes, storage and so on. If the bucket already exists with the same configuration, nothing changes.
+    If it already exists with the same configuration, nothing changes.
+
+    %%js kv reads the configuration from the cell body, as YAML or JSON: name, history, ttl, limit_marker_ttl,
+    max_value_size, max_bytes, storage and so on. This form updates an existing bucket to match, but needs -f
+    to remove values.
     """
-    config = kv_stream_config(check_bucket(bucket), read_settings("k", bucket, context.body, flags))
-    async with context.jetstream() as api:
-        stream = await create_bucket(api, config, "bucket", bucket, "kv")
-    return BucketInfo("k", bucket, stream, f"Bucket {bucket} was created")
+    return await add_bucket(context, "k")
 
 
 @KV.verb(
@@ -161,14 +151,11 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 async def edit(context: Context, bucket: str, no_mirror: bool, force: bool, **flags: Any) -> Change:
     """Change a bucket's settings. Changes that would remove values require -f."""
     async with open_bucket(context, bucket) as kv:
-        config = apply_kv(kv.config, bucket, read_settings("k", bucket, context.body, flags))
+        config = apply_kv(kv.config, bucket, read_settings("k", bucket, context.body, flags)[1])
         if no_mirror:
             config.pop("mirror", None)
             config.setdefault("subjects", [f"$KV.{bucket}.>"])
-        await refuse_data_loss(kv.api, kv.info, config, f"bucket {bucket}", force)
-        after = await kv.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
-        diff = diff_configs(to_bucket_config("k", kv.config), to_bucket_config("k", after["config"]), FIELDS)
-    return Change(f"Bucket {bucket}", after, diff, FIELDS, STREAM_INFO)
+        return await update_bucket(kv.api, "k", kv.info, config, force=force)
 
 
 @KV.verb(

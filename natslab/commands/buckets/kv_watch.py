@@ -20,6 +20,8 @@ from natslab.commands.jobs.stream_readers import OrderedReader, Reader, StartPos
 class Watch(Handle):
     """A background watch on a bucket; each of `.entries` has a key, value, revision and operation."""
 
+    counted = "entry", "entries"
+
     def __init__(self, context: Context, kv: KeyValue, key: str, limit: int, deletes: bool) -> None:
         super().__init__(context, "watch", f"kv watch {kv.name}" + (f" {key}" if key != ">" else ""), limit)
         self.bucket = kv.name
@@ -69,10 +71,6 @@ class Watch(Handle):
         if entry.operation == PUT or self._deletes:
             self._entries.append(entry)
             await super()._on_message(message)
-
-    def _caption(self) -> str:
-        """Return the heading, which names the watch and counts its entries."""
-        return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
     def _format_row(self, _message: Message, number: int) -> list[str]:
         """Return the cells [operation and key, revision and value] of entry `number`, counted from 1."""

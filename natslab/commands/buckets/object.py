@@ -19,20 +19,16 @@ from natslab._util.files import rewriting
 from natslab._util.text import available_hint, command, format_size, quoted
 from natslab.clients.keyvalue import check_bucket
 from natslab.clients.objectstore import STREAM_PREFIX, ObjectInfo, ObjectStore, check_name
+from natslab.commands.buckets.changes import add_bucket, explain_add, update_bucket
 from natslab.commands.buckets.config import (
     WATCH_EXPLANATION,
     BucketInfo,
     apply_object,
     bucket_argument,
     config_options,
-    create_bucket,
-    explain_create,
     explain_watch,
     list_bucket_streams,
-    object_stream_config,
     read_settings,
-    refuse_data_loss,
-    to_bucket_config,
 )
 from natslab.commands.buckets.object_results import ObjectFacts, Objects, Saved
 from natslab.commands.buckets.object_watch import ObjectWatch
@@ -43,8 +39,7 @@ from natslab.commands.common.protocol_lines import INBOX, api_request_lines, pub
 from natslab.commands.common.registry import NATS
 from natslab.commands.common.results import Result, Text
 from natslab.commands.core.message import HEADER, parse_header
-from natslab.commands.jetstream.config_schema import OBJECT as FIELDS
-from natslab.commands.jetstream.info import STREAM_INFO, Change, Listing, Names, diff_configs
+from natslab.commands.jetstream.info import STREAM_INFO, Change, Listing, Names
 from natslab.commands.jetstream.replication import PUBLISH_WAIT, wait_for_replicas
 from natslab.errors import ClientError, CommandError
 
@@ -82,26 +77,17 @@ async def open_store(context: Context, bucket: str, *, named: bool = True) -> As
         "An object store is a stream named OBJ_<bucket>. An object's chunks are messages on "
         "$O.<bucket>.C.<id>, and its metadata is the last message on $O.<bucket>.M.<name in base64>."
     ),
-    wire=lambda context: explain_create(
-        object_stream_config(
-            bucket_argument(context),
-            read_settings("o", bucket_argument(context), context.body, context.values),
-        )
-    ),
+    wire=lambda context: explain_add(context, "o"),
 )
 @click.argument("bucket")
 @config_options("o", "a")
-async def add(context: Context, bucket: str, **flags: Any) -> Result:
+async def add(context: Context, **values: Any) -> Result:
     """Create an object store.
 
-    The cell body can hold the configuration, as YAML or JSON: description, ttl, max_bytes, storage and so on.
+    %%js object reads the configuration from the cell body, as YAML or JSON: name, description, ttl,
+    max_bytes, storage and so on. It updates an existing store to match, but needs -f to remove objects.
     """
-    config = object_stream_config(
-        check_bucket(bucket, "object store"), read_settings("o", bucket, context.body, flags)
-    )
-    async with context.jetstream() as api:
-        stream = await create_bucket(api, config, "object store", bucket, "object")
-    return BucketInfo("o", bucket, stream, f"Object store {bucket} was created")
+    return await add_bucket(context, "o")
 
 
 @OBJECT.verb(
@@ -121,13 +107,8 @@ async def add(context: Context, bucket: str, **flags: Any) -> Result:
 async def edit(context: Context, bucket: str, force: bool, **flags: Any) -> Change:
     """Change an object store's settings. Changes that would remove objects require -f."""
     async with open_store(context, bucket) as objects:
-        config = apply_object(objects.config, read_settings("o", bucket, context.body, flags))
-        await refuse_data_loss(objects.api, objects.info, config, f"object store {bucket}", force)
-        after = await objects.api.call(f"STREAM.UPDATE.{STREAM_PREFIX}{bucket}", config)
-        diff = diff_configs(
-            to_bucket_config("o", objects.config), to_bucket_config("o", after["config"]), FIELDS
-        )
-    return Change(f"Object store {bucket}", after, diff, FIELDS, STREAM_INFO)
+        config = apply_object(objects.config, read_settings("o", bucket, context.body, flags)[1])
+        return await update_bucket(objects.api, "o", objects.info, config, force=force)
 
 
 def _explain_put(context: Context) -> list[str]:

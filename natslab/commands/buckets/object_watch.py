@@ -22,6 +22,8 @@ from natslab.errors import ClientError
 class ObjectWatch(Handle):
     """A background watch on an object store; each of `.entries` has a name, size and deleted flag."""
 
+    counted = "entry", "entries"
+
     def __init__(self, context: Context, objects: ObjectStore, limit: int) -> None:
         super().__init__(context, "watch", f"object watch {objects.name}", limit)
         self.bucket = objects.name
@@ -60,10 +62,6 @@ class ObjectWatch(Handle):
             return  # the message is not valid object metadata
         self._entries.append(entry)
         await super()._on_message(message)
-
-    def _caption(self) -> str:
-        """Return the heading, which names the watch and counts its entries."""
-        return f"{self.what} as {self.name}: {self.count} entr{'y' if self.count == 1 else 'ies'}"
 
     def _format_row(self, _message: Message, number: int) -> list[str]:
         """Return the cells ["PUT name", size] or ["DEL name", ""] of entry `number`, counted from 1."""

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import inspect
+import itertools
 import re
 import sys
 from collections.abc import Callable, Iterator, Mapping
@@ -65,11 +66,11 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
 
 
 class HelpRequested(Exception):
-    """Raised during parsing for `--help`, or for a group without a command (then `incomplete` is set)."""
+    """Raised during parsing for `--help`, or for a group that `lacks_command`."""
 
-    def __init__(self, ctx: click.Context, incomplete: bool = False) -> None:
+    def __init__(self, ctx: click.Context, lacks_command: bool = False) -> None:
         self.ctx = ctx
-        self.incomplete = incomplete
+        self.lacks_command = lacks_command
 
 
 def _on_help_flag(ctx: click.Context, _param: click.Parameter, given: bool) -> None:
@@ -428,6 +429,7 @@ class Parsed:
         self.help = ""
         self.incomplete = False  # a group without a command; the help lists its commands
         self.expanded = ""  # the command with {=expr} filled in; "" if it has none
+        self.is_described = False  # its body also has the name, as below `%%js stream`
 
     @property
     def is_offline(self) -> bool:
@@ -448,8 +450,8 @@ def parse_command(
     """Parse a command line and return what it means, without running it. Raises CommandError.
 
     With `python`, each `{=expr}` is evaluated with `names`, by default the notebook's variables. `has_body`
-    says that a cell body follows, in which case `stream NAME` means `stream add NAME`. For `--help`, or a
-    group without a command, the result has the help text and no `verb`. A trailing `;` sets --quiet.
+    says that a cell body follows, in which case `stream [NAME]` means `stream add [NAME]`. For `--help`, or
+    a group without a command, the result has the help text and no `verb`. A trailing `;` sets --quiet.
     """
     line, quiet = shell.strip_semicolon(_PROMPT.sub("", line))
     for prefix in ("%%", "%"):
@@ -460,8 +462,6 @@ def parse_command(
         root, args = ROOTS[args[0]], args[1:]
     if root is NATS and args[:1] == ["js"]:
         root, args = JS, args[1:]
-    if has_body and root is not NATSLAB:
-        args = _insert_add(args)
     if root is NATSLAB and args[:1] in (["explain"], ["search"]):  # a pasted protocol error is not a flag
         args = [f" {arg}" if arg.startswith("-ERR") else arg for arg in args]
     expanded, notes = "", []
@@ -471,15 +471,17 @@ def parse_command(
             expanded = " ".join([root.name or "", *map(shell.shell_quote, args)])
         notes = shell.bare_variable_notes(raw_args, current_session().variables() if names is None else names)
     try:
-        parsed = _parse_args(root, args)
+        parsed = _parse_args(root, args, has_body)
         parsed.expanded = expanded
         parsed.notes += notes
         parsed.common["quiet"] = quiet or parsed.common["quiet"]
         return parsed
     except HelpRequested as request:
+        if has_body and request.lacks_command:
+            raise _unused_body_error(request.ctx) from None
         help_only = Parsed(root, request.ctx.command_path, None, {}, {})
         help_only.help = request.ctx.get_help()
-        help_only.incomplete = request.incomplete
+        help_only.incomplete = request.lacks_command and request.ctx.command is not root
         return help_only
     except CommandError as e:
         raise _add_shell_hint(args, e) from None
@@ -487,16 +489,28 @@ def parse_command(
         raise _add_shell_hint(args, _translate_click_error(root, e, args)) from None
 
 
-def _insert_add(args: list[str]) -> list[str]:
-    """Return `args` with "add" inserted where a cell body implies it, as in `stream NAME`; else unchanged."""
-    group = NATS.find(args[0]) if len(args) > 1 else None
-    if not isinstance(group, Group) or args[1].startswith("-") or group.find(args[1]) or args[1] == "help":
-        return args
-    name_count = next((i for i, arg in enumerate(args[1:]) if arg.startswith("-")), len(args) - 1)
-    add = group.find("add")
-    if isinstance(add, Verb) and add.takes_body and name_count == JETSTREAM_GROUPS.get(group.name or ""):
-        return [args[0], "add", *args[1:]]
-    return args
+def _count_omitted_names(group: Group, args: list[str]) -> int | None:
+    """Return how many of `add`'s names are not in a group's arguments; None unless a body implies `add`."""
+    add = group.find("add") if group.parent_name in ("nats", "js") else None
+    if not (isinstance(add, Verb) and add.takes_body):
+        return None
+    names = list(itertools.takewhile(lambda arg: not arg.startswith("-"), args))
+    if any(group.find(arg) or arg in ("help", "--help", "-h") for arg in names[:1] or args):
+        return None
+    omitted = JETSTREAM_GROUPS[group.name or ""] - len(names)
+    return omitted if omitted >= 0 else None
+
+
+def _unused_body_error(ctx: click.Context) -> CommandError:
+    """Return the error for a cell body below a group without a command."""
+    group = cast(Group, ctx.command)
+    if ctx.parent is None:
+        hint = "Put the command on the first line. For one command on each line, begin with: %%nats script"
+    elif verbs := [" ".join(path) for path, verb in group.walk() if verb.takes_body]:
+        hint = f"Add a command that takes one: {', '.join(verbs)}."
+    else:
+        hint = f"None of its commands takes one. To list them, run: %{ctx.command_path} --help"
+    return CommandError(f"`{ctx.command_path}` needs a command, so the cell body was not used.", hint)
 
 
 def _add_shell_hint(args: list[str], error: CommandError) -> CommandError:
@@ -511,7 +525,7 @@ def _add_shell_hint(args: list[str], error: CommandError) -> CommandError:
     )
 
 
-def _parse_args(root: Group, args: list[str]) -> Parsed:
+def _parse_args(root: Group, args: list[str], has_body: bool) -> Parsed:
     """Follow `args` from `root` to a command, parse its flags and arguments, and return the Parsed.
 
     Raises HelpRequested, CommandError or one of click's errors.
@@ -520,7 +534,13 @@ def _parse_args(root: Group, args: list[str]) -> Parsed:
     ctx: click.Context | None = None
     rest = args
     contexts: list[click.Context] = []
+    omitted_names = None
     while True:
+        if has_body and isinstance(command, Group):
+            omitted_names = _count_omitted_names(command, rest)
+            if omitted_names is not None:
+                # As in the nats CLI, a bucket's name is required. An empty one leaves it to the body.
+                rest = ["add", *[""] * (omitted_names if command.name in ("kv", "object") else 0), *rest]
         if isinstance(command, Group) and rest and not rest[0].startswith("-"):
             # No flag precedes the next name, so this group has nothing to parse.
             ctx = click.Context(command, parent=ctx, info_name=command.name, **command.context_settings)
@@ -531,7 +551,7 @@ def _parse_args(root: Group, args: list[str]) -> Parsed:
         if isinstance(command, Verb):
             break
         if not rest:
-            raise HelpRequested(ctx, incomplete=command is not root)
+            raise HelpRequested(ctx, lacks_command=True)
         if rest[0] == "help":
             raise HelpRequested(_help_context(command, ctx, rest[1:]))
         child = command.find(rest[0])
@@ -560,6 +580,7 @@ def _parse_args(root: Group, args: list[str]) -> Parsed:
     shared["quiet"] = values.pop("quiet", False) if "quiet" in values else False
     parsed = Parsed(root, ctx.command_path, command, values, shared)
     parsed.explicit = frozenset(n for level in contexts for n in level.params if _was_given(level, n))
+    parsed.is_described = bool(omitted_names)
     full_name = parsed.path.partition(" ")[2]
     offline_flags = command.root_flags if parsed.is_offline else ()
     parsed.notes += describe_unused_flags(

@@ -30,10 +30,12 @@ from natslab.commands.consumer.config_flags import (
 )
 from natslab.commands.jetstream.config_schema import CONSUMER as FIELDS
 from natslab.commands.jetstream.config_schema import (
+    TEXT,
     check_no_conflict,
     format_config_value,
     parse_config,
     read_config_file,
+    take_name,
 )
 from natslab.commands.jetstream.consumer_lookup import (
     explain_not_found,
@@ -120,8 +122,8 @@ async def add(
 ) -> Result:
     """Create a consumer. If it already exists, update it and show what changed.
 
-    %%js consumer add STREAM CONSUMER reads a YAML or JSON configuration from the cell body. Flags can set
-    additional fields.
+    %%js consumer reads a YAML or JSON configuration from the cell body, in which `stream` and `name` may
+    replace the arguments. Flags can set additional fields.
     """
     base: dict[str, Any] = {}
     if config is not None and context.body is not None:
@@ -130,7 +132,10 @@ async def add(
             "Provide the configuration in only one place.",
         )
     if context.body is not None:
-        base = parse_config(context.body, FIELDS, "consumer")
+        base = parse_config(context.body, {**FIELDS, "stream": TEXT, "stream_name": TEXT}, "consumer")
+        # `info --json` names the stream that it came from, which the command may replace.
+        stream = take_name(base, ["stream"], stream, "stream") or base.get("stream_name")
+        base.pop("stream_name", None)
     elif config is not None:
         base = read_config_file(config, FIELDS, "consumer")
     from_body = dict(base)

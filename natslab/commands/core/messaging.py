@@ -145,13 +145,15 @@ async def subscribe(context: Context, subjects: tuple[str, ...], **flags: Any) -
     group = flags["queue"] or ""
     _check_queue_group(group)
     source = f"stream {one_line(flags['stream'])}" if flags["stream"] else "an inbox"
-    label = f"sub {' '.join(map(one_line, subjects)) or source}" + (f" in group {group}" if group else "")
+    place = (" ".join(map(one_line, subjects)) or source) + (f" in group {group}" if group else "")
+    label = f"sub {place}"
     limit = flags["count"] or 0
     handle: Handle
     if flags["report_subjects"] or flags["report_subscriptions"]:
         handle = Report(context, label, limit, flags["report_top"], flags["report_subscriptions"])
     else:
         handle = Subscribed(context, label, limit, flags)
+    handle.activity = f"listening on {place}"
     if reads_stream:
         await handle.read(functools.partial(streams.make_reader, context, subjects, flags, limit))
         result = await Rate(context, handle).go() if flags["graph"] else handle
@@ -443,7 +445,7 @@ async def reply(
             "Use only one of them.",
         )
     headers = [(k, Template(v, request=True)) for k, v in map(parse_header, header)]
-    label = f"reply {one_line(subject)}" + (f" in group {queue}" if queue else "")
+    place = one_line(subject) + (f" in group {queue}" if queue else "")
     notes: list[str] = []
     worker: Worker | None = None
     printed: list[str] = []
@@ -461,8 +463,8 @@ async def reply(
         responder = _template_responder(template, headers)
     else:
         responder = _echo_responder(headers)
-    handle = Replies(context, label, count or 0, responder, sleep or 0.0)
-    handle.worker, handle.output = worker, printed
+    handle = Replies(context, f"reply {place}", count or 0, responder, sleep or 0.0)
+    handle.worker, handle.output, handle.activity = worker, printed, f"replying on {place}"
     handle.notes += notes
     await handle.begin([subject], queue)
     await handle.waited(wait)

@@ -167,7 +167,10 @@ def _prepare_lab(context: Context, servers: int | None, fresh: bool) -> Lab:
             f"The running lab has {pluralize(len(lab.servers), 'server')}, not {servers}.",
             "To replace it with an empty one, add --fresh.",
         )
-    return Lab.up(None if session.lab else servers)
+    is_implicit = not (session.has_had_lab or servers)
+    lab = Lab.up(None if session.lab else servers)
+    session.is_lab_implicit |= is_implicit
+    return lab
 
 
 def _write_output(snippet: Snippet, text: str) -> None:

@@ -12,11 +12,12 @@ import datetime
 import json
 import re
 import reprlib
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from natslab._util.escaping import one_line
 from natslab._util.files import LimitError, decode_text
 from natslab._util.text import available_hint, closest, format_ns
 from natslab._util.times import parse_timestamp
@@ -270,8 +271,26 @@ def parse_config(text: str, schema: Schema, noun: str) -> dict[str, Any]:
             "max_age instead of maxAge). To apply a NACK resource as it is, run: %js apply FILE",
         )
     if isinstance(config.get("config"), dict) and "config" not in schema:  # the output of `info --json`
-        config = config["config"]
+        config = config["config"] | {
+            key: config[key] for key in {"stream_name"} & config.keys() & schema.keys()
+        }
     return _convert_mapping(config, schema, noun, "")
+
+
+def take_name(config: dict[str, Any], fields: Sequence[str], given: str | None, noun: str) -> str | None:
+    """Remove the `fields` that name a `noun` from a configuration, and return that name or the `given` one.
+
+    Raises CommandError if they differ.
+    """
+    for name in [config.pop(field) for field in fields if field in config]:
+        if given and name != given:
+            raise CommandError(
+                f"The command names the {noun} {one_line(given, 60)}, but the configuration names it "
+                f"{one_line(name, 60)}.",
+                f"Specify the {noun} name in only one place.",
+            )
+        given = name
+    return given
 
 
 def read_config_file(path: Path, schema: Schema, noun: str) -> dict[str, Any]:

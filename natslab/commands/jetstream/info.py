@@ -59,6 +59,11 @@ class Info(Result):
         super().__init__()
         self.heading = ""  # replaces the usual title, to report what was done
         self.facts = {k: v for k, v in facts.items() if k != "type"}
+        self._is_brief = False
+
+    def omit_sections(self) -> None:
+        """Show only the title and the notes from now on."""
+        self._is_brief = True
 
     def __getattr__(self, name: str) -> Any:
         """Return the JSON field `name`, or its empty value if it was omitted. Raises AttributeError."""
@@ -83,7 +88,7 @@ class Info(Result):
 
     def _get_sections(self) -> dict[str, Pairs]:
         """Return the (label, value) pairs to show, by section heading, as `sections()` gives them."""
-        return self.sections()
+        return {} if self._is_brief else self.sections()
 
     def text(self) -> str:
         """Return the title, then each non-empty section as a heading and aligned "label: value" lines."""

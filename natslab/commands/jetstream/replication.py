@@ -1,4 +1,4 @@
-"""Wait for replicas to catch up after a create, an update or a publish."""
+"""Find or create a stream, and wait for replicas to catch up after a create, an update or a publish."""
 
 from __future__ import annotations
 
@@ -54,3 +54,13 @@ async def create_stream(api: Api, config: dict[str, Any]) -> dict[str, Any]:
     return await wait_for_replicas(
         api, f"STREAM.INFO.{name}", await api.call(f"STREAM.CREATE.{name}", config), CREATE_WAIT
     )
+
+
+async def find_stream(api: Api, name: str) -> dict[str, Any] | None:
+    """Fetch the raw info of stream `name`, or return None if it does not exist."""
+    try:
+        return await api.call(f"STREAM.INFO.{name}")
+    except JetStreamError as e:
+        if e.code == 10059:
+            return None
+        raise

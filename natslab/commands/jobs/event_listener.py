@@ -31,6 +31,8 @@ _EVENT_LABELS = {
 class Events(Handle):
     """A job that collects server and JetStream events. Each message's payload is an event's JSON."""
 
+    counted = "event", "events"
+
     def __init__(self, context: Context, flags: dict[str, Any], pattern: re.Pattern[str]) -> None:
         super().__init__(context, "events", "events", flags["count"] or 0)
         self._flags = flags

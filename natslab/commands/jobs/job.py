@@ -20,6 +20,7 @@ from nats.aio.msg import Msg
 
 from natslab import frontend
 from natslab._util.escaping import escape_line, one_line
+from natslab._util.text import inflect
 from natslab.clients.barrier import sync
 from natslab.clients.client import Client as LabClient
 from natslab.clients.jsapi import Api
@@ -125,6 +126,10 @@ class Handle(Result):
     """
 
     line_end = b"\n"  # what a terminal prints after each message
+    counted = "message", "messages"  # what `count` counts
+    activity = ""  # what its connection is doing, such as "listening on orders.>"
+    #: Adds a live card to the MIME bundle of its next display.
+    _add_card: Callable[[dict[str, str]], Any] | None = None
 
     def __init__(self, context: Context, kind: str, what: str, limit: int = 0) -> None:
         super().__init__()
@@ -177,6 +182,11 @@ class Handle(Result):
         for message in list(self._messages):
             counts[message.subject] = counts.get(message.subject, 0) + 1
         return counts
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether it is running, and its connection is not known to be lost."""
+        return not self.ended and (self._client is None or self._client.is_connected)
 
     def __len__(self) -> int:
         return self.count
@@ -574,9 +584,13 @@ class Handle(Result):
 
     def _caption(self) -> str:
         """Return the job's heading, such as "sub orders.> as sub1: 3 messages"."""
-        count = f"{self.count} message{'s' if self.count != 1 else ''}"
         client = f" as {self.name}" if self.name else ""
-        return f"{self.what}{client}: {count}"
+        return f"{self.what}{client}: {self.count} {inflect(self.count, *self.counted)}"
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        add_card, self._add_card = self._add_card, None
+        bundle = super()._repr_mimebundle_()
+        return bundle if add_card is None else add_card(bundle)
 
     def _format_row(self, message: Message, _number: int) -> list[str]:
         """Return two table cells for a message: its subject, and its payload with headers."""
@@ -669,6 +683,8 @@ class Replies(Handle):
     pause: the maximum of a random delay before each reply, in seconds.
     """
 
+    counted = "request", "requests"
+
     def __init__(
         self, context: Context, what: str, limit: int, answer: Callable[[Message, int], Any], pause: float
     ) -> None:
@@ -744,9 +760,7 @@ class Replies(Handle):
 
     def _caption(self) -> str:
         """Return the job's heading, with the number of requests and of any failures."""
-        count = f"{self.count} request{'s' if self.count != 1 else ''}"
-        failed = f", {len(self.errors)} failed" if self.errors else ""
-        return f"{self.what} as {self.name}: {count}{failed}"
+        return super()._caption() + (f", {len(self.errors)} failed" if self.errors else "")
 
     def _format_row(self, message: Message, number: int) -> list[str]:
         """Return two table cells for request `number`: its subject, and "request → reply"."""

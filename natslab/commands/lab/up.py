@@ -19,6 +19,7 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result, Rows, Text
 from natslab.commands.common.server_names import resolve_server
 from natslab.commands.lab import own_context
+from natslab.commands.lab.implicit import start_replacing
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from natslab.servers.config.topology import AUTH_MODES
@@ -120,13 +121,16 @@ def up(
 ) -> Result:
     """Start a lab of real NATS servers for this notebook.
 
+    It replaces a server that started by itself for an earlier command, if other options are given.
+
     With --from, the lab keeps the server names, accounts, users, limits and topology of your files, and lists
     what it changes. It listens only on 127.0.0.1, connects to no address in the files, and leaves their
     store_dir alone.
     """
     options = _lab_options(**flags)
     previous = context.session.lab
-    lab = Lab.up(servers, name=_lab_name(name, previous), clustered=cluster, files=files or None, **options)
+    options |= {"name": _lab_name(name, previous), "clustered": cluster, "files": files or None}
+    lab = start_replacing(context, lambda: Lab.up(servers, **options))
     result = _report_started(context, lab, previous)
     if name and not files and os.path.isfile(name):
         result.notes.append(
@@ -162,7 +166,7 @@ def supercluster(context: Context, clusters: tuple[str, ...], name: str | None, 
             )
         sizes[cluster] = int(number)
     previous = context.session.lab
-    lab = Lab.supercluster(sizes, name=_lab_name(name, previous), **options)
+    lab = start_replacing(context, lambda: Lab.supercluster(sizes, name=_lab_name(name, previous), **options))
     return _report_started(context, lab, previous)
 
 
@@ -187,7 +191,8 @@ def leaf(
         )
     options = _lab_options(**flags)
     previous = context.session.lab
-    lab = Lab.leafnodes(hub, edges, servers=servers, name=_lab_name(name, previous), **options)
+    options |= {"servers": servers, "name": _lab_name(name, previous)}
+    lab = start_replacing(context, lambda: Lab.leafnodes(hub, edges, **options))
     return _report_started(context, lab, previous)
 
 

@@ -40,8 +40,9 @@ from natslab.commands.jetstream.config_schema import STREAM as FIELDS
 from natslab.commands.jetstream.config_schema import read_config_file
 from natslab.commands.jetstream.info import Info, Pairs, StreamInfo
 from natslab.commands.jetstream.names import check_name
+from natslab.commands.jetstream.replication import find_stream
 from natslab.commands.stream.config_flags import apply_placement
-from natslab.commands.stream.manage import STREAM, fetch_stream_info, find_stream, stream_argument
+from natslab.commands.stream.manage import STREAM, fetch_stream_info, stream_argument
 from natslab.errors import ClientError, CommandError, Timeout
 from natslab.servers.process.disk import make_folder, write_error
 

@@ -36,7 +36,13 @@ from natslab.commands.jetstream.names import (
     is_internal,
     pick_stream,
 )
-from natslab.commands.jetstream.replication import CREATE_WAIT, PUBLISH_WAIT, create_stream, wait_for_replicas
+from natslab.commands.jetstream.replication import (
+    CREATE_WAIT,
+    PUBLISH_WAIT,
+    create_stream,
+    find_stream,
+    wait_for_replicas,
+)
 from natslab.commands.stream import offline
 from natslab.commands.stream.config_flags import (
     CONFIG_FILE,
@@ -116,16 +122,6 @@ async def fetch_stream_info(api: Api, name: str | None, all: bool = False, **opt
     )
 
 
-async def find_stream(api: Api, name: str) -> dict[str, Any] | None:
-    """Fetch the raw info of stream `name`, or return None if it does not exist."""
-    try:
-        return await api.call(f"STREAM.INFO.{name}")
-    except JetStreamError as e:
-        if e.code == 10059:
-            return None
-        raise
-
-
 def _explain_add(context: Context) -> list[str]:
     """Return the protocol lines, for `--explain`, that look up the stream and then create it."""
     config = build_config(context.values["stream"], context.body, context.values)
@@ -164,7 +160,7 @@ async def add(
 
     If a stream with that name already exists, the command fails unless the configuration is identical.
 
-    %%js stream add NAME reads the configuration from the cell body. If the stream already exists, this form
+    %%js stream reads the name and the configuration from the cell body. If the stream exists, this form
     updates it to match and shows what changed. The whole update is rejected if it would change an immutable
     field, or if it would remove messages and -f is not given.
     """

@@ -1,4 +1,4 @@
-"""Let a scratch notebook's pane show what the last cell did."""
+"""Let a notebook's pane show what the last cell did."""
 
 from __future__ import annotations
 
@@ -19,13 +19,14 @@ class CellFollower:
     """IPython's callbacks before and after a cell, for the panes that follow cells."""
 
     def __init__(self) -> None:
-        self._start: tuple[Lab | None, int] | None = None  # the lab and its position, until a view is chosen
+        #: The lab and its position before the latest cell; None if that has chosen a view itself.
+        self._start: tuple[Lab | None, int] | None = (None, 0)
 
-    def start(self) -> None:
-        """Return to the present, and let the headline and the replay begin with this cell."""
+    def start(self, *, has_pane: bool) -> None:
+        """Note where a cell begins. A pane returns to the present, and its story begins there."""
         lab = DEFAULT_SESSION.lab
         self._start = lab, lab.tape.head if lab else 0
-        if lab is not None:
+        if lab is not None and has_pane:
             lab.tape.pictures.append(lab.tape.head)
             loop().post(lab.tape.cursor.live)
 
@@ -47,7 +48,10 @@ class CellFollower:
                 lab.settle()
             tape = lab.tape
             since = max(tape.first, tape.head - MAX_EVENTS, start[1] if start[0] is lab else 0)
-            if view := choose_view(tape.between(since, tape.head)):
+            view = choose_view(tape.between(since, tape.head))
+            if not view and start[0] is not lab:  # the pane's view was about the previous lab
+                view = ("topology",) if len(lab.servers) > 1 else ("routing",)
+            if view:
                 for pane in panes if self._start is start else ():
                     loop().post(pane.cue, view)
 

@@ -153,9 +153,8 @@ class PanelSession:
         return bool(panes)
 
     def start_cell(self) -> None:
-        """Note where a cell begins, if a pane follows cells."""
-        if any(pane.follows_cells for pane in self._list_panes()):
-            self._follower.start()
+        """Note where a cell begins, also for a pane that opens because of it."""
+        self._follower.start(has_pane=any(pane.follows_cells for pane in self._list_panes()))
 
     def finish_cell(self) -> None:
         """Let the panes that follow cells show what the cell did."""
@@ -242,6 +241,8 @@ class PanelSession:
         self._docked[docked.key] = docked
         self._start_following()
         docked.update_target()
+        if isinstance(docked, LessonPane) and docked.follows_cells:
+            self._follower.finish([docked])
 
     def _pane_target(self) -> Lab | Attached | None:
         """Return the current target or else the last that a pane showed, whose tape can still be replayed."""

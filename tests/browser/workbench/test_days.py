@@ -46,6 +46,7 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     expect(b.nb.cell(3)).to_contain_text("beside the notebook")
     expect(page.get_by_role("tab", name="Requests · days")).to_be_visible()
     live = b.nb.cell(2).locator(".natslab.nl")
+    live.get_by_role("button", name="More detail").click()
     sentence = live.locator("[data-key='sentence']")
     expect(sentence).to_contain_text("orders.new")
     expect(live.locator("[data-key='head/lab']")).to_have_text("days · 1 server")
@@ -78,7 +79,7 @@ def test_saved_views_are_static_until_the_cell_is_rerun(
     expect(page.locator(".natslab-docked")).to_have_count(0)
     expect(b.nb.cell(2)).not_to_contain_text("model not found")
     b.nb.run(0)
-    b.nb.run(2)
+    b.nb.run_in_detail(2)
     expect(live.locator(".nl-pill")).to_have_text("LIVE")
     expect(still).to_be_hidden()
     assert b.nb.faults == []

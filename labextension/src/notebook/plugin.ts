@@ -1,0 +1,67 @@
+// Makes any notebook a workbench: its first magic loads natslab, and a view in a cell stays on screen.
+
+import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
+import { CodeCell, type Cell } from '@jupyterlab/cells';
+import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
+import { runInBackground } from '../background';
+import { holdsLesson, isCopy } from '../lesson/recognition';
+import { revealOutput } from '../lesson/scrolling';
+import { LOAD_ONCE } from '../resume/run';
+import { VIEW_MIME } from '../still';
+import { IWorkbench } from '../tokens';
+import { LOAD, loadsNatslab, usesMagic } from './magics';
+
+function sourceOf({ model }: Cell): string {
+  return model.type === 'code' ? model.sharedModel.getSource() : '';
+}
+
+/**
+ * Load natslab ahead of a cell that is about to be sent to the kernel. Unless an earlier cell would have done that, add
+ * one, so that the saved notebook also runs elsewhere.
+ */
+function loadBefore(cell: Cell, panel: NotebookPanel): void {
+  const { content, sessionContext } = panel;
+  const sources = content.widgets.slice(0, content.widgets.indexOf(cell) + 1).map(sourceOf);
+  const loading = sources.findIndex(loadsNatslab);
+  // In a lesson, any cell may need the kernel to catch up.
+  if (loadsNatslab(sourceOf(cell)) || !(usesMagic(sourceOf(cell)) || (isCopy(panel) && loading >= 0))) {
+    return;
+  }
+  if (loading >= 0 || holdsLesson(panel)) {
+    sessionContext.session?.kernel?.requestExecute({ code: LOAD_ONCE, silent: true, stop_on_error: false });
+    return;
+  }
+  const index = sources.findIndex(usesMagic);
+  content.model?.sharedModel.insertCell(index, { cell_type: 'code', source: LOAD, metadata: { trusted: true } });
+  const added = content.widgets[index];
+  if (added instanceof CodeCell) {
+    runInBackground(CodeCell.execute(added, sessionContext));
+  }
+}
+
+function showsView(cell: Cell): boolean {
+  return cell instanceof CodeCell && Array.from({ length: cell.model.outputs.length }).some((_, i) => VIEW_MIME in cell.model.outputs.get(i).data);
+}
+
+export const notebookPlugin: JupyterFrontEndPlugin<void> = {
+  id: 'natslab:notebook',
+  description: 'Loads natslab for the first magic of a notebook, and keeps a view on screen after its cell has run.',
+  autoStart: true,
+  requires: [IWorkbench, INotebookTracker],
+  activate: (_app: JupyterFrontEnd, { links }: IWorkbench, tracker: INotebookTracker) => {
+    NotebookActions.executionScheduled.connect((_, { notebook, cell }) => {
+      const panel = tracker.find(({ content }) => content === notebook);
+      const phase = panel && links.linkFor(panel)?.phase;
+      if (panel && phase !== 'live' && phase !== 'foreign') {
+        loadBefore(cell, panel);
+      }
+    });
+    NotebookActions.executed.connect((_, { notebook, cell }) => {
+      const panel = tracker.find(({ content }) => content === notebook);
+      const distance = notebook.activeCellIndex - notebook.widgets.indexOf(cell);
+      if (panel && (distance === 0 || distance === 1) && !cell.isDisposed && showsView(cell) && !holdsLesson(panel)) {
+        revealOutput(notebook, cell);
+      }
+    });
+  }
+};

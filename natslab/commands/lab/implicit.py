@@ -1,0 +1,75 @@
+"""The lab that starts because a notebook's first command needs one, and its replacement by another."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+
+from natslab._util.escaping import one_line
+from natslab._util.text import join_names, pluralize
+from natslab.commands.common.context import Context
+from natslab.commands.lab import own_context
+from natslab.errors import LabError, NatslabError
+from natslab.lab import Lab
+from natslab.session import Session
+
+#: The other `%natslab` commands inspect or break what exists, which an empty lab would only hide.
+_STARTING_COMMANDS = ("natslab view", "natslab program add", "natslab user add", "natslab account add")
+_MAX_NAMED = 8  # things that a replacement drops
+_BUCKETS = {"KV_": "the bucket ", "OBJ_": "the object store "}
+
+
+def start_first_lab(session: Session, path: str) -> bool:
+    """Start a lab for the command at `path`, unless the user has ever had one or has attached a system.
+
+    Returns whether it did.
+    """
+    if session.has_had_lab or session.attached is not None:
+        return False
+    if path.startswith("natslab ") and path not in _STARTING_COMMANDS:
+        return False
+    lab = Lab.up()
+    session.is_lab_implicit = True
+    lab.do(own_context.write_context(lab))
+    return True
+
+
+def start_replacing(context: Context, start: Callable[[], Lab]) -> Lab:
+    """Return the lab from `start`. An implicit lab that is in its way is stopped, with a warning."""
+    try:
+        return start()
+    except LabError as error:
+        if error._reason != "another lab" or not context.session.is_lab_implicit:
+            raise
+        implicit = context.session.lab
+    assert implicit is not None
+    contents = _list_contents(implicit)
+    if contents[_MAX_NAMED + 1 :]:
+        contents[_MAX_NAMED:] = [f"{len(contents) - _MAX_NAMED} more"]
+    dropped = f", and with it {join_names(contents)}" if contents else ", which was empty"
+    note = f"The server that natslab had started by itself is gone{dropped}."
+    implicit.down()
+    context.warnings.append(note)
+    try:
+        return start()
+    except NatslabError as error:
+        error.hint = f"{error.hint} {note}".strip()
+        error.args = (error.what, error.hint)
+        raise
+
+
+def _list_contents(lab: Lab) -> list[str]:
+    """Return a phrase for each stream and program of a lab with one server, and for its jobs."""
+    (server,) = (lab.server(name) for name in lab.servers)
+    try:
+        stored = [_describe_stream(each["name"], each["state"]["messages"]) for each in server.streams()]
+    except NatslabError:  # it is down or frozen
+        stored = ["whatever it stored"]
+    jobs = [pluralize(len(lab.jobs), "background job")] if lab.jobs else []
+    return [*sorted(stored), *jobs, *(f"the program {name}" for name in lab.programs)]
+
+
+def _describe_stream(name: str, messages: int) -> str:
+    for prefix, noun in _BUCKETS.items():
+        if name.startswith(prefix):
+            return noun + one_line(name.removeprefix(prefix))
+    return f"the stream {one_line(name)} ({pluralize(messages, 'message')})"

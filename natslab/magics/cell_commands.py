@@ -1,0 +1,73 @@
+"""What a command does only as a magic: it may start the first lab, and its job is shown in its cell."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any
+
+from natslab.magics import display
+
+if TYPE_CHECKING:
+    from natslab.commands.run import Command
+    from natslab.magics.job_card import JobCard
+
+STARTED = "Started a local nats-server. It stops with this kernel."
+
+
+class CellCommands:
+    """Runs the commands of one shell's magics.
+
+    Parameters
+    ----------
+    is_lesson: returns whether the notebook is a lesson, which starts the lab that it needs itself.
+    has_widgets: returns whether a user reads the output in a notebook.
+    """
+
+    def __init__(self, is_lesson: Callable[[], bool], has_widgets: Callable[[], bool]) -> None:
+        self._is_lesson, self._has_widgets = is_lesson, has_widgets
+        self._new: list[tuple[str, JobCard]] = []  # of the running cell, each with its command's name
+        self._shown: dict[tuple[str, str], list[JobCard]] = {}  # by the cell's id and the command's name
+
+    def run(self, command: Command) -> Any:
+        """Run a command and return its result. It replaces the jobs that its cell showed for that command."""
+        from natslab import frontend
+        from natslab.commands.jobs.job import Handle
+        from natslab.commands.jobs.watching import Watching
+        from natslab.magics.job_card import JobCard
+
+        # The cell's earlier output is gone, and with it the button that stops them.
+        cards = [] if command._is_dry else self._shown.pop((frontend.find_cell_id(), command.verb), [])
+        replaced = [card.job.stop() for card in cards if not card.job.ended]
+        result = self._run_with_lab(command)
+        is_job = isinstance(result, Handle) and not isinstance(
+            result, Watching
+        )  # that updates its own output
+        if is_job and not (result.ended or result.shown_as_json) and self._has_widgets():
+            card = JobCard(result, "This replaces the job that the cell started before." if replaced else "")
+            result._add_card = card.add_to
+            self._new.append((command.verb, card))
+        return result
+
+    def _run_with_lab(self, command: Command) -> Any:
+        from natslab.commands.lab.implicit import start_first_lab
+        from natslab.errors import LabError
+        from natslab.session import DEFAULT_SESSION, current_session
+
+        try:
+            return command.run()
+        except LabError as error:
+            # Only running a command shows whether it needs a server, and without one it has done nothing.
+            is_wanted = error._reason == "no lab" and current_session() is DEFAULT_SESSION
+            if not is_wanted or self._is_lesson() or not start_first_lab(DEFAULT_SESSION, command._path):
+                raise
+        display.show_remark(STARTED)
+        return command.run()
+
+    def finish_cell(self, execution: Any) -> None:
+        """Remember the cards that a cell has shown. `execution` is IPython's ExecutionResult, or None."""
+        cell_id = getattr(execution and execution.info, "cell_id", None)
+        new, self._new = self._new, []
+        for verb, card in new:
+            card.job._add_card = None  # other cells show the job as it is when they run
+            if cell_id and card.is_shown:
+                self._shown.setdefault((cell_id, verb), []).append(card)

@@ -1,0 +1,136 @@
+"""A blank notebook is a workbench: its first magic loads natslab, starts a server and opens the pane."""
+
+import subprocess
+import sys
+
+import pytest
+from playwright.sync_api import expect
+
+from tests import manual
+from tests.browser.jupyter import PANE_KEY
+from tests.browser.reader import PANE
+from tests.kit.waiting import wait_until
+
+FIRST_CELLS = [
+    "%nats sub 'orders.>' --as billing",
+    "%nats pub orders.eu.new hello",
+    "%%js stream\nname: ORDERS\nsubjects: [orders.>]",
+    '%nats pub orders.us.new "<b>hello</b> again"',
+]
+SOURCES = "jupyterapp.shell.currentWidget.content.widgets.map(cell => cell.model.sharedModel.source)"
+ENTER = """source => {
+  const { content } = jupyterapp.shell.currentWidget;
+  content.activeCellIndex = content.widgets.length - 1;
+  (window.entered = content.activeCell.model).sharedModel.setSource(source);
+  content.mode = 'edit';
+  content.activate();
+}"""
+IS_WHOLE = """stage => {
+  const inner = stage.getBoundingClientRect();
+  const outer = stage.closest('.jp-WindowedPanel-outer').getBoundingClientRect();
+  return inner.top >= outer.top && inner.bottom <= outer.bottom;
+}"""
+
+
+@pytest.fixture
+def blank(notebook, request):
+    opened = notebook(f"{request.node.originalname}.ipynb", [""])
+    opened.page.set_viewport_size({"width": 1366, "height": 768})
+    opened.page.evaluate(f"{PANE_KEY} = ''")
+    return opened
+
+
+def enter(notebook, *sources):
+    """Put each source into the last cell, press Shift+Enter, and wait until it has run."""
+    for source in sources:
+        notebook.page.evaluate(ENTER, source)
+        expect(notebook.page.locator(".jp-Notebook .cm-content").last).to_be_focused()
+        notebook.page.keyboard.press("Shift+Enter")
+        notebook.page.wait_for_function("() => entered.executionCount", timeout=60_000)
+
+
+def save(notebook, jupyter):
+    notebook.command("docmanager:save")
+    return jupyter.docs / notebook.name
+
+
+@pytest.mark.gate
+def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
+    page, card, pane = (
+        blank.page,
+        blank.page.locator(".jp-Notebook .nl-card"),
+        blank.page.locator(f"{PANE} .nl"),
+    )
+    enter(blank, *FIRST_CELLS[:2])
+    expect(pane).to_contain_text("orders.eu.new")
+    enter(blank, *FIRST_CELLS[2:])
+    expect(pane).to_have_attribute("data-view", "stream")
+    expect(card).to_contain_text("<b>hello</b> again")
+    expect(card).to_contain_text("2 messages")
+    assert page.evaluate(SOURCES) == ["%load_ext natslab", *FIRST_CELLS, ""]
+    command = [sys.executable, "-m", "pytest", "--nbval", save(blank, jupyter)]
+    done = subprocess.run(command, capture_output=True, text=True, cwd=jupyter.docs)
+    assert done.returncode == 0 and "6 passed" in done.stdout, done.stdout[-3000:]
+
+    page.evaluate("[...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()")
+    page.evaluate("jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
+    expect(card.get_by_role("button", name="Stop")).to_be_hidden()
+    blank.run(1)
+    blank.run(2)
+    expect(card).to_contain_text("1 message")
+    assert page.evaluate(SOURCES).count("%load_ext natslab") == 1
+    expect(page.locator(".jp-StatusBar-Widget")).to_contain_text("1 server up")
+    expect(page.locator(PANE)).to_have_count(0)
+    assert blank.faults == []
+
+
+def test_other_notebooks_are_untouched(blank):
+    sources = [
+        "%%js\nwindow.ranScript = true",
+        "text = '''\n%nats pub a b\n'''",
+        "%%writefile a.txt\n%nats pub a b",
+    ]
+    enter(blank, *sources, "import sys; 'natslab' in sys.modules")
+    expect(blank.cell(3).locator(".jp-OutputArea-output")).to_have_text("False")
+    assert blank.page.evaluate(SOURCES)[:3] == sources and blank.page.evaluate("window.ranScript")
+
+
+def test_a_subscribers_cell_counts_a_flood_and_is_replaced_or_stopped(blank, jupyter):
+    card = blank.page.locator(".jp-Notebook .nl-card")
+    enter(blank, "%nats sub flood --as sink")
+    blank.run(1)
+    enter(blank, "%nats pub flood 'm {{Count}}' --count 100000", "jobs = %natslab jobs\nlen(jobs)")
+    expect(card).to_contain_text("100,000 messages")
+    expect(card).to_contain_text("m 100000")
+    expect(blank.cell(3).locator(".jp-OutputArea-output")).to_have_text("1")
+    assert save(blank, jupyter).stat().st_size < 10_000
+    card.get_by_role("button", name="Stop").click(delay=300)
+    expect(card.get_by_role("button")).to_have_count(0)
+    blank.run(3)
+    expect(blank.cell(3).locator(".jp-OutputArea-output")).to_have_text("0")
+
+
+@pytest.mark.gate
+def test_a_view_is_whole_on_screen_after_shift_enter(blank):
+    set_up = """%natslab up --servers 3
+%js stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults -q
+%js consumer add ORDERS billing --pull --defaults -q
+for _ in range(3):
+    %nats sub 'orders.>' --queue packers
+%nats pub orders.new x --count 9 -J -q
+%js consumer next ORDERS billing --count 3 --hold -q"""
+    enter(blank, set_up)
+    for name in "routing", "queue", "acks", "raft":
+        enter(blank, f"%natslab view {name}")
+        stage = blank.page.locator(f".jp-Notebook .nl[data-view={name}]")
+        expect(stage.get_by_role("button", name="Replay")).to_be_visible()
+        wait_until(lambda stage=stage: stage.evaluate(IS_WHOLE))
+
+
+def test_the_manuals_slider_runs_a_command_beside_its_view(blank):
+    enter(blank, next(block for block in manual.blocks(manual.ROOT / "docs/notebook.md") if "HBox" in block))
+    box = blank.page.locator(".widget-hbox")
+    box.locator(".noUi-handle").press("ArrowUp")
+    expect(box.locator("[data-key=sentence]")).to_contain_text("2 messages")
+    assert box.locator(".nl").bounding_box()["width"] > 0.7 * box.bounding_box()["width"]
+    expect(blank.page.locator(PANE)).to_have_count(0)
