@@ -20,7 +20,7 @@ from typing import IO, Any
 from natslab._compat.measured_cells import MEASURED_CELL_IDS
 from natslab._system.paths import to_slashes
 from natslab._util.varying import FILE_VARIABLE, Kind
-from natslab.learning.notebook_file import tags_of
+from natslab.learning.notebook_file import source_of, tags_of
 
 MEASURED = "measured"  # the tag of a cell whose own lines that begin with "measured: " are masked too
 
@@ -32,6 +32,8 @@ _LINE_MASKS: dict[Kind, tuple[str, str]] = {
     # A connection is reset instead of closed if a ping happens to be unread.
     "close reason": (r"(?m)^(.*  )(?:Read Error|Client Closed)$", r"\1Client Closed"),
 }
+#: Beside the live pane, these show a picture or nothing in place of their live view.
+_LEAVES_VIEW_TO_PANE = re.compile(r"%natslab +(?:snippet|why)\b")
 _MARGINS = re.compile(r"(?m)^(.+)(?:\nMargin of .*)+")
 _SVG_CONTENT = r"(?:[^<]++|<(?!/?svg)|<svg.*?</svg>)*+"  # may include other images
 _MARKUP_MASKS: list[tuple[str, str | Callable[[re.Match[str]], str]]] = [
@@ -75,6 +77,8 @@ class Masks:
     ) -> tuple[list[Any], list[Any]]:
         """Return masked copies of a cell's fresh and stored outputs. Each stream must be in one piece."""
         fresh, stored = copy.deepcopy(list(fresh)), copy.deepcopy(list(stored))
+        if _LEAVES_VIEW_TO_PANE.search(source_of(cell)):
+            fresh, stored = ([each for each in outputs if not _is_view(each)] for outputs in (fresh, stored))
         measures = MEASURED in tags_of(cell) or cell.get("id") in MEASURED_CELL_IDS
         stored_texts = _find_texts(stored)
         for place, (new, key) in _find_texts(fresh).items():
@@ -150,6 +154,14 @@ class Masks:
     def _remove_margins(self, text: str) -> str:
         """Return the text without the margins in an exploration's report, which not every run measures."""
         return _MARGINS.sub(lambda match: match[1 if match[1] in self._lines["exploration"] else 0], text)
+
+
+def _is_view(output: Any) -> bool:
+    """Return whether an output is a live view or a picture."""
+    data = output.get("data", {})
+    return "application/vnd.natslab.view+json" in data or '<svg class="natslab' in data.get(
+        "image/svg+xml", ""
+    )
 
 
 def _find_texts(outputs: list[Any]) -> dict[str | int, tuple[Any, str]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
@@ -26,6 +27,7 @@ class CellCommands:
     def __init__(self, is_lesson: Callable[[], bool], has_widgets: Callable[[], bool]) -> None:
         self._is_lesson, self._has_widgets = is_lesson, has_widgets
         self._new: list[tuple[str, JobCard]] = []  # of the running cell, each with its command's name
+        self._has_replaced = False  # the running cell has stopped a job of its earlier run
         self._shown: dict[tuple[str, str], list[JobCard]] = {}  # by the cell's id and the command's name
 
     def run(self, command: Command) -> Any:
@@ -38,6 +40,7 @@ class CellCommands:
         # The cell's earlier output is gone, and with it the button that stops them.
         cards = [] if command._is_dry else self._shown.pop((frontend.find_cell_id(), command.verb), [])
         replaced = [card.job.stop() for card in cards if not card.job.ended]
+        self._has_replaced |= bool(replaced)
         result = self._run_with_lab(command)
         is_job = isinstance(result, Handle) and not isinstance(
             result, Watching
@@ -56,7 +59,7 @@ class CellCommands:
         try:
             return command.run()
         except LabError as error:
-            # Only running a command shows whether it needs a server, and without one it has done nothing.
+            # Only running a command shows whether it needs a server; see `Context.require_target`.
             is_wanted = error._reason == "no lab" and current_session() is DEFAULT_SESSION
             if not is_wanted or self._is_lesson() or not start_first_lab(DEFAULT_SESSION, command._path):
                 raise
@@ -67,6 +70,9 @@ class CellCommands:
         """Remember the cards that a cell has shown. `execution` is IPython's ExecutionResult, or None."""
         cell_id = getattr(execution and execution.info, "cell_id", None)
         new, self._new = self._new, []
+        if self._has_replaced and not any(card.is_shown and card.remark for _, card in new):
+            print("Note: the job that this cell started before was stopped.", file=sys.stderr)
+        self._has_replaced = False
         for verb, card in new:
             card.job._add_card = None  # other cells show the job as it is when they run
             if cell_id and card.is_shown:

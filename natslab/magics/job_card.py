@@ -27,7 +27,7 @@ class JobCard(Card):
 
     def __init__(self, job: Handle, remark: str = "") -> None:
         super().__init__()
-        self.job, self._remark = job, remark
+        self.job, self.remark = job, remark
         self._markup = ""  # drawn on natslab's loop, where the job changes
 
     @property
@@ -73,7 +73,7 @@ class JobCard(Card):
 
     async def _draw(self) -> None:
         job = self.job
-        notes = [*job.wire, *(f"Note: {note}" for note in job.notes), self._remark]
+        notes = [*job.wire, *(f"Note: {note}" for note in job.notes), self.remark]
         if errors := getattr(job, "errors", None):
             notes.insert(0, f"{len(errors):,} failed. {errors[-1].what}")
         if job.ended:

@@ -32,7 +32,7 @@ USES = {
     "natslab reload": ("n1", "zebra: 1", None),
     "natslab conf": ("", "zebra: 1", None),
     "natslab audit": ("", "authorization {user: zebra, password: a}", None),
-    "natslab explain": ("", "[1] 2026/01/01 10:00:00.000000 [ERR] Authorization Violation for zebra", None),
+    "natslab explain": ("", "nats: maximum payload exceeded", None),
     "natslab snippet": ("", "import zebra", "natslab log snippet"),
     "natslab program add": ("p", "raise SystemExit('zebra')", None),
     "natslab explore": ("-- true", "import zebra", None),
@@ -85,7 +85,8 @@ def test_every_command_that_takes_a_body_uses_it(lab, tmp_path, monkeypatch):
         except NatslabError as error:
             shown = error
         files = [file.read_text() for file in tmp_path.glob("a")]
-        if "zebra" not in f"{shown}{files if path.endswith('object put') else ''}":
+        sign = "max_payload" if path == "natslab explain" else "zebra"  # it quotes nothing
+        if sign not in f"{shown}{files if path.endswith('object put') else ''}":
             unused[path] = str(shown)
     assert not unused, unused
 
@@ -132,7 +133,10 @@ def test_a_described_bucket_is_created_and_then_made_to_match(lab, group):
 
 
 def test_a_description_removes_values_only_with_force(lab):
-    lab.run("js kv", "name: K\nhistory: 5")
+    lab.run("js kv --history 4 K", "ttl: 1h")
+    lab.run("stream edit KV_K --max-msgs 100 -f")
+    assert lab.run("js kv K", "history: 5").diff.keys() == {"history", "ttl"}
+    assert lab.run("stream info KV_K").config.max_msgs == 100  # no setting of a bucket
     for value in "ab":
         lab.run(f"kv put K k {value}")
     with pytest.raises(CommandError, match="-f"):

@@ -44,6 +44,13 @@ def test_the_first_command_starts_a_server_and_says_so_once(run, first):
     assert list(natslab.current().servers) == ["n1"]
 
 
+@pytest.mark.parametrize("command", ["reply a", "service serve a"])
+def test_a_handlers_cell_runs_once(run, command):
+    run("calls = []")
+    run(f"%%nats {command}\ncalls.append(1)\ndef handle(msg): pass")
+    assert DEFAULT_SESSION.variables()["calls"] == [1]
+
+
 def test_a_script_runs_each_line_once(run):
     with natslab.Lab.start() as other:
         other.run("stream add S --subjects s --defaults")
@@ -88,11 +95,12 @@ def test_up_replaces_that_server_and_names_what_it_drops(run):
     run("%js stream add ORDERS --subjects o --defaults\n%nats pub o x -J\n%js kv add CFG\n%nats sub news")
     first = natslab.current()
     run("%natslab up")
-    with pytest.raises(NatslabError):
-        run("%natslab up --servers 30")
+    for slip in "--servers 30", "3", f"--port {first.url.rpartition(':')[2]}":
+        with pytest.raises(NatslabError):
+            run(f"%natslab up {slip}")
     with pytest.raises(LabError):
         natslab.Lab.up(http=True)
-    assert first.running
+    assert first.running and natslab.current() is first
     assert mentions(run("%natslab up --http"), "ORDERS", "1 message", "CFG", "1 background job")
     assert not first.running and not natslab.current().server("n1").streams()
     with pytest.raises(LabError):  # the user has asked for this one

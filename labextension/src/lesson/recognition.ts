@@ -2,6 +2,7 @@
 
 import type { NotebookPanel } from '@jupyterlab/notebook';
 import { LOAD } from '../notebook/magics';
+import { cueAt } from '../pane/cues';
 import { isLesson, sourceOf } from '../panel/progress';
 import { cellsOf } from '../resume/run';
 
@@ -13,5 +14,19 @@ export function isCopy({ context }: NotebookPanel): boolean {
 
 /** Return whether a notebook is a lesson, or a renamed copy of one. Other projects number their notebooks too. */
 export function holdsLesson(panel: NotebookPanel): boolean {
-  return isCopy(panel) || (isLesson(panel.context.path) && cellsOf(panel).some(cell => cell.cell_type === 'code' && sourceOf(cell).includes(LOAD)));
+  return (
+    isCopy(panel) ||
+    (isLesson(panel.context.path) &&
+      cellsOf(panel).some(cell => cell.cell_type === 'code' && sourceOf(cell).includes(LOAD)))
+  );
+}
+
+/** Return whether a notebook is a lesson whose pictures choose the pane's view. In any other, the last cell does. */
+export function hasPictures(panel: NotebookPanel): boolean {
+  return holdsLesson(panel) && cueAt(cellsOf(panel), 0) !== null;
+}
+
+/** Return whether a notebook is the user's own: a number in its name does not make it a lesson. */
+export function isOrdinary(panel: NotebookPanel): boolean {
+  return !isCopy(panel) && !hasPictures(panel);
 }

@@ -4,7 +4,7 @@ import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/applica
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
-import { holdsLesson, isCopy } from '../lesson/recognition';
+import { isCopy, isOrdinary } from '../lesson/recognition';
 import { revealOutput } from '../lesson/scrolling';
 import { LOAD_ONCE } from '../resume/run';
 import { VIEW_MIME } from '../still';
@@ -27,7 +27,7 @@ function loadBefore(cell: Cell, panel: NotebookPanel): void {
   if (loadsNatslab(sourceOf(cell)) || !(usesMagic(sourceOf(cell)) || (isCopy(panel) && loading >= 0))) {
     return;
   }
-  if (loading >= 0 || holdsLesson(panel)) {
+  if (loading >= 0 || !isOrdinary(panel)) {
     sessionContext.session?.kernel?.requestExecute({ code: LOAD_ONCE, silent: true, stop_on_error: false });
     return;
   }
@@ -40,7 +40,10 @@ function loadBefore(cell: Cell, panel: NotebookPanel): void {
 }
 
 function showsView(cell: Cell): boolean {
-  return cell instanceof CodeCell && Array.from({ length: cell.model.outputs.length }).some((_, i) => VIEW_MIME in cell.model.outputs.get(i).data);
+  return (
+    cell instanceof CodeCell &&
+    Array.from({ length: cell.model.outputs.length }).some((_, i) => VIEW_MIME in cell.model.outputs.get(i).data)
+  );
 }
 
 export const notebookPlugin: JupyterFrontEndPlugin<void> = {
@@ -59,7 +62,7 @@ export const notebookPlugin: JupyterFrontEndPlugin<void> = {
     NotebookActions.executed.connect((_, { notebook, cell }) => {
       const panel = tracker.find(({ content }) => content === notebook);
       const distance = notebook.activeCellIndex - notebook.widgets.indexOf(cell);
-      if (panel && (distance === 0 || distance === 1) && !cell.isDisposed && showsView(cell) && !holdsLesson(panel)) {
+      if (panel && (distance === 0 || distance === 1) && !cell.isDisposed && showsView(cell) && isOrdinary(panel)) {
         revealOutput(notebook, cell);
       }
     });

@@ -9,7 +9,7 @@ import { Panel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { DockedView, type DockServices, type Invitation } from '../dock/docked';
 import { isSameView } from '../dock/placement';
-import { holdsLesson } from '../lesson/recognition';
+import { hasPictures } from '../lesson/recognition';
 import { roleOf } from '../lesson/roles';
 import { natsIcon } from '../panel/icons';
 import { ranAsExpected } from '../panel/progress';
@@ -20,11 +20,6 @@ import { hasOriginalRun, RunSwitch } from './runs';
 import { lastPictureOf, type PictureInfo } from './strip';
 
 const FIRST_CUE: Cue = { view: 'routing', of: [], detail: false };
-
-/** Return whether a notebook is a lesson whose pictures choose the pane's view. In any other, the last cell does. */
-export function hasPictures(panel: NotebookPanel): boolean {
-  return holdsLesson(panel) && cueAt(cellsOf(panel), 0) !== null;
-}
 
 /** Shows the view that belongs to the current place in one lesson, unless the learner has picked another. */
 export class LessonPane extends Panel {

@@ -8,7 +8,7 @@ import { Signal } from '@lumino/signaling';
 import { DockLayout, DockPanel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
-import { holdsLesson } from '../lesson/recognition';
+import { hasPictures, isOrdinary } from '../lesson/recognition';
 import { opensView } from '../notebook/magics';
 import type { KernelLinks } from '../panel/links';
 import { sourceOf } from '../panel/progress';
@@ -16,7 +16,7 @@ import { hasTarget } from '../panel/wire';
 import { cellsOf } from '../resume/run';
 import { openStorage } from '../stage/storage';
 import { IWorkbench } from '../tokens';
-import { hasPictures, LessonPane } from './pane';
+import { LessonPane } from './pane';
 import { PictureStrip } from './strip';
 
 const SVG_MIME = 'image/svg+xml';
@@ -27,12 +27,12 @@ const PANE_SHARE = 0.43; // of the width that the lesson had
 
 const lastingStorage = openStorage();
 
-/** Return whether a notebook opens the pane by itself: a lesson with pictures, or another that has a lab and no view of its own. */
+/** Return whether a notebook opens the pane by itself: a lesson with pictures, or another that has a lab and no view or picture of its own. */
 function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is NotebookPanel {
   if (!panel || panel.isDisposed) {
     return false;
   }
-  if (holdsLesson(panel)) {
+  if (!isOrdinary(panel)) {
     return hasPictures(panel);
   }
   return hasTarget(links.linkFor(panel)?.state) && !cellsOf(panel).some(cell => cell.cell_type === 'code' && opensView(sourceOf(cell)));
@@ -40,7 +40,7 @@ function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is No
 
 /** Return where a closed pane is remembered. Lessons are written for it, so they get it back in the next browser tab. */
 function storageFor(panel: NotebookPanel): Pick<Storage, 'getItem' | 'setItem'> {
-  return holdsLesson(panel) ? sessionStorage : lastingStorage;
+  return isOrdinary(panel) ? lastingStorage : sessionStorage;
 }
 
 /** Let the next notebook that needs the pane open it, although the user has closed it. */
@@ -163,13 +163,14 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       if (lesson !== notebooks.currentWidget) {
         return;
       }
-      if (needsPane(lesson, links)) {
+      const isWanted = (panel: NotebookPanel | null): panel is NotebookPanel => needsPane(panel, links) && !(isOrdinary(panel) && lastingStorage.getItem(CLOSED_KEY));
+      if (isWanted(lesson)) {
         const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
         pane ??= fits && settings.lessonPane && !storageFor(lesson).getItem(CLOSED_KEY) ? createPane(lesson) : null;
         pane?.follow(lesson);
       } else if (pane && (pane.lesson?.isDisposed ?? true)) {
         await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));
-        const other = notebooks.find(panel => needsPane(panel, links));
+        const other = notebooks.find(isWanted);
         if (other) {
           pane?.follow(other);
         } else {
@@ -184,7 +185,9 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       describedBy: { args: { type: 'object', properties: { restore: { type: 'boolean' } } } },
       isEnabled: () => !!notebooks.currentWidget,
       execute: ({ restore }) => {
-        allowPane();
+        if (!restore) {
+          allowPane();
+        }
         pane ??= createPane(restore ? null : notebooks.currentWidget);
         if (!restore && notebooks.currentWidget) {
           pane.follow(notebooks.currentWidget);

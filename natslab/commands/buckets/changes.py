@@ -22,6 +22,18 @@ from natslab.commands.stream.loss import check_losses, predict_stream_losses
 
 _NOUNS = {"k": "bucket", "o": "object store"}
 _NAME_IN_USE = 10058
+#: The fields of a stream's configuration that a bucket's settings determine.
+_SHARED_FIELDS = (
+    "description", "max_age", "max_bytes", "storage", "num_replicas", "placement", "metadata", "compression",
+)  # fmt: skip
+_KV_FIELDS = (
+    "max_msgs_per_subject",
+    "max_msg_size",
+    "subject_delete_marker_ttl",
+    "republish",
+    "mirror",
+    "sources",
+)
 
 
 def _build_config(context: Context, kind: str) -> tuple[str, dict[str, Any]]:
@@ -40,13 +52,24 @@ async def add_bucket(context: Context, kind: str) -> Info:
     """Create the bucket of an `add` command or, if that has a cell body, make an existing one match it."""
     bucket, config = _build_config(context, kind)
     async with context.jetstream() as api:
-        if context.body is not None and (before := await find_stream(api, config["name"])):
-            return await update_bucket(api, kind, before, config, force=context.force)
+
+        async def update_existing() -> Change | None:
+            before = await find_stream(api, config["name"]) if context.body is not None else None
+            if before is None:
+                return None
+            wanted = _replace_settings(kind, before["config"], config)
+            return await update_bucket(api, kind, before, wanted, force=context.force)
+
+        # With the name in the command, an identical bucket is reported as created, as in the nats CLI.
+        if not context.values["bucket"] and (change := await update_existing()) is not None:
+            return change
         try:
             stream = await create_stream(api, config)
         except JetStreamError as e:
             if e.code != _NAME_IN_USE:
                 raise
+            if (change := await update_existing()) is not None:
+                return change
             group = "%js kv" if kind == "k" else "%js object"
             raise JetStreamError(
                 f"The {_NOUNS[kind]} {bucket} already exists with a different configuration "
@@ -57,6 +80,16 @@ async def add_bucket(context: Context, kind: str) -> Info:
                 e.description,
             ) from None
     return BucketInfo(kind, bucket, stream, f"{_NOUNS[kind].capitalize()} {bucket} was created")
+
+
+def _replace_settings(kind: str, current: Mapping[str, Any], new: Mapping[str, Any]) -> dict[str, Any]:
+    """Return a stream's `current` configuration with the bucket settings of `new`; its others stay."""
+    fields = {*_SHARED_FIELDS, *(_KV_FIELDS if kind == "k" else ())} | {"allow_msg_ttl"} & new.keys()
+    if current.get("max_age", 0) != new.get("max_age", 0):
+        fields.add("duplicate_window")
+    if current.get("mirror"):
+        fields |= {"subjects", "mirror_direct"}
+    return {k: v for k, v in current.items() if k not in fields} | {k: new[k] for k in fields & new.keys()}
 
 
 async def update_bucket(

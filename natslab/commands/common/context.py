@@ -211,6 +211,14 @@ class Context:
         """The session's lab. Raises LabError if there is none."""
         return self.session.require_lab()
 
+    def require_target(self) -> None:
+        """Raise LabError if the command has nowhere to connect. Call it before running the user's code.
+
+        A magic then starts a lab, and runs the command again.
+        """
+        if not self.is_external:
+            self.session.require_lab()
+
     @property
     def lab_user(self) -> str:
         """The lab user named by --user, if no other address or credential flag is given; else ""."""

@@ -534,13 +534,14 @@ def _parse_args(root: Group, args: list[str], has_body: bool) -> Parsed:
     ctx: click.Context | None = None
     rest = args
     contexts: list[click.Context] = []
-    omitted_names = None
+    omitted_names, filler = None, list[str]()
     while True:
         if has_body and isinstance(command, Group):
             omitted_names = _count_omitted_names(command, rest)
             if omitted_names is not None:
                 # As in the nats CLI, a bucket's name is required. An empty one leaves it to the body.
-                rest = ["add", *[""] * (omitted_names if command.name in ("kv", "object") else 0), *rest]
+                filler = [""] * omitted_names if command.name in ("kv", "object") else []
+                rest = ["add", *rest, *filler]
         if isinstance(command, Group) and rest and not rest[0].startswith("-"):
             # No flag precedes the next name, so this group has nothing to parse.
             ctx = click.Context(command, parent=ctx, info_name=command.name, **command.context_settings)
@@ -558,7 +559,7 @@ def _parse_args(root: Group, args: list[str], has_body: bool) -> Parsed:
         if child is None:
             raise _unknown_command_error(command, rest[0])
         command, rest = child, rest[1:]
-    if rest:
+    if rest and rest != filler:
         raise _extra_args_error(command, ctx, rest)
     values = dict(ctx.params)
     shared: dict[str, Any] = {}

@@ -450,6 +450,7 @@ async def reply(
     worker: Worker | None = None
     printed: list[str] = []
     if context.body is not None:
+        context.require_target()
         handler = Handler(context.body, context.variables, printed.append)
         worker = Worker(f"natslab {subject[:40]}")
         responder = _handler_responder(handler, worker, headers)

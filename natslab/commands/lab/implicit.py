@@ -34,27 +34,27 @@ def start_first_lab(session: Session, path: str) -> bool:
 
 
 def start_replacing(context: Context, start: Callable[[], Lab]) -> Lab:
-    """Return the lab from `start`. An implicit lab that is in its way is stopped, with a warning."""
+    """Return the lab from `start`. An implicit lab with other options is then stopped, with a warning."""
+    session, implicit = context.session, context.session.lab
+    has_options = context.path != "natslab up" or context.explicit - {"name", "quiet"}
     try:
         return start()
     except LabError as error:
-        if error._reason != "another lab" or not context.session.is_lab_implicit:
+        if error._reason != "another lab" or not (session.is_lab_implicit and has_options):
             raise
-        implicit = context.session.lab
     assert implicit is not None
+    session.lab = None  # it keeps running, in case the new one does not start
+    try:
+        lab = start()
+    finally:
+        session.lab = session.lab or implicit
     contents = _list_contents(implicit)
     if contents[_MAX_NAMED + 1 :]:
         contents[_MAX_NAMED:] = [f"{len(contents) - _MAX_NAMED} more"]
-    dropped = f", and with it {join_names(contents)}" if contents else ", which was empty"
-    note = f"The server that natslab had started by itself is gone{dropped}."
     implicit.down()
-    context.warnings.append(note)
-    try:
-        return start()
-    except NatslabError as error:
-        error.hint = f"{error.hint} {note}".strip()
-        error.args = (error.what, error.hint)
-        raise
+    dropped = join_names([*contents, "any users, settings and connections"])
+    context.warnings.append(f"the server that had started by itself is gone, and with it {dropped}.")
+    return lab
 
 
 def _list_contents(lab: Lab) -> list[str]:

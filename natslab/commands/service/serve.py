@@ -67,6 +67,7 @@ async def serve(context: Context, name: str, endpoint: str, header: tuple[str, .
     printed: list[str] = []
     worker: Worker | None = None
     if context.body is not None:
+        context.require_target()
         handler = Handler(context.body, context.variables, printed.append)
         worker = Worker(f"natslab {name}")
 

@@ -34,7 +34,7 @@ IS_WHOLE = """stage => {
 
 @pytest.fixture
 def blank(notebook, request):
-    opened = notebook(f"{request.node.originalname}.ipynb", [""])
+    opened = notebook(f"01-{request.node.originalname}.ipynb", [""])
     opened.page.set_viewport_size({"width": 1366, "height": 768})
     opened.page.evaluate(f"{PANE_KEY} = ''")
     return opened
@@ -58,7 +58,7 @@ def save(notebook, jupyter):
 def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     page, card, pane = (
         blank.page,
-        blank.page.locator(".jp-Notebook .nl-card"),
+        blank.page.locator(".jp-Notebook .nl-card").first,
         blank.page.locator(f"{PANE} .nl"),
     )
     enter(blank, *FIRST_CELLS[:2])
@@ -68,9 +68,10 @@ def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     expect(card).to_contain_text("<b>hello</b> again")
     expect(card).to_contain_text("2 messages")
     assert page.evaluate(SOURCES) == ["%load_ext natslab", *FIRST_CELLS, ""]
+    enter(blank, "%nats pub nobody x\n%natslab why")  # beside the pane, it leaves its view out
     command = [sys.executable, "-m", "pytest", "--nbval", save(blank, jupyter)]
     done = subprocess.run(command, capture_output=True, text=True, cwd=jupyter.docs)
-    assert done.returncode == 0 and "6 passed" in done.stdout, done.stdout[-3000:]
+    assert done.returncode == 0 and "7 passed" in done.stdout, done.stdout[-3000:]
 
     page.evaluate("[...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()")
     page.evaluate("jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
