@@ -16,7 +16,7 @@ import { answerIndex, roleOf } from './roles';
 import { RunMonitor } from './run-monitor';
 import { Stepper } from './stepper';
 
-const STEPPING_CLASS = 'natslab-stepping';
+export const STEPPING_CLASS = 'natslab-stepping';
 
 /** Give a lesson's present and future cells their labels, cards and controls. */
 function decorateCells(panel: NotebookPanel, stepper: Stepper, { trans, links }: IWorkbench): void {

@@ -4,6 +4,7 @@ import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/applica
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
+import { STEPPING_CLASS } from '../lesson/plugin';
 import { isCopy, isOrdinary } from '../lesson/recognition';
 import { revealOutput } from '../lesson/scrolling';
 import { LOAD_ONCE } from '../resume/run';
@@ -60,9 +61,14 @@ export const notebookPlugin: JupyterFrontEndPlugin<void> = {
       }
     });
     NotebookActions.executed.connect((_, { notebook, cell }) => {
-      const panel = tracker.find(({ content }) => content === notebook);
       const distance = notebook.activeCellIndex - notebook.widgets.indexOf(cell);
-      if (panel && (distance === 0 || distance === 1) && !cell.isDisposed && showsView(cell) && isOrdinary(panel)) {
+      // A lesson's stepper scrolls by itself.
+      if (
+        (distance === 0 || distance === 1) &&
+        !cell.isDisposed &&
+        showsView(cell) &&
+        !notebook.hasClass(STEPPING_CLASS)
+      ) {
         revealOutput(notebook, cell);
       }
     });

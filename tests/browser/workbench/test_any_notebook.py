@@ -17,6 +17,10 @@ FIRST_CELLS = [
     "%%js stream\nname: ORDERS\nsubjects: [orders.>]",
     '%nats pub orders.us.new "<b>hello</b> again"',
 ]
+SNIPPET = """%%natslab snippet --wait 60s
+news = await nc.subscribe("news")
+await nc.publish("news")
+await news.next_msg(30)"""
 SOURCES = "jupyterapp.shell.currentWidget.content.widgets.map(cell => cell.model.sharedModel.source)"
 ENTER = """source => {
   const { content } = jupyterapp.shell.currentWidget;
@@ -34,7 +38,7 @@ IS_WHOLE = """stage => {
 
 @pytest.fixture
 def blank(notebook, request):
-    opened = notebook(f"01-{request.node.originalname}.ipynb", [""])
+    opened = notebook(getattr(request, "param", f"{request.node.originalname}.ipynb"), [""])
     opened.page.set_viewport_size({"width": 1366, "height": 768})
     opened.page.evaluate(f"{PANE_KEY} = ''")
     return opened
@@ -55,6 +59,7 @@ def save(notebook, jupyter):
 
 
 @pytest.mark.gate
+@pytest.mark.parametrize("blank", ["01-my-notes.ipynb"], indirect=True)  # its number makes it no lesson
 def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     page, card, pane = (
         blank.page,
@@ -68,7 +73,7 @@ def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     expect(card).to_contain_text("<b>hello</b> again")
     expect(card).to_contain_text("2 messages")
     assert page.evaluate(SOURCES) == ["%load_ext natslab", *FIRST_CELLS, ""]
-    enter(blank, "%nats pub nobody x\n%natslab why")  # beside the pane, it leaves its view out
+    enter(blank, SNIPPET)  # beside the pane, it shows a picture instead of a live view
     command = [sys.executable, "-m", "pytest", "--nbval", save(blank, jupyter)]
     done = subprocess.run(command, capture_output=True, text=True, cwd=jupyter.docs)
     assert done.returncode == 0 and "7 passed" in done.stdout, done.stdout[-3000:]
