@@ -112,8 +112,9 @@ def screenshot(browser: Browser, target: Path) -> None:
     with tempfile.TemporaryDirectory() as folder, running(Path(folder), lessons=None) as jupyter:
         jupyter.put("orders.ipynb", SCREENSHOT)
         notebook = open_notebook(browser, jupyter, "orders.ipynb", width=1240, scale=1.5)
-        for i in range(len(SCREENSHOT)):
-            notebook.run(i)
+        notebook.run(0)
+        notebook.run_in_detail(1)
+        notebook.run(2)
         stage = notebook.page.locator(".natslab.nl")
         stage.wait_for()
         stage.scroll_into_view_if_needed()
