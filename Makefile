@@ -48,7 +48,7 @@ help:  ## list the targets
 lab: $(LAB_STAMP)  ## open the course in JupyterLab; PORT=8899 sets the port
 	$(BIN)/natslab lab $(if $(PORT),--port $(PORT))
 
-test: $(STAMP)  ## run ruff, the tests that are not marked slow, and six lessons: about five minutes
+test: $(STAMP)  ## run ruff, the tests that are not marked slow, and six lessons: four to six minutes
 	@$(call run_targets,ruff fast); \
 	echo "Left out: tests that start processes, inject faults or depend on the clock; the other lessons; mypy;"; \
 	echo "TypeScript; and the browser. 'make gate' runs what CI runs, and 'make test-all' all of these."; \

@@ -157,11 +157,8 @@ class Masks:
 
 
 def _is_view(output: Any) -> bool:
-    """Return whether an output is a live view or a picture."""
-    data = output.get("data", {})
-    return "application/vnd.natslab.view+json" in data or '<svg class="natslab' in data.get(
-        "image/svg+xml", ""
-    )
+    """Return whether an output is a live view or a picture, of which a file may keep only the text."""
+    return bool(re.match(r"\[\w+\] ", output.get("data", {}).get("text/plain", "")))
 
 
 def _find_texts(outputs: list[Any]) -> dict[str | int, tuple[Any, str]]:
