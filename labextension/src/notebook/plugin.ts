@@ -7,6 +7,7 @@ import { runInBackground } from '../background';
 import { STEPPING_CLASS } from '../lesson/plugin';
 import { isCopy, isOrdinary } from '../lesson/recognition';
 import { revealOutput } from '../lesson/scrolling';
+import { idPrefixOf, isLesson } from '../panel/progress';
 import { LOAD_ONCE } from '../resume/run';
 import { VIEW_MIME } from '../still';
 import { IWorkbench } from '../tokens';
@@ -22,6 +23,10 @@ function sourceOf({ model }: Cell): string {
  */
 function loadBefore(cell: Cell, panel: NotebookPanel): void {
   const { content, sessionContext } = panel;
+  const { path } = panel.context;
+  if (!isCopy(panel) && isLesson(path) && cell.model.id.startsWith(idPrefixOf(path))) {
+    return; // the kernel cannot catch up with an author's edition, which offers Resume instead
+  }
   const sources = content.widgets.slice(0, content.widgets.indexOf(cell) + 1).map(sourceOf);
   const loading = sources.findIndex(loadsNatslab);
   // In a lesson, any cell may need the kernel to catch up.
