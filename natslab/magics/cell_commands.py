@@ -1,4 +1,4 @@
-"""What a command does only as a magic: it may start the first lab, and its job is shown in its cell."""
+"""Run a magic's command: start the first lab if it needs one, and show its background job in its cell."""
 
 from __future__ import annotations
 
