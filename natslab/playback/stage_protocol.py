@@ -35,6 +35,8 @@ PERIOD = 0.04  # seconds between two frames
 CHECK_PERIOD = 0.01  # seconds from events that changed nothing to the next look at the tape
 OFF_SCREEN_PERIOD = 0.5  # seconds between two frames of a live view that no renderer has on screen
 SMOOTH_PERIOD = 0.15  # seconds between two frames of a single changing view, unless drawing is costly
+FLOOD_PERIOD = 0.5  # the same during a flood, in which nobody can follow a single message
+FLOOD_RATE = 500  # events a second
 CLOCK_PERIOD = 0.6  # seconds between two frames of a live view in which only time passes
 MAX_PERIOD = 1.0  # seconds between two frames to a browser that is behind, or while a cell computes
 RECOVERY_TIME = 2.0  # seconds without a "behind" message after which the frame rate doubles again
@@ -52,6 +54,7 @@ MAX_OUTPUT = 15_000  # characters of a command's output; they fit into a frame i
 _json = msgspec.json.Encoder()
 
 _open_senders = 0  # running senders, which all draw on the same loop
+_rested_at = 0.0  # the time.monotonic() by which their updates so far amount to LOOP_SHARE
 _kernel_load = KernelLoad()
 
 
@@ -74,9 +77,20 @@ def _clock_period(moving: bool) -> float:
     return max(period, _open_senders / BUSY_CLOCK_RATE) if _kernel_load.is_busy() else period
 
 
-def _busy_period(cost: float) -> float:
+def _reserve_rest(started: float, cost: float) -> float:
+    """Account for an update of `cost` seconds, and return the time.monotonic() at which the next may start.
+
+    All views draw on one budget, so those that do not change leave their part to the others.
+    """
+    global _rested_at
+    _rested_at = max(_rested_at, started) + cost / LOOP_SHARE
+    return _rested_at
+
+
+def _busy_period(cost: float, is_flood: bool) -> float:
     """Return the seconds between two frames that take `cost` seconds each, while a cell computes."""
-    wanted = min(MAX_PERIOD, _open_senders * min(SMOOTH_PERIOD, cost / BUSY_LOOP_SHARE))
+    longest = FLOOD_PERIOD if is_flood else SMOOTH_PERIOD
+    wanted = min(MAX_PERIOD, _open_senders * min(longest, cost / BUSY_LOOP_SHARE))
     return max(wanted, _open_senders * cost / MAX_BUSY_LOOP_SHARE)
 
 
@@ -350,6 +364,8 @@ class FrameSender:
         It also advances a replay, and redraws a live view after `_clock_period` without a change. A
         drawing error is sent to the renderers, and the loop continues.
         """
+        tape = self._player.tape
+        head, looked_at = tape.head, time.monotonic()
         while True:
             if self._cursor.mode == "replay":
                 self._cursor.walk()
@@ -385,9 +401,12 @@ class FrameSender:
                 self._period = max(PERIOD, self._period / 2)
                 self._period_changed_at = started
             period = self._period if needed else CHECK_PERIOD
-            await asyncio.sleep(max(period - took, cost * (_open_senders / LOOP_SHARE - 1)))
+            is_flood = tape.head - head > FLOOD_RATE * max(PERIOD, time.monotonic() - looked_at)
+            head, looked_at = tape.head, time.monotonic()
+            resume_at = max(started + period, _reserve_rest(started, cost))
+            await asyncio.sleep(max(0, resume_at - time.monotonic()))
             await self._wait_while_off_screen(started + OFF_SCREEN_PERIOD)
-            await self._wait_while_busy(started + _busy_period(cost))
+            await self._wait_while_busy(started + _busy_period(cost, is_flood))
 
     async def _catch_up(self) -> float:
         """Fold a live view's backlog in batches; return the seconds that other work took between them.

@@ -49,7 +49,7 @@ _PUB_ACK, _REPORT = 0.25, 0.5
 _Asset = tuple[str, str]  # a stream, and one of its consumers or ""
 
 
-class Entry(msgspec.Struct, eq=False):
+class Entry(msgspec.Struct, eq=False, gc=False):
     """An event, and what is known about its place."""
 
     event: Any

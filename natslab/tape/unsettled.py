@@ -40,6 +40,10 @@ class _Tail:
         if role == "removal":
             last = max(event.seq, event.last)
             return self._has_message(event.stream, last) or last >= self._delivered[event.stream]
+        return self.has_original_of(entry)
+
+    def has_original_of(self, entry: Entry) -> bool:
+        """Return whether an earlier entry is a copy that may imply one of these messages."""
         return entry.original is not None and self._has_message(*entry.original)
 
     def _has_message(self, stream: str, up_to: int) -> bool:
@@ -50,11 +54,19 @@ def find_unsettled(ordered: list[Entry], new: list[Entry]) -> int:
     """Return the index from which the `ordered` entries must be sorted together with the `new` ones."""
     tail, first = _Tail(), len(ordered)
     tail.add(new)
+    existing: set[str] = set()  # streams that are known to exist when the tail begins
+    replaced: set[str] = set()  # those of them whose deletion has been passed, so their numbers are others
     for i in reversed(range(first)):
         entry = ordered[i]
-        if entry.time >= tail.start or (entry.role and tail.depends_on(entry)):
+        stream, consumer = entry.asset
+        if entry.role == "deletion" and not consumer and stream in existing:
+            replaced.add(stream)
+        depends_on = tail.has_original_of if stream in replaced else tail.depends_on
+        if entry.time >= tail.start or (entry.role and depends_on(entry)):
             if tail.start == -math.inf:
                 return 0
             tail.add(ordered[i:first])
-            first = i
+            first, existing, replaced = i, set(), set()
+        elif entry.role in ("message", "pub ack", "report") and not consumer:
+            existing.add(stream)
     return first

@@ -45,6 +45,7 @@ The simple level is always narrow.
 from __future__ import annotations
 
 import html
+import functools
 import importlib
 import pkgutil
 from collections.abc import Iterable
@@ -291,10 +292,15 @@ def _printable(text: str) -> str:
     return "".join(c if c.isprintable() else "�" for c in text)
 
 
+@functools.cache
+def _scan_views() -> tuple[str, ...]:
+    folder = str(Path(__file__).parent)
+    return tuple(m.name for m in pkgutil.iter_modules([folder]) if not m.name.startswith("_"))
+
+
 def list_views() -> list[str]:
     """Return the sorted names of the built-in views: the public modules of this package."""
-    folder = str(Path(__file__).parent)
-    return sorted(m.name for m in pkgutil.iter_modules([folder]) if not m.name.startswith("_"))
+    return sorted(_scan_views())
 
 
 def list_all_views() -> list[str]:

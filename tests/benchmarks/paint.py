@@ -1,6 +1,7 @@
 """Benchmark the latency from message to pixels in JupyterLab in Chromium.
 
-The views are shown in turn in a lesson's pane, and then in a notebook that has all four open in its cells.
+The views are shown in turn in a lesson's pane, and then in a notebook that has four open in its cells.
+One of those is the RAFT view, so that lab has three servers.
 
 Timing starts when a message is published (its Pub on the tape) or, in the acks view, acked (its Ack).
 It ends when the browser has painted the first frame that includes it. The renderer reports that time while
@@ -16,20 +17,21 @@ import tempfile
 import time
 from pathlib import Path
 
-from natslab.drawing.svg import STATIC
 from tests.benchmarks.measure import Row, at_least, at_most
+from tests.benchmarks.release_build import build_release, serve_release
 
 MESSAGES = 100
 AIM = 100  # ms
-NAMES = ["routing", "queue", "requests", "acks"]
+IN_PANE = ["routing", "queue", "requests", "acks"]
+IN_CELLS = ["routing", "queue", "acks", "raft"]
 
 SETUP = """
 %load_ext natslab
-%natslab up
+%natslab up --servers {servers}
 import asyncio, json, os, random, natslab
 from natslab.tape.event import Ack, Pub
 lab = natslab.current()
-painted, sent = {}, {}
+painted, sent = {{}}, {{}}
 def measure(name, in_pane):
     seen, told = painted.setdefault(name, []), sent.setdefault(name, [])
     if in_pane:
@@ -74,11 +76,15 @@ async def busy(count, name):
     async def reply(msg):
         if msg.reply:
             await msg.respond(b"ok")
-    await desk.subscribe("orders.*", queue="desk", cb=reply)
+    if name == "raft":
+        await shop.jetstream().add_stream(name="ORDERS", subjects=["orders.*"], num_replicas=3)
+    else:
+        await desk.subscribe("orders.*", queue="desk", cb=reply)
     await audit.subscribe("orders.>", cb=take)
     await asyncio.sleep(1)
     first = lab.tape.head
-    send = shop.request if name == "requests" else shop.publish  # that view draws nothing else
+    # These two views draw nothing else.
+    send = {{"requests": shop.request, "raft": shop.jetstream().publish}}.get(name, shop.publish)
     for i in range(count):
         await send(f"orders.{{i % 5}}", b"order")
         await asyncio.sleep(random.uniform(0.02, 0.15))
@@ -136,10 +142,10 @@ def _measure(in_pane: bool) -> list[Row]:
     program = find_chromium()
     if program is None:
         return [_left_out("there is no Chromium here")]
-    if not (STATIC / "stage.js").exists():
-        return [_left_out("the stage is not built: cd labextension && npm ci && npm run build")]
-    names = NAMES
-    cells = [SETUP, *(f"measure({name!r}, {in_pane})" for name in names)]
+    if trouble := build_release():
+        return [_left_out(trouble)]
+    names, servers = (IN_PANE, 1) if in_pane else (IN_CELLS, 3)
+    cells = [SETUP.format(servers=servers), *(f"measure({name!r}, {in_pane})" for name in names)]
     file, place = ("70-paint.ipynb", "pane") if in_pane else ("paint.ipynb", "four in cells")
     cells += [
         MESSAGES_CELL.format(count=MESSAGES, name=name, what="acking" if name == "acks" else "busy")
@@ -149,10 +155,10 @@ def _measure(in_pane: bool) -> list[Row]:
     delays: dict[str, list[float | None]] = {}
     rows = []
     try:
-        with running(root) as jupyter, sync_playwright() as playwright:
+        with serve_release(), running(root) as jupyter, sync_playwright() as playwright:
             browser = playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS)
             jupyter.put(file, [*cells, "%natslab picture routing"])
-            notebook = open_notebook(browser, jupyter, file, *((1366, 1, 768) if in_pane else ()))
+            notebook = open_notebook(browser, jupyter, file, 1366, height=768)
             notebook.run(0)
             pictures = {}
             for i, name in enumerate(names, 1):

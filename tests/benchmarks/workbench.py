@@ -2,36 +2,15 @@
 
 from __future__ import annotations
 
-import contextlib
 import gzip
-import os
-import shutil
-import subprocess
 import tempfile
-from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
-from unittest import mock
 
-from tests.benchmarks.measure import ROOT, Row, at_most, middle
+from tests.benchmarks.measure import Row, at_most, middle
+from tests.benchmarks.release_build import BUILT, build_release, serve_release
 
 LOADS = 5
-BUILT = ROOT / "natslab" / "labextension" / "static"
-HOME = ROOT / "labextension"
-
-
-def _released() -> bool:
-    """Return whether the extension is a production build. Development builds are larger, with source maps."""
-    return BUILT.is_dir() and not list(BUILT.glob("*.map"))
-
-
-def _build() -> str:
-    """Run the production build. Return an error message, or "" on success."""
-    node = shutil.which("node")
-    if node is None or not (HOME / "node_modules").is_dir():
-        return "needs node and labextension/node_modules"
-    done = subprocess.run([node, "scripts/build.mjs"], cwd=HOME, capture_output=True, text=True, check=False)
-    return "" if done.returncode == 0 else done.stderr[-200:]
 
 
 def _size() -> float:
@@ -55,14 +34,6 @@ def _ours(profile: dict[str, Any]) -> float:
     return sum(delta for number, delta in pairs if is_mine(number)) / 1000
 
 
-@contextlib.contextmanager
-def _prefer_release_build() -> Iterator[None]:
-    """Make Jupyter serve the build that users get; an editable install has a development build."""
-    with tempfile.TemporaryDirectory() as data, mock.patch.dict(os.environ, JUPYTER_PATH=data):
-        shutil.copytree(BUILT.parent, Path(data, "labextensions", "natslab"))
-        yield
-
-
 def _loads() -> list[float]:
     from playwright.sync_api import sync_playwright
 
@@ -74,7 +45,7 @@ def _loads() -> list[float]:
         return []
     found = []
     with (
-        _prefer_release_build(),
+        serve_release(),
         tempfile.TemporaryDirectory() as folder,
         running(Path(folder), lessons=None) as jupyter,
         sync_playwright() as playwright,
@@ -102,7 +73,7 @@ def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     size = "workbench, gzipped"
     load = "workbench, main thread while JupyterLab loads"
-    trouble = "" if _released() else _build()
+    trouble = build_release()
     if trouble:
         return [
             Row(what, None, aim, None, note=trouble)

@@ -40,8 +40,11 @@ def shared_page(browser, jupyter):
 
 @pytest.fixture
 def notebook(request, shared_page, jupyter) -> Iterator[Callable[..., Notebook]]:
-    """Open a notebook of the docs folder: `notebook("01.ipynb")` or `notebook("x.ipynb", ["cell", ...])`."""
-    failures = request.session.testsfailed
+    """Open a notebook of the docs folder: `notebook("01.ipynb")` or `notebook("x.ipynb", ["cell", ...])`.
+
+    New notebooks are deleted afterwards, because the panel would list them in later tests.
+    """
+    failures, before = request.session.testsfailed, set(jupyter.docs.glob("*.ipynb"))
 
     def go(name: str, cells: list[str] | None = None, width: int = 1400) -> Notebook:
         if cells is not None:
@@ -50,6 +53,8 @@ def notebook(request, shared_page, jupyter) -> Iterator[Callable[..., Notebook]]
 
     yield go
     shared_page.clear(passed=request.session.testsfailed == failures)
+    for path in set(jupyter.docs.glob("*.ipynb")) - before:
+        path.unlink()
 
 
 @pytest.fixture

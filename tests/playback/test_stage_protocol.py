@@ -103,6 +103,7 @@ def clock(wait_for: Callable[..., float], monkeypatch: pytest.MonkeyPatch) -> It
     clock = Clock(wait_for)
     monkeypatch.setattr(stage_protocol, "time", SimpleNamespace(monotonic=lambda: clock.now))
     monkeypatch.setattr(stage_protocol, "asyncio", SimpleNamespace(**vars(asyncio) | {"sleep": clock.sleep}))
+    monkeypatch.setattr(stage_protocol, "_rested_at", 0.0)
     monkeypatch.setattr(stage_protocol, "_kernel_load", SimpleNamespace(is_busy=lambda: clock.kernel_busy))
     yield clock
     clock.frames.close()
@@ -161,6 +162,29 @@ def test_lagging_renderer_gets_fewer_frames_for_a_while(clock: Clock) -> None:
 
 def test_slow_drawing_lowers_the_frame_rate(clock: Clock) -> None:
     assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.12
+
+
+@pytest.mark.parametrize(("others_cost", "interval"), [(0, PERIOD), (0.05, 0.12)])
+def test_other_views_delay_a_frame_only_by_the_time_that_they_use(clock, monkeypatch, others_cost, interval):
+    def draw_times():
+        while True:
+            stage_protocol._reserve_rest(clock.now, others_cost)
+            yield 0.01
+
+    monkeypatch.setattr(stage_protocol, "_open_senders", 3)
+    assert clock.intervals(3, draw_times())[1:] == pytest.approx([interval] * 2)
+    clock.frames.close()  # before the count of open senders is restored
+    clock.wait_for(lambda: not clock.frames.is_open)
+
+
+def test_busy_kernel_gets_two_frames_a_second_during_a_flood(clock):
+    def next_event():
+        for _ in range(300):
+            clock.tape.append(unrelated_event(clock))
+        return Pub(id="", client="a", subject="x")
+
+    clock.kernel_busy, clock.next_event = True, next_event
+    assert clock.intervals(3, draw_times=[0.02] * 4)[1:] == pytest.approx([0.5] * 2)
 
 
 def test_one_slow_frame_does_not_delay_later_ones(clock: Clock) -> None:

@@ -147,6 +147,29 @@ def test_only_what_new_events_can_change_is_sorted_again():
     assert [find_unsettled(entries[:i], [entries[i]]) for i in range(6)] == [0, 1, 2, 3, 4, 4]
 
 
+def test_a_deleted_stream_is_not_sorted_again_with_its_successor():
+    intake, entries = causes.Intake(), []
+    for event in (store(1, 9), snap(2, "stream", name="S", gone=True), store(3, 1), store(4, 2)):
+        intake.add(event, entries)
+    assert [find_unsettled(entries[:i], [entries[i]]) for i in (2, 3)] == [0, 3]
+
+
+@pytest.mark.parametrize("seed", range(60))
+def test_sorting_in_steps_gives_the_same_order_across_deletions(seed):
+    r, live, last = random.Random(seed), Tape(), 0
+    for i in range(1, 30):
+        t, n = i / 4 - r.choice([0, 0, 0.3, 1.1]), max(1, last - r.randint(0, 2))
+        if r.random() < 0.15:
+            event, last = snap(t, "stream", name="S", gone=True), 0
+        elif r.random() < 0.4:
+            event = store(t, last := last + 1)
+        else:
+            event = r.choice([stream(t, n), deliver(t, n), consumer(t, n), drop(t, n, "purged")])
+        live.append(replace(event, place=str(i)))
+        live.order.update()
+    assert shown(live) == shown(record(*live.between(0, live.head)))
+
+
 @pytest.mark.parametrize(
     ("peer", "t", "between", "end"),
     [("n1", 1.1, "run", 3), ("n3", 1.1, "run", 1), ("n1", 2, "run", 1), ("n1", 1.1, "fault", 1)],

@@ -57,6 +57,7 @@ export class Scrubber {
   private timeline: Timeline | null = null;
   private expandedGaps = new Set<number>(); // start times of the idle gaps shown to scale
   private width = 560;
+  private isShown = true; // a stage at the simple level hides it
   private dragTime: number | null = null; // tape time under the dragging pointer
   private fadedAfter = Infinity; // tape time after which the track is drawn faint
   private lastSeekAt = 0; // ms
@@ -201,17 +202,22 @@ export class Scrubber {
     this.layout();
   }
 
-  /** Redraw the track if its width has changed; `unit` is the pixels per unit. */
+  /** Redraw the track if it has appeared or its width has changed; `unit` is the pixels per unit. */
   resize(unit: number): void {
     const width = this.slider.clientWidth / unit;
-    if (width && Math.abs(width - this.width) > 0.5) {
+    const isStale = !this.isShown || Math.abs(width - this.width) > 0.5;
+    this.isShown = width > 0;
+    if (this.isShown && isStale) {
       this.width = width;
       this.layout();
     }
   }
 
-  /** Rebuild the timeline, redraw the track, and reposition the playhead. */
+  /** Rebuild the timeline, redraw the track, and reposition the playhead, unless they are hidden. */
   private layout(): void {
+    if (!this.isShown) {
+      return;
+    }
     const { track, width, expandedGaps } = this;
     const hasBands = Boolean(track?.bands?.length);
     this.el.classList.toggle('nl-led', hasBands);

@@ -27,6 +27,7 @@ import type { Cursor, Delta, FromKernel, Model, SceneData, SceneInfo } from './w
 const HEADER_HEIGHT = 44;
 const STEP_FLIGHT_SPEED = 0.1;
 const MIN_VISIBLE_SHARE = 0.6; // of the view, or of the window, for slow motion to start automatically
+const MIN_ANIMATED_SHARE = 0.3; // less is mostly the header or the buttons, and would slow down the view beside it
 
 const EMPTY_INFO: SceneInfo = {
   view: '',
@@ -319,7 +320,7 @@ export class Stage {
     return this.cursor?.selection ?? '';
   }
 
-  /** Whether some of the stage is on screen, in a visible tab. */
+  /** Whether enough of the stage is on screen, in a visible tab. */
   private get isVisible(): boolean {
     return this.onScreen && !document.hidden;
   }
@@ -635,13 +636,13 @@ export class Stage {
     const thresholds = { threshold: Array.from({ length: 11 }, (_, i) => i / 10) };
     const visibilityObserver = new IntersectionObserver(entries => {
       const { isIntersecting, boundingClientRect: bounds, intersectionRect: visible } = entries[entries.length - 1];
-      if (isIntersecting !== this.onScreen) {
-        this.onScreen = isIntersecting;
-        this.kernel.reportVisibility(isIntersecting);
+      const shows = (share: number): boolean =>
+        isIntersecting && visible.height >= share * Math.min(bounds.height, innerHeight) && visible.width >= share * Math.min(bounds.width, innerWidth);
+      if (shows(MIN_ANIMATED_SHARE) !== this.onScreen) {
+        this.onScreen = !this.onScreen;
+        this.kernel.reportVisibility(this.onScreen);
       }
-      this.mostlyVisible =
-        visible.height > MIN_VISIBLE_SHARE * Math.min(bounds.height, innerHeight) &&
-        visible.width > MIN_VISIBLE_SHARE * Math.min(bounds.width, innerWidth);
+      this.mostlyVisible = shows(MIN_VISIBLE_SHARE);
       if (!this.onScreen) {
         picture.clock.finishAll();
       }
