@@ -19,7 +19,7 @@ import { IWorkbench } from './tokens';
 export const VIEW_MIME = 'application/vnd.natslab.view+json';
 const CARD_MIME = 'application/vnd.natslab.card+json';
 const BUTTONS_MIME = 'application/vnd.natslab.buttons+json'; // nothing of them is saved
-const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';
+export const WIDGET_MIME = 'application/vnd.jupyter.widget-view+json';
 const SVG_MIME = 'image/svg+xml';
 const SAVE_TIMEOUT_MS = 1500; // how long saving a notebook waits for the static images
 const POLL_INTERVAL_MS = 50; // between checks for the ipywidgets renderer

@@ -60,6 +60,7 @@ class JobCard(Card):
         self.job.stop()
 
     async def _follow(self) -> None:
+        await self._update()  # a watcher's first entries arrive while the card is being displayed
         while not self.job.ended:
             with contextlib.suppress(Timeout):
                 await self.job.until(IDLE_PERIOD, self.job.count + 1)

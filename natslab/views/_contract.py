@@ -44,8 +44,8 @@ The simple level is always narrow.
 
 from __future__ import annotations
 
-import html
 import functools
+import html
 import importlib
 import pkgutil
 from collections.abc import Iterable

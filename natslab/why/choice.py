@@ -2,14 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 
-from natslab.tape.event import Ack, Deliver, Drop, Event, Link, Many, Pub, Server, Snap, Store, Sub
+from natslab.tape.event import Ack, Deliver, Drop, Event, Leader, Link, Many, Pub, Server, Snap, Store, Sub
 from natslab.why.answers import Answer
 from natslab.why.history import INBOXES
 
 _BUCKET_VIEWS = {"KV_": "kv", "OBJ_": "objects"}
 _STREAM_VIEWS = ("stream", "acks", "raft")
+_STEP_DOWN = re.compile(r"\$JS\.API\.(?:STREAM|CONSUMER)\.LEADER\.STEPDOWN\.(.+)")
 
 
 def choose_view(events: Sequence[Event], answers: Sequence[Answer] = ()) -> tuple[str, ...]:
@@ -19,6 +21,10 @@ def choose_view(events: Sequence[Event], answers: Sequence[Answer] = ()) -> tupl
             return _limit_to_stream(answer.remedy.view, answer.stream)
     if any(isinstance(e, Link | Server) and e.state not in ("starting", "up", "open") for e in events):
         return ("topology",)
+    if any(isinstance(event, Leader) for event in events):
+        for event in reversed(events):
+            if isinstance(event, Snap) and (asked := _STEP_DOWN.fullmatch(str(event.data.get("subject")))):
+                return "raft", *asked[1].split(".")
     if reads := [event for event in events if isinstance(event, Deliver | Ack)]:
         return _limit_to_stream("acks", reads[-1].stream)
     if writes := [event for event in events if isinstance(event, Store | Drop) and event.stream]:

@@ -7,6 +7,7 @@ export const LOAD = '%load_ext natslab';
 const LONG_STRING = /("""|''')[^]*?\1/g;
 const LOADING = /^\s*%(?:re)?load_ext +natslab\b/;
 const VIEW = /%natslab +(?:view|picture)\b/;
+const LIVE_VIEW = /%natslab +view\b/;
 
 /** Return the lines in which IPython would run a magic: of a cell magic only the first, and none in a string. */
 function listLines(source: string): string[] {
@@ -33,4 +34,9 @@ export function loadsNatslab(source: string): boolean {
 /** Return whether a cell shows a view, live or as a picture. */
 export function opensView(source: string): boolean {
   return listLines(source).some(line => isMagic(line) && VIEW.test(line));
+}
+
+/** Return whether a cell creates a live view. */
+export function opensLiveView(source: string): boolean {
+  return listLines(source).some(line => isMagic(line) && LIVE_VIEW.test(line));
 }

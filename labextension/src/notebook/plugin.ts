@@ -9,9 +9,11 @@ import { isCopy, isOrdinary } from '../lesson/recognition';
 import { revealOutput } from '../lesson/scrolling';
 import { idPrefixOf, isLesson } from '../panel/progress';
 import { LOAD_ONCE } from '../resume/run';
-import { VIEW_MIME } from '../still';
+import { VIEW_MIME, WIDGET_MIME } from '../still';
 import { IWorkbench } from '../tokens';
-import { LOAD, loadsNatslab, usesMagic } from './magics';
+import { LOAD, loadsNatslab, opensLiveView, usesMagic } from './magics';
+
+const MAGIC_CLASS = 'natslab-magic';
 
 function sourceOf({ model }: Cell): string {
   return model.type === 'code' ? model.sharedModel.getSource() : '';
@@ -45,11 +47,12 @@ function loadBefore(cell: Cell, panel: NotebookPanel): void {
   }
 }
 
+/** Return whether a cell's output is a view, or a widget that holds one. */
 function showsView(cell: Cell): boolean {
-  return (
+  const has = (mime: string): boolean =>
     cell instanceof CodeCell &&
-    Array.from({ length: cell.model.outputs.length }).some((_, i) => VIEW_MIME in cell.model.outputs.get(i).data)
-  );
+    Array.from({ length: cell.model.outputs.length }).some((_, i) => mime in cell.model.outputs.get(i).data);
+  return has(VIEW_MIME) || (has(WIDGET_MIME) && opensLiveView(sourceOf(cell)));
 }
 
 export const notebookPlugin: JupyterFrontEndPlugin<void> = {
@@ -59,6 +62,7 @@ export const notebookPlugin: JupyterFrontEndPlugin<void> = {
   requires: [IWorkbench, INotebookTracker],
   activate: (_app: JupyterFrontEnd, { links }: IWorkbench, tracker: INotebookTracker) => {
     NotebookActions.executionScheduled.connect((_, { notebook, cell }) => {
+      cell.toggleClass(MAGIC_CLASS, usesMagic(sourceOf(cell)));
       const panel = tracker.find(({ content }) => content === notebook);
       const phase = panel && links.linkFor(panel)?.phase;
       if (panel && phase !== 'live' && phase !== 'foreign') {

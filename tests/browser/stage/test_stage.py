@@ -275,6 +275,13 @@ def test_kernel_is_notified_when_the_view_leaves_the_screen_and_returns(open_sta
     assert [message["visible"] for message in stage.sent("on-screen")] == [False, True]
 
 
+def test_view_that_shows_only_its_header_counts_as_off_screen(open_stage):
+    stage = open_stage(full(scene(brick("a", 50))), height=400)
+    for padding in (0, 370, 200):
+        stage.page.evaluate(f"document.body.style.paddingTop = '{padding}px'; intersectionsReported()")
+    assert [message["visible"] for message in stage.sent("on-screen")] == [False, True]
+
+
 def test_picture_in_a_pane_does_not_pulse_with_its_height(open_stage):
     stage = open_stage(full(scene(brick("a", 50))), pane=True, setup=SIMULATED_CLOCK)
     sequence = itertools.count(2)

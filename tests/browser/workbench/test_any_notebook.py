@@ -29,6 +29,7 @@ ENTER = """source => {
   content.mode = 'edit';
   content.activate();
 }"""
+CLOSE_PANE = "[...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()"
 IS_WHOLE = """stage => {
   const inner = stage.getBoundingClientRect();
   const outer = stage.closest('.jp-WindowedPanel-outer').getBoundingClientRect();
@@ -78,7 +79,7 @@ def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     done = subprocess.run(command, capture_output=True, text=True, cwd=jupyter.docs)
     assert done.returncode == 0 and "7 passed" in done.stdout, done.stdout[-3000:]
 
-    page.evaluate("[...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()")
+    page.evaluate(CLOSE_PANE)
     page.evaluate("jupyterapp.shell.currentWidget.sessionContext.restartKernel()")
     expect(card.get_by_role("button", name="Stop")).to_be_hidden()
     blank.run(1)
@@ -88,6 +89,28 @@ def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     expect(page.locator(".jp-StatusBar-Widget")).to_contain_text("1 server up")
     expect(page.locator(PANE)).to_have_count(0)
     assert blank.faults == []
+
+
+def test_the_pane_shows_an_election_that_a_cell_asks_for(blank):
+    pane = blank.page.locator(f"{PANE} .nl")
+    enter(blank, "%natslab up --servers 3", "%%js stream\nname: S\nsubjects: [s]\nnum_replicas: 3")
+    expect(pane).to_have_attribute("data-view", "stream")
+    enter(blank, "%nats stream cluster step-down S")
+    expect(pane).to_have_attribute("data-view", "raft")
+
+
+def test_a_closed_pane_stays_closed_after_a_lesson(blank, notebook):
+    page = blank.page
+    enter(blank, "%nats pub a b")
+    expect(page.locator(PANE)).to_be_visible()
+    page.evaluate(CLOSE_PANE)
+    page.wait_for_function(f"() => {PANE_KEY}")
+    notebook("01-publish-subscribe.ipynb")
+    expect(page.locator(PANE)).to_be_visible()
+    page.evaluate("jupyterapp.shell.currentWidget.sessionContext.shutdown()")
+    page.evaluate("jupyterapp.shell.currentWidget.dispose()")
+    expect(page.locator(PANE)).to_have_count(0)
+    assert page.evaluate(PANE_KEY)
 
 
 def test_other_notebooks_are_untouched(blank):
@@ -136,6 +159,7 @@ for _ in range(3):
 def test_the_manuals_slider_runs_a_command_beside_its_view(blank):
     enter(blank, next(block for block in manual.blocks(manual.ROOT / "docs/notebook.md") if "HBox" in block))
     box = blank.page.locator(".widget-hbox")
+    wait_until(lambda: box.locator(".nl:has([data-key=sentence])").evaluate(IS_WHOLE))
     box.locator(".noUi-handle").press("ArrowUp")
     expect(box.locator("[data-key=sentence]")).to_contain_text("2 messages")
     assert box.locator(".nl").bounding_box()["width"] > 0.7 * box.bounding_box()["width"]
