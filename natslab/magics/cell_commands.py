@@ -6,6 +6,7 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
+from natslab._util.escaping import one_line
 from natslab.magics import display
 
 if TYPE_CHECKING:
@@ -73,6 +74,10 @@ class CellCommands:
         if self._has_replaced and not any(card.is_shown and card.remark for _, card in new):
             print("Note: the job that this cell started before was stopped.", file=sys.stderr)
         self._has_replaced = False
+        for key in [key for key in self._shown if key[0] == cell_id]:  # the cell no longer has that command
+            for job in (card.job for card in self._shown.pop(key) if not card.job.ended):
+                note = f"Note: {one_line(job.name)} is still running. To stop it, run: %natslab stop {job.id}"
+                print(note, file=sys.stderr)
         for verb, card in new:
             card.job._add_card = None  # other cells show the job as it is when they run
             if cell_id and card.is_shown:

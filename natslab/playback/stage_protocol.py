@@ -80,11 +80,12 @@ def _clock_period(moving: bool) -> float:
 def _reserve_rest(started: float, cost: float) -> float:
     """Account for an update of `cost` seconds, and return the time.monotonic() at which the next may start.
 
-    All views draw on one budget, so those that do not change leave their part to the others.
+    All views draw on one budget, so those that do not change leave their part to the others. None gets less
+    than an equal part.
     """
     global _rested_at
     _rested_at = max(_rested_at, started) + cost / LOOP_SHARE
-    return _rested_at
+    return min(_rested_at, started + cost * _open_senders / LOOP_SHARE)
 
 
 def _busy_period(cost: float, is_flood: bool) -> float:

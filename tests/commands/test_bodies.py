@@ -2,6 +2,7 @@
 
 import pytest
 
+import natslab
 from natslab.commands import parse
 from natslab.commands.catalogue import load_all
 from natslab.commands.common.registry import ROOTS, Group
@@ -96,6 +97,10 @@ def test_help_says_that_it_left_the_body_out():
     assert not parse("js stream --help").run().notes
 
 
+def test_a_flags_value_is_not_taken_for_a_command():
+    assert parse("js stream --discard new", "name: A").verb == "stream add"
+
+
 def test_a_described_stream_is_created_and_then_made_to_match(lab):
     created = lab.run("js stream --storage memory", "name: ORDERS\nsubjects: [orders.>]\nmax_msgs: 5")
     assert "\n" not in repr(created) and created.config.storage == "memory"
@@ -145,3 +150,18 @@ def test_a_description_removes_values_only_with_force(lab):
     lab.run("js kv -f", "name: K")
     assert lab.run("kv info K").values == 1
     lab.run("kv del K -f")
+
+
+@pytest.mark.slow
+def test_on_an_attached_system_force_does_not_also_remove_values():
+    with natslab.Lab.start() as other:
+        for line in "kv add K --history 4", "kv put K k a", "kv put K k b":
+            other.run(line)
+        attached = natslab.attach(other.url)
+        try:
+            with pytest.raises(CommandError, match="kv edit K"):
+                parse("js kv K -f", "description: x").run()
+            assert parse("js kv K -f", "description: x\nhistory: 4").run().diff.keys() == {"description"}
+        finally:
+            attached.detach()
+        assert other.run("kv info K").values == 2

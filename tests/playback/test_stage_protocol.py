@@ -164,8 +164,8 @@ def test_slow_drawing_lowers_the_frame_rate(clock: Clock) -> None:
     assert min(clock.intervals(4, draw_times=[0.06] * 5)[1:]) >= 0.12
 
 
-@pytest.mark.parametrize(("others_cost", "interval"), [(0, PERIOD), (0.05, 0.12)])
-def test_other_views_delay_a_frame_only_by_the_time_that_they_use(clock, monkeypatch, others_cost, interval):
+@pytest.mark.parametrize(("others_cost", "interval"), [(0, PERIOD), (0.02, 0.06), (0.2, 0.08)])
+def test_other_views_delay_a_frame_only_by_their_use_or_their_part(clock, monkeypatch, others_cost, interval):
     def draw_times():
         while True:
             stage_protocol._reserve_rest(clock.now, others_cost)

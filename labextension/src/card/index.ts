@@ -41,7 +41,7 @@ function render({ model, el }: { model: CardModel & ProbedModel; el: HTMLElement
     isPressed = false;
     setTimeout(() => isStale && update());
   };
-  card.addEventListener('pointerdown', () => (isPressed = true));
+  card.addEventListener('pointerdown', ({ button }) => (isPressed = button === 0));
   window.addEventListener('pointerup', release, { capture: true, signal: lifetime.signal });
   window.addEventListener('pointercancel', release, { capture: true, signal: lifetime.signal });
   /** Make the card inert and mark it as ended, because its connection has changed. */

@@ -51,6 +51,7 @@ def explain_add(context: Context, kind: str) -> list[str]:
 async def add_bucket(context: Context, kind: str) -> Info:
     """Create the bucket of an `add` command or, if that has a cell body, make an existing one match it."""
     bucket, config = _build_config(context, kind)
+    group = "%js kv" if kind == "k" else "%js object"
     async with context.jetstream() as api:
 
         async def update_existing() -> Change | None:
@@ -58,6 +59,12 @@ async def add_bucket(context: Context, kind: str) -> Info:
             if before is None:
                 return None
             wanted = _replace_settings(kind, before["config"], config)
+            if context.may_be_attached:
+                remedy = (
+                    f"state the current limits in the body, or change them with: {group} edit {bucket} … -f"
+                )
+                losses = await predict_stream_losses(api, before, wanted)
+                check_losses(losses, f"{_NOUNS[kind]} {bucket}", remedy)
             return await update_bucket(api, kind, before, wanted, force=context.force)
 
         # With the name in the command, an identical bucket is reported as created, as in the nats CLI.
@@ -70,7 +77,6 @@ async def add_bucket(context: Context, kind: str) -> Info:
                 raise
             if (change := await update_existing()) is not None:
                 return change
-            group = "%js kv" if kind == "k" else "%js object"
             raise JetStreamError(
                 f"The {_NOUNS[kind]} {bucket} already exists with a different configuration "
                 f"(error {e.code}).",

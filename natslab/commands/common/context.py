@@ -252,6 +252,11 @@ class Context:
         return login | {"user": None, "password": None, "token": self.lab_token} if self.lab_token else login
 
     @property
+    def may_be_attached(self) -> bool:
+        """Whether the target may be an attached NATS, where -f only confirms that it may be changed."""
+        return bool(self.attached or (self.is_external and self.session.attached))
+
+    @property
     def is_external(self) -> bool:
         """Whether the command does not use the lab's clients.
 

@@ -495,7 +495,9 @@ def _count_omitted_names(group: Group, args: list[str]) -> int | None:
     if not (isinstance(add, Verb) and add.takes_body):
         return None
     names = list(itertools.takewhile(lambda arg: not arg.startswith("-"), args))
-    if any(group.find(arg) or arg in ("help", "--help", "-h") for arg in names[:1] or args):
+    valued = {flag for p in add.params if isinstance(p, click.Option) and not p.is_flag for flag in p.opts}
+    words = [arg for before, arg in zip(["", *args], args, strict=False) if before not in valued]
+    if any(group.find(arg) or arg in ("help", "--help", "-h") for arg in names[:1] or words):
         return None
     omitted = JETSTREAM_GROUPS[group.name or ""] - len(names)
     return omitted if omitted >= 0 else None

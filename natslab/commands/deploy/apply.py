@@ -81,8 +81,8 @@ async def apply(
                 step.resource.warnings += predict_unsupported_fields(api.local_version, step.config)
         else:
             # Where --force is needed for another reason, it cannot also mean "lose messages".
-            is_attached = context.attached or (context.is_external and context.session.attached)
-            can_force = not is_attached and not any(s.is_change and "sealed" in s.diff for s in steps)
+            seals = any(step.is_change and "sealed" in step.diff for step in steps)
+            can_force = not (context.may_be_attached or seals)
             if not (force and can_force):
                 refuse_losses(steps, can_force)
             await _run_steps(context, api, steps)

@@ -45,12 +45,12 @@ class Loss(NamedTuple):
     is_certain: bool = True
 
 
-def check_losses(losses: list[Loss], label: str) -> None:
+def check_losses(losses: list[Loss], label: str, remedy: str = "repeat the command with -f.") -> None:
     """Raise CommandError for a certain loss from the stream or bucket `label`; warn of a possible one."""
     if certain := [loss.text for loss in losses if loss.is_certain]:
         raise CommandError(
             f"This would permanently remove {' and '.join(certain)} from {label}.",
-            "Nothing was changed. To proceed, repeat the command with -f.",
+            f"Nothing was changed. To proceed, {remedy}",
         )
     warn_of_losses(losses, label)
 

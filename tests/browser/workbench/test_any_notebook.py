@@ -139,6 +139,13 @@ def test_a_subscribers_cell_counts_a_flood_and_is_replaced_or_stopped(blank, jup
     expect(blank.cell(3).locator(".jp-OutputArea-output")).to_have_text("0")
 
 
+def test_a_cell_that_no_longer_shows_its_job_says_how_to_stop_it(blank):
+    enter(blank, "%nats sub a --as sink")
+    blank.page.evaluate("entered.sharedModel.setSource('%nats pub a b')")
+    blank.run(1)
+    expect(blank.cell(1)).to_contain_text("%natslab stop 1")
+
+
 @pytest.mark.gate
 def test_a_view_is_whole_on_screen_after_shift_enter(blank):
     set_up = """%natslab up --servers 3
