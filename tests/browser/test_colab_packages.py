@@ -113,7 +113,7 @@ def test_views_clicks_completion_and_interrupts(browser, notebook_6):
             expect(page.locator(".code_cell.running")).to_have_count(0)
 
         run(0)
-        routing = run(1).locator("[data-key='sentence']")
+        routing = run(1).locator(".nl-picture")
         expect(routing).to_be_visible()
         run(2)
         expect(routing).to_contain_text("orders.new")

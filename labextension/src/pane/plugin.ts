@@ -146,7 +146,9 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       shell.add(created, 'main', { mode: 'split-right', ref: lesson?.id, activate: false });
       keepUncovered(created);
       if (lesson) {
-        if (innerWidth < SIDEBAR_WINDOW_WIDTH) {
+        // Outside lessons, the user may have just started the lab with the panel.
+        const keepsPanel = isOrdinary(lesson) && [...shell.widgets('left')].some(widget => widget.isVisible && widget.hasClass('natslab-panel'));
+        if (innerWidth < SIDEBAR_WINDOW_WIDTH && !keepsPanel) {
           shell.collapseLeft();
         }
         setWidths(lesson, created);
