@@ -23,9 +23,24 @@ STARTUP_TIMEOUT = 10.0  # seconds; on an overloaded machine, a new server can ta
 
 
 class _SystemClient(GuardedClient):
-    """A nats-py client whose `flush` and `request` can be cancelled safely."""
+    """A nats-py client whose `connect`, `flush` and `request` can be cancelled safely."""
 
     subscribe_lock: asyncio.Lock | None = None  # `subscribe` waits while this is held
+
+    async def connect(self, *args: Any, **options: Any) -> None:
+        """Connect as nats-py does, but print no errors, and stop retrying once the caller is cancelled.
+
+        On Python 3.11, nats-py's `wait_for` swallows a cancellation that arrives with a server's response.
+        """
+        task = asyncio.current_task()
+        assert task is not None
+        before = task.cancelling()
+
+        async def on_error(_: Exception) -> None:
+            if asyncio.current_task() is task and task.cancelling() > before:
+                raise asyncio.CancelledError
+
+        await super().connect(*args, **options | {"error_cb": on_error})
 
     async def subscribe(self, *args: Any, **options: Any) -> Subscription:
         """Subscribe as nats-py does, after waiting for `subscribe_lock` if that is set."""
@@ -100,10 +115,9 @@ class SystemConnections:
                 await client.connect(
                     **self._login(role, ordered),
                     name=f"natslab {role}",
-                    error_cb=_ignore_error,  # without one nats-py prints tracebacks
                     dont_randomize=True,
                     max_reconnect_attempts=-1,
-                    reconnect_time_wait=0.1,  # type: ignore[arg-type]
+                    reconnect_time_wait=0.1,
                     connect_timeout=1,
                 )
         except (TimeoutError, OSError, nats.errors.Error) as e:
@@ -173,7 +187,3 @@ def _no_response_error(name: str, reason: str) -> ServerError:
     """Return the error that server `name` ("": any server) does not respond."""
     problem = f"Server {name} is not responding" if name else "None of this lab's servers is responding"
     return ServerError(f"{problem}: {reason}.", "If a server is frozen, resume it with `%natslab thaw`.")
-
-
-async def _ignore_error(_: Exception) -> None:
-    pass
