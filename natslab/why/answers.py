@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 from natslab._util.subjects import overlaps
@@ -15,8 +14,8 @@ from natslab.tape.event import Conn, Deliver, Many, Pub, Snap, Store
 from natslab.tape.observations import Observation, merge_similar
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
-from natslab.why import buckets, core, replicas, requests, settings, streams
-from natslab.why.consumers import ConsumerFates
+from natslab.why import settings
+from natslab.why.hindsight import find_in_hindsight
 from natslab.why.history import BUCKETS, Finding, History
 from natslab.why.misses import explain_miss
 from natslab.why.remedies import REMEDIES, Remedy
@@ -120,22 +119,6 @@ def _find_stored(history: History, stream: str, seq: int) -> Pub | None:
     return history.published.get(ids[-1]) if ids else None
 
 
-def _find_in_hindsight(history: History) -> Iterator[Finding]:
-    yield from core.find_copies(history)
-    yield from core.find_shares(history)
-    yield from core.find_wildcards(history)
-    yield from requests.find_all(history)
-    yield from replicas.find_all(history)
-    yield from settings.find_all(history)
-    for stream in streams.list_used(history):
-        if stream.name.startswith("KV_"):
-            yield from buckets.find_all(stream)
-        elif not stream.name.startswith(BUCKETS):
-            for name in stream.consumers:
-                yield from ConsumerFates(stream, name).find_all()
-            yield from stream.find_all()
-
-
 def _follow(history: History, message: Pub | None, stream: str, seq: int) -> list[Finding]:
     """Return the steps of one message, which is given by its publish, its place in a stream, or both."""
     positions: set[int] = set()
@@ -157,7 +140,7 @@ def _follow(history: History, message: Pub | None, stream: str, seq: int) -> lis
         return each.stream == stream and _covers(each.seqs, seq) and each.n > start
 
     observed = [each for each in history.observations if each.n in positions or is_stored_as(each)]
-    later = [f for f in _find_in_hindsight(history) if is_stored_as(f) or (message and message.id in f.ids)]
+    later = [f for f in find_in_hindsight(history) if is_stored_as(f) or (message and message.id in f.ids)]
     return sorted([*_explain_observations(history, observed, is_whole=True), *later], key=lambda f: f.n)
 
 
@@ -167,7 +150,7 @@ def _survey(history: History, name: str) -> list[Finding]:
     if name:
         observed = [each for each in observed if _concerns(history, name, _convert(each, ""))]
     findings = _explain_observations(history, observed, is_whole=False)
-    findings += [each for each in _find_in_hindsight(history) if _concerns(history, name, each)]
+    findings += [each for each in find_in_hindsight(history) if _concerns(history, name, each)]
     if name:
         _check_name(history, name, is_known=bool(observed or findings))
         steps = merge_similar(each for each in observed if each.kind in _FATES and each.significance)

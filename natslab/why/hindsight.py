@@ -1,0 +1,26 @@
+"""Collect the findings that need a whole tape, because no single event shows them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from natslab.why import buckets, core, replicas, requests, settings, streams
+from natslab.why.consumers import ConsumerFates
+from natslab.why.history import BUCKETS, Finding, History
+
+
+def find_in_hindsight(history: History) -> Iterator[Finding]:
+    """Yield the findings about core messages, and about each stream that was used."""
+    yield from core.find_copies(history)
+    yield from core.find_shares(history)
+    yield from core.find_wildcards(history)
+    yield from requests.find_all(history)
+    yield from replicas.find_all(history)
+    yield from settings.find_all(history)
+    for stream in streams.list_used(history):
+        if stream.name.startswith("KV_"):
+            yield from buckets.find_all(stream)
+        elif not stream.name.startswith(BUCKETS):
+            for name in stream.consumers:
+                yield from ConsumerFates(stream, name).find_all()
+            yield from stream.find_all()
