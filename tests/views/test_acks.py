@@ -17,9 +17,9 @@ from natslab.drawing.scene import Scene, walk
 from natslab.lab import Lab
 from natslab.loop import run
 from natslab.tape.event import Deliver, Event, Snap
+from natslab.tape.ledger.records import LAG
 from natslab.views import acks
 from natslab.views.acks import State
-from natslab.views.acks.state import LAG
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed

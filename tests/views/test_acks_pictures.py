@@ -5,7 +5,6 @@ import pytest
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.tape.event import Server, Snap
 from natslab.views import acks
-from natslab.views.acks import settle
 from tests.kit.wording import mentions
 from tests.views.acks_story import NS, Story
 from tests.views.pictures import check, keyed, text_boxes
@@ -284,7 +283,7 @@ def test_columns_shrink_to_fit(pending):
 
 
 def test_thousands_of_messages_become_bars(monkeypatch):
-    monkeypatch.setattr(settle, "MAX_TRACKED", 100)
+    monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 100)
     story = Story(9_000, max_deliver=1)
     story.file(3_000, 3_000)
     story.deliveries["billing"] = 3_000

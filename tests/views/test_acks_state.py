@@ -3,15 +3,17 @@
 import pytest
 
 from natslab.tape.event import Drop, Server, Snap
-from natslab.views.acks import fold, settle, start
-from natslab.views.acks import state as limits
+from natslab.tape.ledger import records as limits
+from natslab.tape.ledger import settle
+from natslab.views.acks import fold, start
 from tests.views.acks_story import Story
 
 
 @pytest.fixture
 def four_cells(monkeypatch):
     """Let a consumer track four messages singly; the others become runs, and after two runs a count."""
-    for name, value in (("MAX_TRACKED", 4), ("MIN_TRACKED", 4), ("MAX_RUNS", 2)):
+    monkeypatch.setattr("natslab.views.acks.state.MAX_TRACKED", 4)
+    for name, value in (("MIN_TRACKED", 4), ("MAX_RUNS", 2)):
         monkeypatch.setattr(settle, name, value)
 
 

@@ -17,10 +17,11 @@ For lessons:
                                                 exhausted; .ack_pending = flight + retry
 """
 
+from natslab.tape.ledger.records import Attempt, Cell, Consumer, Stream
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
 from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, draw
-from natslab.views.acks.state import Attempt, Cell, Consumer, State, Stream, Totals, start
+from natslab.views.acks.state import State, Totals, start
 from natslab.views.acks.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.acks.summary import describe, table
 

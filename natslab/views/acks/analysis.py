@@ -2,16 +2,9 @@
 
 from __future__ import annotations
 
-from natslab.views.acks.cache import per_render
-from natslab.views.acks.state import (
-    IDLE_AFTER,
-    Cell,
-    Consumer,
-    State,
-    Totals,
-    compute_totals,
-    unsettled_cells,
-)
+from natslab.tape.ledger.cache import per_render
+from natslab.tape.ledger.records import Cell, Consumer
+from natslab.views.acks.state import IDLE_AFTER, State, Totals, compute_totals, unsettled_cells
 
 #: The server counters that the cells must match when idle, with their labels.
 COUNTERS = {"pending": "ack pending", "redelivered": "redelivered", "stored": "pending"}

@@ -8,9 +8,10 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import WIDTH, Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, sanitize_text, short_name, text_width
+from natslab.tape.ledger.records import Attempt, Consumer
 from natslab.views.acks import analysis
 from natslab.views.acks.lanes import ack_actions
-from natslab.views.acks.state import Attempt, Consumer, State
+from natslab.views.acks.state import State
 from natslab.views.acks.summary import STATE_LABELS, format_attempt
 
 LEFT, X0 = 24.0, 44.0  # left edges of the card and of its text

@@ -5,9 +5,10 @@ from __future__ import annotations
 from natslab._util.text import command
 from natslab.drawing.scene import Action
 from natslab.drawing.text import short_name
+from natslab.tape.ledger.records import Consumer
 from natslab.views.acks import analysis
 from natslab.views.acks.lanes import ack_actions
-from natslab.views.acks.state import Consumer, State, unsettled_cells
+from natslab.views.acks.state import State, unsettled_cells
 
 #: verb -> what it means for the message
 REPLIES = {"ack": "it is processed", "nak": "deliver it again", "term": "never deliver it again"}

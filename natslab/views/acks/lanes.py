@@ -11,10 +11,11 @@ from natslab.drawing.pen import Pen, label, path, rect
 from natslab.drawing.scene import WIDTH, Action, Group, Mark, Text
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.tape.ledger.records import SETTLED, Attempt, Cell, Consumer
 from natslab.views.acks import analysis, margin
 from natslab.views.acks.mosaic import draw_bars
 from natslab.views.acks.plan import GRID, LEFT, MAX_ROWS, Plan, count_attempt_rows
-from natslab.views.acks.state import SETTLED, Attempt, Cell, Consumer, State, compute_totals
+from natslab.views.acks.state import State, compute_totals
 from natslab.views.acks.summary import (
     STATE_LABELS,
     format_attempt,

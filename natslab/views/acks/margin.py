@@ -7,8 +7,9 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Group, Mark, Text, walk
 from natslab.drawing.shapes import px
 from natslab.drawing.text import text_width
+from natslab.tape.ledger.records import Consumer
 from natslab.views.acks import analysis
-from natslab.views.acks.state import Consumer, State
+from natslab.views.acks.state import State
 
 MARGIN, END, LINE = 748.0, 876.0, 19.0
 COUNTER_WIDTH, PER_ROW, LEFT = END - MARGIN, 3, 24.0  # PER_ROW counters fit side by side below a lane

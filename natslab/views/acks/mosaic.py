@@ -8,8 +8,9 @@ from natslab._util.text import format_int
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Mark
 from natslab.drawing.text import short_name
+from natslab.tape.ledger.records import Consumer
 from natslab.views.acks.plan import Plan
-from natslab.views.acks.state import Consumer, State
+from natslab.views.acks.state import State
 
 #: Bar segments from bottom to top: finished, failing, in flight, undelivered.
 ORDER = ("done", "line", "dead", "retry", "flight", "stored")

@@ -6,9 +6,9 @@ from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import WIDTH, Legend, Mark, Scene, walk
 from natslab.drawing.text import short_name, shorten
+from natslab.tape.ledger.cache import with_render_scope
 from natslab.views._contract import blank_scene
 from natslab.views.acks import margin
-from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.card import build_card
 from natslab.views.acks.controls import build_controls
 from natslab.views.acks.lanes import Lanes

@@ -11,14 +11,15 @@ import msgspec
 from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.drawing.text import text_width
+from natslab.tape.ledger.cache import per_render
+from natslab.tape.ledger.records import MAX_TRACKED, Consumer, Stream
 from natslab.views.acks.analysis import (
     blocking_seqs,
     focused_stream,
     parse_selection,
     severity,
 )
-from natslab.views.acks.cache import per_render
-from natslab.views.acks.state import MAX_TRACKED, Consumer, State, Stream
+from natslab.views.acks.state import State
 
 LEFT, GRID = 112.0, 118.0  # left edges of the settled area and of the first column
 RIGHT, NARROW_RIGHT = 742.0, NARROW - 30.0  # right edge of the columns: wide and narrow

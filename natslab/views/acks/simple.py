@@ -8,6 +8,7 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, short_name, text_width
+from natslab.tape.ledger.records import Consumer, Stream
 from natslab.tape.observations.observation import is_user
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._contract import describe_outage, describe_staleness
@@ -15,7 +16,7 @@ from natslab.views.acks import analysis
 from natslab.views.acks.controls import REPLIES, fetch_actions, find_target, reply_action
 from natslab.views.acks.lanes import Lanes, ack_actions
 from natslab.views.acks.plan import Plan, build_plan
-from natslab.views.acks.state import Consumer, State, Stream, compute_totals
+from natslab.views.acks.state import State, compute_totals
 from natslab.views.acks.summary import describe, describe_reset, format_counts, format_messages
 from natslab.views.acks.workers import draw_workers
 

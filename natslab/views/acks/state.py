@@ -1,77 +1,17 @@
-"""The state of the acks view: streams, their consumers, and each message's history at each consumer."""
+"""The state of the acks view: a ledger, and the totals of its consumers."""
 
 from __future__ import annotations
 
 from collections import Counter
-from typing import Any
 
 import msgspec
 
-from natslab.tape.subject import matches
+from natslab.tape.ledger.cache import per_render
+from natslab.tape.ledger.records import MAX_TRACKED, SETTLED, Cell, Consumer, Ledger, Stream
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
-from natslab.views.acks.cache import per_render
 
-MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
-MIN_TRACKED = 50  # each consumer may track at least this many
-MAX_ATTEMPTS = 8  # attempts kept per message
-MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
-MAX_GAPS = 2_000  # ranges of sequences removed from a stream
-MAX_GONE = 50  # deleted consumers that are remembered
-LAG = 0.5  # seconds by which a report may be older than the events before it
 IDLE_AFTER = 1.5  # seconds without events after which counters and cells must agree
-
-#: A cell's states. The first three are the server's "ack pending".
-WAITING = ("flight", "nak", "expired")
-SETTLED = ("acked", "terminated", "removed")
-REMOVAL_LAG = 2.0  # seconds within which a late removal event overrides an inferred ack
-
-
-class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
-    """One delivery of one message, and its outcome."""
-
-    n: int
-    t: float  # tape seconds of the delivery; negative if unknown
-    client: str = ""  # the receiver, if it is a client of this lab
-    reply: str = ""
-    cseq: int = 0
-    pending: int = 0
-    held: bool = False
-    inferred: bool = False  # known only from the consumer's counters
-    wpi: list[float] = []
-    end: str = ""  # acked | nak | terminated | removed | expired; "" while it is open
-    ended: float = 0.0
-    silent: float = 0.0  # when it timed out, if a response came after that; else 0
-    delay: float = 0.0  # of a nak
-    by: str = ""  # the client that responded
-    wire: str = ""
-    reason: str = ""
-
-    @property
-    def since(self) -> float:
-        """The tape time at which the ack wait last started: the delivery, or the latest +WPI."""
-        return self.wpi[-1] if self.wpi else self.t
-
-
-class Cell(msgspec.Struct, omit_defaults=True, gc=False):
-    """The state and delivery attempts of one message at one consumer."""
-
-    seq: int
-    state: str = "flight"  # flight | nak | expired | acked | terminated | removed | exhausted
-    attempt: int = 1  # deliveries so far
-    attempts: list[Attempt] = []
-    t: float = 0.0  # tape seconds of the latest update
-    guessed: bool = False  # the state is inferred from counters; the cause was not observed
-
-    @property
-    def last(self) -> Attempt | None:
-        """The current delivery attempt, or None if it was not observed."""
-        return self.attempts[-1] if self.attempts and self.attempts[-1].n == self.attempt else None
-
-    @property
-    def waits(self) -> bool:
-        """Whether the server is waiting for an ack of this message."""
-        return self.state in WAITING
 
 
 class Totals(msgspec.Struct):
@@ -92,196 +32,51 @@ class Totals(msgspec.Struct):
         return self.flight + self.retry
 
 
-class Consumer(msgspec.Struct, omit_defaults=True):
-    """One consumer: its ack-related configuration, its position and its messages."""
-
-    stream: str
-    name: str
-    place: str = ""  # its leader, the server that reports on it
-    ack: str = "explicit"  # explicit | all | none | flow_control
-    ack_wait: float = 30.0  # seconds
-    backoff: list[float] = []
-    max_deliver: int = -1
-    limit: int = -1  # max_ack_pending
-    filters: list[str] = []
-    push: bool = False
-    memory: bool = False
-    paused: bool = False
-    first: int = 0  # its first sequence; 0 = not known
-    newest: bool = False  # deliver policy last_per_subject
-    since: int = 0  # upper bound on the stream's last sequence when it was created
-    left: int = 0  # undelivered messages, as reported by the server
-    floor: int = 0
-    delivered: int = 0
-    dseq: int = 0  # deliveries so far, attempts of all messages
-    repeats: int = 0  # how many of those were redeliveries
-    told: int = 0  # how many of those an event or the state file accounted for
-    cells: dict[int, Cell] = {}
-    waiting: int = 0  # number of cells with an ack pending
-    runs: list[list[int]] = []  # [first, last] ranges of pending messages without cells
-    beyond: int = 0  # number of pending messages after `horizon` whose sequences are unknown
-    horizon: int = 0
-    again: int = 0  # number of redelivered messages without cells
-    says: dict[str, int] = {}  # the server's counters
-    says_t: float = -1.0  # when they were reported; negative if never
-    file_t: float = -1.0  # when its state file was last read; negative if never
-    file_pending: int = 0
-    file_dseq: int = 0  # deliveries counted by the state file
-    doubts: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
-    clients: dict[str, int] = {}  # client -> deliveries
-    resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
-    changed: float = -9.0  # tape seconds of the newest event about it
-    skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
-
-    @property
-    def workers(self) -> list[str]:
-        """The names of its clients, without the lab's second client for `--hold` if "you" is among them."""
-        return [name for name in self.clients if name != "hold" or "you" not in self.clients]
-
-    @property
-    def key(self) -> str:
-        """The consumer's key in `state.consumers`, e.g. "ORDERS/billing"."""
-        return f"{self.stream}/{self.name}"
-
-    @property
-    def pending(self) -> int:
-        """The number of messages awaiting an ack, as tracked by this view."""
-        return self.waiting + sum(b - a + 1 for a, b in self.runs) + self.beyond
-
-    @property
-    def reconstructed(self) -> bool:
-        """Whether it is a memory consumer without a state file, known only from events and counters."""
-        return self.memory and self.file_t < 0
-
-    def wait(self, attempt: int) -> float:
-        """Return the seconds allowed to ack the 1-based `attempt`: its backoff step, or else ack_wait."""
-        return self.backoff[min(attempt, len(self.backoff)) - 1] if self.backoff else self.ack_wait
-
-    def deadline(self, cell: Cell) -> float | None:
-        """Return the tape time at which a cell's ack wait ends; None if it is not in flight or unknown."""
-        last = cell.last
-        if cell.state != "flight" or last is None or last.t < 0:
-            return None
-        return last.since + self.wait(cell.attempt)
-
-    def due(self, cell: Cell) -> float | None:
-        """Return the tape time from which a cell may be redelivered; None if not pending or unknown."""
-        last = cell.last
-        if cell.state == "nak" and last is not None:
-            return last.ended + last.delay
-        if cell.state == "expired":
-            return last.ended if last is not None else cell.t
-        return self.deadline(cell)
-
-    def shown(self, cell: Cell, now: float) -> str:
-        """Return a cell's state at tape time `now`: "expired" if it is in flight past its deadline."""
-        if cell.state != "flight":
-            return cell.state
-        end = self.deadline(cell)
-        return "expired" if end is not None and now > end + 0.05 else cell.state
-
-    def last_chance(self, cell: Cell) -> bool:
-        """Return whether the cell has reached max_deliver, so that it will not be delivered again."""
-        return 0 < self.max_deliver <= cell.attempt
-
-    def wants(self, subject: str) -> bool:
-        """Return whether `subject` matches the consumer's filters; True if it has none."""
-        return not self.filters or any(matches(f, subject) for f in self.filters)
-
-
-class Stream(msgspec.Struct, omit_defaults=True):
-    """One stream, and which sequences it holds."""
-
-    name: str
-    first: int = 1
-    last: int = 0
-    memory: bool = False
-    retention: str = "limits"
-    subjects: dict[int, str] = {}  # of the newest sequences
-    gaps: list[list[int]] = []  # sorted [first, last] ranges of removed sequences
-    says: int = -1  # message count reported by the server
-    says_t: float = -1.0
-    active: float = 0.0  # tape seconds of the newest event
-    dropped: float = -9.0  # tape seconds of the newest removal
-
-    @property
-    def messages(self) -> int:
-        """The number of messages in the stream, according to the events."""
-        return self.within(self.first, self.last)
-
-    def within(self, a: int, b: int) -> int:
-        """Return the number of stored messages with sequences from `a` to `b`, inclusive."""
-        a, b = max(a, self.first), min(b, self.last)
-        if b < a:
-            return 0
-        return b - a + 1 - sum(max(0, min(b, y) - max(a, x) + 1) for x, y in self.gaps)
-
-    def holds(self, seq: int) -> bool:
-        """Return whether the message with this sequence is still in the stream."""
-        return self.first <= seq <= self.last and not any(a <= seq <= b for a, b in self.gaps)
-
-
 class State(ViewState, kw_only=True):
     """The state of the acks view: all streams and consumers, or those that `of` names."""
 
-    streams: dict[str, Stream] = {}
-    consumers: dict[str, Consumer] = {}  # "ORDERS/billing"
-    deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer
-    gone: list[str] = []  # the keys of recently deleted consumers
+    _ledger: Ledger = msgspec.field(default_factory=Ledger)
     change: Change = msgspec.field(default_factory=Change)
+
+    @property
+    def streams(self) -> dict[str, Stream]:
+        """The streams by name."""
+        return self._ledger.streams
+
+    @property
+    def consumers(self) -> dict[str, Consumer]:
+        """The consumers by key, such as "ORDERS/billing"."""
+        return self._ledger.consumers
+
+    @property
+    def deleted(self) -> dict[str, str]:
+        """The most recently deleted consumer of each stream."""
+        return self._ledger.deleted
+
+    @property
+    def gone(self) -> list[str]:
+        """The keys of recently deleted consumers."""
+        return self._ledger.gone
 
     def consumer(self, stream: str, name: str) -> Consumer:
         """Return the named consumer of a stream; raise KeyError if it is unknown."""
         return self.consumers[f"{stream}/{name}"]
 
     def is_gone(self, stream: str, name: str) -> bool:
-        """Return whether a consumer is known to be deleted, so that a late ack must not bring it back."""
-        key = f"{stream}/{name}"
-        return key not in self.consumers and key in self.gone
+        """Return whether a consumer is known to be deleted."""
+        return self._ledger.is_gone(stream, name)
 
     def of_stream(self, stream: str) -> list[Consumer]:
         """Return the consumers of a stream, in the order in which they were first seen."""
-        return [c for c in self.consumers.values() if c.stream == stream]
+        return self._ledger.of_stream(stream)
 
     def status(self, consumer: Consumer, seq: int) -> str:
-        """Return a message's status at a consumer: a cell state, "stored" (undelivered) or "settled".
-
-        A pending message without a cell is "flight". Return "" if the message is gone or not known to belong
-        to this consumer.
-        """
-        cell = consumer.cells.get(seq)
-        if cell is not None:
-            return cell.state
-        if any(a <= seq <= b for a, b in consumer.runs):
-            return "flight"
-        stream = self.streams[consumer.stream]
-        subject = stream.subjects.get(seq)
-        if seq < consumer.first or (consumer.filters and (subject is None or not consumer.wants(subject))):
-            return ""
-        if consumer.newest and seq <= consumer.since and seq not in last_per_subject(self, consumer):
-            return ""
-        if seq > consumer.delivered:
-            return "stored" if stream.holds(seq) else ""
-        if not consumer.first:
-            return ""
-        if stream.holds(seq) or (stream.retention != "limits" and seq <= stream.last):
-            return "settled"
-        return ""
+        """Return a message's status at a consumer: a cell state, "stored", "settled", or "" for none."""
+        return self._ledger.status(consumer, seq)
 
     def stored(self, consumer: Consumer) -> int:
         """Return the number of messages that the consumer has not delivered yet: the server's num_pending."""
-        if consumer.newest:
-            return consumer.left
-        stream = self.streams[consumer.stream]
-        start = max(consumer.delivered + 1, consumer.first, stream.first)
-        if not consumer.filters:
-            return stream.within(start, stream.last)
-        matching = [s for s, subject in stream.subjects.items() if s >= start and consumer.wants(subject)]
-        if sum(1 for s in stream.subjects if s >= start and stream.holds(s)) < stream.within(
-            start, stream.last
-        ):
-            return consumer.says.get("stored", 0)  # some subjects are unknown: trust the server
-        return sum(1 for s in matching if stream.holds(s))
+        return self._ledger.stored(consumer)
 
     def totals(self, stream: str, consumer: str) -> Totals:
         """Return the named consumer's message counts by state; when idle they match the server's counters."""
@@ -354,35 +149,6 @@ def _all_subjects_known(stream: Stream, a: int, b: int) -> bool:
     return sum(1 for s in stream.subjects if a <= s <= b and stream.holds(s)) == stream.within(a, b)
 
 
-@per_render
-def last_per_subject(state: State, consumer: Consumer) -> frozenset[int]:
-    """Return the sequences known to be the last of their subject when the consumer was created."""
-    stream = state.streams[consumer.stream]
-    latest: dict[str, int] = {}
-    above = consumer.since + 1
-    for seq in sorted((s for s in stream.subjects if s <= consumer.since), reverse=True):
-        if stream.within(seq + 1, above - 1):
-            break  # the subjects of these messages are unknown
-        latest.setdefault(stream.subjects[seq], seq)
-        above = seq
-    return frozenset(latest.values())
-
-
 def start(of: tuple[str, ...] = ()) -> State:
     """Return an empty state. `of` is a stream name, then consumer names; empty means everything."""
-    return State(of=of)
-
-
-def is_wanted(state: State, stream: str, consumer: str = "") -> bool:
-    """Return whether the view's filters include this stream or consumer.
-
-    Without filters, everything is included except internal streams (buckets, object stores, MQTT).
-    """
-    if not state.of:
-        return not stream.startswith(("KV_", "OBJ_", "$"))
-    return state.of[0] == stream and (len(state.of) < 2 or not consumer or consumer in state.of[1:])
-
-
-def to_seconds(value: Any) -> float:
-    """Convert a server duration in nanoseconds to seconds; None gives 0."""
-    return float(value or 0) / 1e9
+    return State(of=of, _ledger=Ledger(of, MAX_TRACKED))

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from natslab._util.text import format_int
+from natslab.tape.ledger.records import Entry
 from natslab.tape.observations import Observation
 from natslab.views._contract import describe_staleness
 from natslab.views._stories import concerns_streams
-from natslab.views.acks.state import State, is_wanted
+from natslab.views.acks.state import State
 
 MAX_NAMED = 4  # replies in one burst that are a step each
 
@@ -31,9 +32,13 @@ _TEXTS = {
 }
 
 
-def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0) -> None:
+def record_change(state: State, entry: Entry, t: float) -> None:
     """Record a visible change in `state.change`. A worker's loop of fetches and acks is one change."""
-    change = state.change
+    change, kind, seq = state.change, entry.kind, entry.seq
+    if kind == "evicted" and not change.is_recent(t, "stored", "working"):
+        kind = "removed"
+    if kind not in _TEXTS:
+        return
     if kind == "expired" and change.is_recent(t, "redelivered") and seq != change.last:
         return  # the messages of a batch expire and are redelivered in turn
     if kind == "stored" and change.is_recent(t, "working"):
@@ -42,7 +47,7 @@ def record_change(state: State, kind: str, owner: str, t: float, seq: int = 0) -
         kind in ("delivered", "ack") and change.is_recent(t, "working")
     ):
         kind = "working"
-    change.record(kind, owner, t, seq)
+    change.record(kind, entry.consumer or entry.stream, t, seq)
 
 
 def step(state: State) -> str:
@@ -55,7 +60,7 @@ def step(state: State) -> str:
 
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about the view's streams and consumers, or a fault."""
-    return concerns_streams(state, observation, lambda name: is_wanted(state, name, observation.consumer))
+    return concerns_streams(state, observation, lambda name: state._ledger.covers(name, observation.consumer))
 
 
 def keeps_headline(state: State) -> bool:

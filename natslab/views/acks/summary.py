@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_elapsed, format_int, join_names, natural_key, pluralize
 from natslab.drawing.text import first_fitting, short_name
+from natslab.tape.ledger.cache import with_render_scope
+from natslab.tape.ledger.records import Cell, Consumer
 from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
 from natslab.views.acks import analysis
-from natslab.views.acks.cache import with_render_scope
 from natslab.views.acks.plan import Plan, build_plan
-from natslab.views.acks.state import Cell, Consumer, State, Totals, compute_totals, unsettled_cells
+from natslab.views.acks.state import State, Totals, compute_totals, unsettled_cells
 
 STATE_LABELS = {
     "flight": "ack pending",

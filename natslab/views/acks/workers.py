@@ -9,8 +9,9 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.tape.ledger.records import Consumer
 from natslab.tape.observations.observation import format_seqs, is_user, merge_ranges
-from natslab.views.acks.state import Consumer, State, unsettled_cells
+from natslab.views.acks.state import State, unsettled_cells
 
 MAX_WORKERS, MAX_WIDTH, HEIGHT, GAP, EDGE = 4, 170, 58, 8, 24
 

@@ -2,12 +2,20 @@
 
 from __future__ import annotations
 
-from typing import Any
-
 from msgspec.structs import replace
 
 from natslab.tape.event import Snap
-from natslab.views.acks.settle import (
+from natslab.tape.ledger.records import (
+    LAG,
+    MAX_GONE,
+    MAX_TRACKED,
+    SETTLED,
+    Cell,
+    Consumer,
+    Entry,
+    Ledger,
+)
+from natslab.tape.ledger.settle import (
     add_cell,
     ensure_consumer,
     mark_removed,
@@ -16,138 +24,138 @@ from natslab.views.acks.settle import (
     set_state,
     settle,
 )
-from natslab.views.acks.state import (
-    LAG,
-    MAX_GONE,
-    MAX_TRACKED,
-    SETTLED,
-    Cell,
-    Consumer,
-    State,
-    Stream,
-    is_wanted,
-    to_seconds,
+from natslab.tape.reports import (
+    Advisory,
+    ConsumerConfig,
+    ConsumerReport,
+    Reset,
+    StateFile,
+    StreamReport,
+    decode_report,
 )
 
 
-def on_stream_report(state: State, event: Snap) -> None:
-    """Create, update or delete a stream in the state from the server's report on it.
+def apply_report(ledger: Ledger, event: Snap) -> None:
+    """Apply a Snap, if it is about a stream or consumer."""
+    match report := decode_report(event):
+        case StreamReport():
+            _on_stream_report(ledger, event, report)
+        case ConsumerReport():
+            _on_consumer_report(ledger, event, report)
+        case StateFile():
+            _on_file_report(ledger, event, report)
+        case Reset():
+            _on_reset(ledger, event, report)
+        case Advisory():
+            _on_advisory(ledger, event, report)
 
-    Deleting it also deletes its consumers. Streams outside the view's filters are ignored.
+
+def _on_stream_report(ledger: Ledger, event: Snap, report: StreamReport) -> None:
+    """Create, update or delete a stream in the ledger from the server's report on it.
+
+    Deleting it also deletes its consumers. Streams outside the ledger's filters are ignored.
     """
-    data = event.data
-    name = str(data.get("name", ""))
-    if not name or not is_wanted(state, name):
+    name = report.name
+    if not name or not ledger.covers(name):
         return
-    if data.get("gone"):
-        _forget_stream(state, name)
+    if report.gone:
+        _forget_stream(ledger, name)
         return
-    stream = state.streams.setdefault(name, Stream(name=name))
-    config, counters = data.get("config") or {}, data.get("state") or {}
-    stream.memory = config.get("storage") == "memory"
-    stream.retention = str(config.get("retention") or "limits")
-    first, last = int(counters.get("first_seq", 0)), int(counters.get("last_seq", 0))
+    stream, counters = ledger.ensure_stream(name), report.state
+    stream.memory, stream.retention = report.config.storage == "memory", report.config.retention
+    first, last = counters.first_seq, counters.last_seq
     stream.last = max(stream.last, last) if event.t - stream.active < LAG else last
     if last and first > stream.first:
         remove_range(stream, stream.first, first - 1)
-    if not counters.get("num_deleted") and stream.last == last:
+    if not counters.num_deleted and stream.last == last:
         # Removals are read from the files after the counters, so this report may be older than one.
         outdated = event.t - stream.dropped < LAG
         stream.gaps = [gap for gap in stream.gaps if outdated and first < gap[0] and gap[1] <= last]
         stream.first = max(stream.first, first) if first else stream.first
-    stream.says, stream.says_t = int(counters.get("messages", 0)), event.t
+    stream.says, stream.says_t = counters.messages, event.t
 
 
-def _forget_stream(state: State, name: str) -> None:
-    """Remove a stream, all its consumers and its `deleted` entry from the state, if present."""
-    state.streams.pop(name, None)
-    state.deleted.pop(name, None)
-    for consumer in state.of_stream(name):
-        state.gone = [*state.gone[-MAX_GONE:], consumer.key]
-        del state.consumers[consumer.key]
+def _forget_stream(ledger: Ledger, name: str) -> None:
+    """Remove a stream, all its consumers and its `deleted` entry from the ledger, if present."""
+    ledger.streams.pop(name, None)
+    ledger.deleted.pop(name, None)
+    for consumer in ledger.of_stream(name):
+        ledger.gone = [*ledger.gone[-MAX_GONE:], consumer.key]
+        del ledger.consumers[consumer.key]
 
 
-def on_consumer_report(state: State, event: Snap) -> None:
+def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> None:
     """Create, update or delete a consumer from the server's report, and reconcile its cells.
 
-    Its stream is created if it is new. Consumers outside the view's filters are ignored, as is a deletion
+    Its stream is created if it is new. Consumers outside the ledger's filters are ignored, as is a deletion
     older than the consumer's newest event.
     """
-    data = event.data
-    stream, name = str(data.get("stream", "")), str(data.get("name", ""))
-    if not stream or not is_wanted(state, stream, name):
+    stream, name = report.stream, report.name
+    if not stream or not ledger.covers(stream, name):
         return
-    if data.get("gone"):
-        old = state.consumers.get(f"{stream}/{name}")
+    if report.gone:
+        old = ledger.consumers.get(f"{stream}/{name}")
         if old is None or old.changed <= event.t:  # otherwise it has been recreated since
-            _forget_consumer(state, stream, name)
+            _forget_consumer(ledger, stream, name)
         return
-    consumer = ensure_consumer(state, stream, name)
+    consumer = ensure_consumer(ledger, stream, name)
     _set_leader(consumer, event.place)
-    _configure(state, consumer, data.get("config") or {})
-    consumer.paused = bool(data.get("paused"))
-    delivered, floor = data.get("delivered") or {}, data.get("ack_floor") or {}
-    _set_position(
-        state,
-        consumer,
-        event.t,
-        int(delivered.get("consumer_seq", 0)),
-        int(delivered.get("stream_seq", 0)),
-        int(floor.get("stream_seq", 0)),
-        live=event.t >= consumer.changed,
-    )
-    if not consumer.first and not floor.get("consumer_seq") and floor.get("stream_seq"):
+    if report.config != ConsumerConfig():
+        _configure(ledger, consumer, report.config)
+    consumer.paused = report.paused
+    delivered, floor = report.delivered, report.ack_floor
+    position = delivered.consumer_seq, delivered.stream_seq, floor.stream_seq
+    _set_position(ledger, consumer, event.t, *position, live=event.t >= consumer.changed)
+    if not consumer.first and not floor.consumer_seq and floor.stream_seq:
         # Until the first ack, the floor is just before the consumer's first sequence.
-        consumer.first = int(floor["stream_seq"]) + 1
+        consumer.first = floor.stream_seq + 1
     consumer.says = {
-        "pending": int(data.get("num_ack_pending", 0)),
-        "redelivered": int(data.get("num_redelivered", 0)),
-        "stored": int(data.get("num_pending", 0)),
-        "waiting": int(data.get("num_waiting", 0)),
-        "bound": int(bool(data.get("push_bound"))),
+        "pending": report.num_ack_pending,
+        "redelivered": report.num_redelivered,
+        "stored": report.num_pending,
+        "waiting": report.num_waiting,
+        "bound": int(report.push_bound),
     }
     consumer.says_t = event.t
     if event.t >= consumer.changed:
         consumer.left = consumer.says["stored"]
-    _check_doubts(state, consumer, event.t)
+    _check_doubts(ledger, consumer, event.t)
     if consumer.file_t < 0:
-        _reconstruct(state, consumer, event.t)
+        _reconstruct(ledger, consumer, event.t)
 
 
 def _set_leader(consumer: Consumer, server: str) -> None:
-    """Set `consumer.place` to its leader, `server`.
-
-    If that replaces another leader, reset `changed` and clear `doubts` so that the next report is trusted:
-    the new leader may remember less.
-    """
+    """Set `consumer.place` to its leader, `server`."""
     if consumer.place and consumer.place != server:
-        consumer.changed = -9.0
-        consumer.doubts.clear()
+        expect_rollback(consumer)
     consumer.place = server
 
 
-def _configure(state: State, consumer: Consumer, config: dict[str, Any]) -> None:
-    """Copy the relevant fields of a JetStream consumer config to `consumer`; ignore an empty config."""
-    if not config:
-        return
-    consumer.ack = str(config.get("ack_policy") or "explicit")
-    consumer.ack_wait = to_seconds(config.get("ack_wait")) or 30.0
-    consumer.backoff = [to_seconds(b) for b in config.get("backoff") or []]
-    consumer.max_deliver = int(config.get("max_deliver") or -1)
-    consumer.limit = int(config.get("max_ack_pending") or -1)
-    filters = config.get("filter_subjects") or [config.get("filter_subject") or ""]
-    consumer.filters = [str(f) for f in filters if f and f != ">"]
-    consumer.push = bool(config.get("deliver_subject"))
-    consumer.memory = bool(config.get("mem_storage")) or state.streams[consumer.stream].memory
-    consumer.newest = config.get("deliver_policy") == "last_per_subject"
-    if config.get("deliver_policy", "all") == "all":
+def expect_rollback(consumer: Consumer) -> None:
+    """Trust the next report over earlier events, because a restarted or new leader may remember less."""
+    consumer.changed = -9.0
+    consumer.doubts.clear()
+
+
+def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> None:
+    """Copy a consumer's settings to its record."""
+    consumer.ack = config.ack_policy or "explicit"
+    consumer.ack_wait = config.ack_wait / 1e9 or 30.0
+    consumer.backoff = [wait / 1e9 for wait in config.backoff or ()]
+    consumer.max_deliver = config.max_deliver or -1
+    consumer.limit = config.max_ack_pending or -1
+    consumer.filters = [subject for subject in config.filters if subject != ">"]
+    consumer.push = bool(config.deliver_subject)
+    consumer.memory = config.mem_storage or ledger.streams[consumer.stream].memory
+    consumer.newest = config.deliver_policy == "last_per_subject"
+    if config.deliver_policy == "all":
         consumer.first = max(1, consumer.skipped_to)
-    elif config.get("opt_start_seq"):
-        consumer.first = max(int(config["opt_start_seq"]), consumer.skipped_to)
+    elif config.opt_start_seq:
+        consumer.first = max(config.opt_start_seq, consumer.skipped_to)
 
 
 def _set_position(
-    state: State, consumer: Consumer, t: float, dseq: int, delivered: int, floor: int, *, live: bool = False
+    ledger: Ledger, consumer: Consumer, t: float, dseq: int, delivered: int, floor: int, *, live: bool = False
 ) -> None:
     """Update a consumer's `dseq`, `delivered`, ack floor and unknown `first` from a report at tape time `t`.
 
@@ -173,7 +181,7 @@ def _set_position(
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
     consumer.floor = floor if fresh or live else max(consumer.floor, floor)
     if floor:
-        stream = state.streams[consumer.stream]
+        stream = ledger.streams[consumer.stream]
         for cell in consumer.cells.values():
             if cell.seq > floor or not cell.waits:
                 continue
@@ -184,7 +192,7 @@ def _set_position(
         consumer.runs = [[max(a, floor + 1), b] for a, b in consumer.runs if b > floor]
 
 
-def _reconstruct(state: State, consumer: Consumer, t: float) -> None:
+def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
     """Reconcile the cells of a consumer that has no state file with the server's ack pending count.
 
     If it is 0, settle all pending messages. Otherwise mark purged ones as removed, or add in-flight cells for
@@ -196,62 +204,63 @@ def _reconstruct(state: State, consumer: Consumer, t: float) -> None:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs, consumer.beyond = [], 0
     missing = consumer.says["pending"] - consumer.pending
-    remove_purged(state, consumer, t)
+    remove_purged(ledger, consumer, t)
     if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= MAX_TRACKED:
-        stream = state.streams[consumer.stream]
+        stream = ledger.streams[consumer.stream]
         between = range(max(consumer.floor, consumer.first - 1) + 1, consumer.delivered + 1)
         rest = [seq for seq in between if seq not in consumer.cells and stream.holds(seq)]
-        rest = [seq for seq in rest if state.status(consumer, seq)]
+        rest = [seq for seq in rest if ledger.status(consumer, seq)]
         for seq in rest if len(rest) == missing else ():  # all were delivered unobserved
-            if (new := add_cell(state, consumer, seq)) is not None:
+            if (new := add_cell(ledger, consumer, seq)) is not None:
                 new.t, new.guessed = t, True
                 set_state(consumer, new, "flight")
 
 
-def remove_purged(state: State, consumer: Consumer, t: float) -> None:
+def remove_purged(ledger: Ledger, consumer: Consumer, t: float) -> None:
     """Mark pending cells whose messages left the stream as removed, if the server's count confirms it.
 
     The count is needed because some messages purged from mid-stream stay in flight (nats-server 2.15.1).
     """
     if consumer.says_t < consumer.changed:
         return
-    gone = [c for c in consumer.cells.values() if c.waits and not state.streams[consumer.stream].holds(c.seq)]
+    gone = [
+        c for c in consumer.cells.values() if c.waits and not ledger.streams[consumer.stream].holds(c.seq)
+    ]
     if gone and len(gone) == consumer.pending - consumer.says["pending"]:
         for cell in gone:
             mark_removed(consumer, cell, t)
 
 
-def on_file_report(state: State, event: Snap) -> None:
+def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
     """Reconcile a consumer's position and cells with the pending and redelivered lists in its state file.
 
     Also create the consumer if it is new, and record its leader and the file's counts. Ignore an event
-    without an ack floor, or outside the view's filters.
+    without an ack floor, or outside the ledger's filters.
     """
-    data = event.data
-    stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
-    if not stream or not is_wanted(state, stream, name) or state.is_gone(stream, name):
+    stream, name = report.stream, report.consumer
+    if not stream or not ledger.covers(stream, name) or ledger.is_gone(stream, name):
         return
-    if "floor" not in data:
+    if report.floor is None:
         return  # no state file: the event only counts acks not emitted individually
-    consumer = ensure_consumer(state, stream, name)
+    consumer = ensure_consumer(ledger, stream, name)
     _set_leader(consumer, event.place)
-    floor, delivered = data["floor"], data["delivered"]
-    _set_position(state, consumer, event.t, int(delivered[0]), int(delivered[1]), int(floor[1]))
-    redelivered = {int(seq): int(count) for seq, count in data.get("redelivered") or []}
-    pending = {int(entry[0]): int(entry[1]) for entry in data.get("pending") or []}
+    dseq, delivered = report.delivered
+    _set_position(ledger, consumer, event.t, dseq, delivered, report.floor[1])
+    redelivered = dict(report.redelivered)
+    pending = {seq: cseq for seq, cseq, _ in report.pending}
     consumer.first = consumer.first or next((seq for seq, cseq in pending.items() if cseq == 1), 0)
-    left_out, left_out_again = int(data.get("left_out") or 0), int(data.get("left_out_again") or 0)
-    horizon = max(pending, default=0) if left_out else int(delivered[1])
+    left_out, left_out_again = report.left_out, report.left_out_again
+    horizon = max(pending, default=0) if left_out else delivered
     consumer.file_t, consumer.file_pending = event.t, len(pending) + left_out
-    consumer.file_dseq = int(delivered[0])
+    consumer.file_dseq = dseq
     consumer.told = max(consumer.told, consumer.file_dseq)
     consumer.doubts.clear()
     for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits and left_out]:
         set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `beyond`
-    _mark_pending(state, consumer, event.t, pending, redelivered)
-    _close_unlisted(state, consumer, event.t, pending, horizon)
+    _mark_pending(ledger, consumer, event.t, pending, redelivered)
+    _close_unlisted(ledger, consumer, event.t, pending, horizon)
     if not left_out and not left_out_again:
-        _mark_exhausted(state, consumer, event.t, pending, redelivered)
+        _mark_exhausted(ledger, consumer, event.t, pending, redelivered)
     consumer.beyond, consumer.horizon = left_out, horizon
     consumer.again = sum(1 for seq in redelivered if seq not in consumer.cells)
     if left_out_again:
@@ -260,11 +269,11 @@ def on_file_report(state: State, event: Snap) -> None:
             c.attempt > 1 and c.state not in SETTLED for s, c in consumer.cells.items() if s > last_listed
         )
         consumer.again += max(0, left_out_again - tracked)
-    _check_doubts(state, consumer, event.t)
+    _check_doubts(ledger, consumer, event.t)
 
 
 def _mark_pending(
-    state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
+    ledger: Ledger, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
     """Mark the sequences that the state file lists as pending, adding or reopening their cells.
 
@@ -278,7 +287,7 @@ def _mark_pending(
             consumer.doubts[seq] = "flight"
             continue
         if cell is None:
-            cell = add_cell(state, consumer, seq)
+            cell = add_cell(ledger, consumer, seq)
             if cell is None:
                 if runs and runs[-1][1] == seq - 1:
                     runs[-1][1] = seq
@@ -306,7 +315,7 @@ def _reopen(consumer: Consumer, cell: Cell) -> None:
 
 
 def _close_unlisted(
-    state: State, consumer: Consumer, t: float, pending: dict[int, int], horizon: int
+    ledger: Ledger, consumer: Consumer, t: float, pending: dict[int, int], horizon: int
 ) -> None:
     """Close the pending cells up to sequence `horizon` that the state file no longer lists.
 
@@ -318,11 +327,11 @@ def _close_unlisted(
             if t - cell.t < LAG and not counted:  # the file may predate the delivery
                 consumer.doubts[seq] = "over"
             else:
-                _close_cell(state, consumer, cell, t)
+                _close_cell(ledger, consumer, cell, t)
 
 
 def _mark_exhausted(
-    state: State, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
+    ledger: Ledger, consumer: Consumer, t: float, pending: dict[int, int], redelivered: dict[int, int]
 ) -> None:
     """Mark messages that the state file counts as redelivered but not pending as exhausted.
 
@@ -334,7 +343,7 @@ def _mark_exhausted(
         if seq in pending or consumer.max_deliver < 1:
             continue
         if cell is None:
-            new = add_cell(state, consumer, seq)
+            new = add_cell(ledger, consumer, seq)
             if new is not None:
                 raise_attempt(consumer, new, _count_attempts(consumer, count))
                 new.t, new.guessed = t, True
@@ -346,9 +355,9 @@ def _mark_exhausted(
             settle(consumer, cell, t, guessed=True)
 
 
-def _close_cell(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
+def _close_cell(ledger: Ledger, consumer: Consumer, cell: Cell, t: float) -> None:
     """Set a cell that is no longer pending to its likely outcome: removed, exhausted or settled."""
-    stream = state.streams[consumer.stream]
+    stream = ledger.streams[consumer.stream]
     if stream.retention == "limits" and not stream.holds(cell.seq):
         mark_removed(consumer, cell, t)
     elif consumer.last_chance(cell) and cell.state != "flight":
@@ -358,7 +367,7 @@ def _close_cell(state: State, consumer: Consumer, cell: Cell, t: float) -> None:
         settle(consumer, cell, t, guessed=True)
 
 
-def _check_doubts(state: State, consumer: Consumer, t: float) -> None:
+def _check_doubts(ledger: Ledger, consumer: Consumer, t: float) -> None:
     """Close or reopen the cells in `doubts` to match the state file, then clear `doubts`.
 
     Do so only if the server's ack pending count is newer than the events, agrees with the file and differs
@@ -367,17 +376,17 @@ def _check_doubts(state: State, consumer: Consumer, t: float) -> None:
     if consumer.says_t < consumer.changed or consumer.says.get("pending") != consumer.file_pending:
         return
     if consumer.doubts and consumer.pending != consumer.file_pending:
-        _resolve_doubts(state, consumer, t)
+        _resolve_doubts(ledger, consumer, t)
 
 
-def _resolve_doubts(state: State, consumer: Consumer, t: float) -> None:
+def _resolve_doubts(ledger: Ledger, consumer: Consumer, t: float) -> None:
     """Close or reopen each disputed cell to match the state file, then clear `doubts`."""
     for seq, file_state in consumer.doubts.items():
         cell = consumer.cells.get(seq)
         if cell is None:
             continue
         if file_state == "over" and cell.waits:
-            _close_cell(state, consumer, cell, t)
+            _close_cell(ledger, consumer, cell, t)
         elif file_state == "flight" and not cell.waits:
             _reopen(consumer, cell)
     consumer.doubts.clear()
@@ -388,13 +397,13 @@ def _count_attempts(consumer: Consumer, count: int) -> int:
     return min(count + 1, consumer.max_deliver) if consumer.max_deliver > 0 else count + 1
 
 
-def on_reset(state: State, event: Snap) -> None:
+def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
     """Discard a reset consumer's deliveries, except the settled ones before its new position."""
-    old, seq = state.consumers.get(f"{event.data['stream']}/{event.data['consumer']}"), int(event.data["seq"])
+    old, seq = ledger.consumers.get(f"{report.stream}/{report.consumer}"), report.seq
     if old is None or not (old.dseq or old.cells):  # its state file may have zeroed `dseq` already
         return  # it was recreated instead
     skips = seq > max(old.floor + 1, old.first)  # those messages would look acked
-    state.consumers[old.key] = replace(
+    ledger.consumers[old.key] = replace(
         old,
         cells={n: cell for n, cell in old.cells.items() if n < seq and cell.state in SETTLED},
         first=seq if skips else min(old.first, seq),
@@ -408,40 +417,40 @@ def on_reset(state: State, event: Snap) -> None:
         **dict.fromkeys(("dseq", "repeats", "told", "waiting", "beyond", "horizon", "again"), 0),
         **dict.fromkeys(("file_pending", "file_dseq"), 0),
     )
-    state.change.record("reset", old.name, event.t, seq)
+    ledger.entries.append(Entry("reset", old.stream, old.name, seq))
 
 
-def on_advisory(state: State, event: Snap) -> None:
+def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
     """Apply an advisory: remove a deleted stream or consumer, or reset a recreated consumer.
 
     Ignore other advisories, and those older than the latest event or report about their subject.
     """
-    data = event.data
-    kind = str(data.get("type", ""))
-    stream, name = str(data.get("stream", "")), str(data.get("consumer", ""))
+    kind = report.type
+    stream, name = report.stream, report.consumer
     # Advisories are batched, so later events and reports belong to a recreated stream or consumer. If they do
     # not, the next report says that it is gone.
-    if kind.endswith("stream_action") and data.get("action") == "delete":
-        existing = state.streams.get(stream)
+    if kind.endswith("stream_action") and report.action == "delete":
+        existing = ledger.streams.get(stream)
         if existing is not None and max(existing.active, existing.says_t) <= event.t:
-            _forget_stream(state, stream)
-    elif kind.endswith("consumer_pause") and (consumer := state.consumers.get(f"{stream}/{name}")):
-        consumer.paused = bool(data.get("paused"))
+            _forget_stream(ledger, stream)
+    elif kind.endswith("consumer_pause") and (consumer := ledger.consumers.get(f"{stream}/{name}")):
+        consumer.paused = report.paused
     elif kind.endswith("consumer_action"):
-        old = state.consumers.get(f"{stream}/{name}")
+        old = ledger.consumers.get(f"{stream}/{name}")
         if old is None or max(old.changed, old.says_t) > event.t:
             return
-        if data.get("action") == "delete":
-            _forget_consumer(state, stream, name)
-        elif data.get("action") == "create" and old.dseq:
-            state.consumers[old.key] = Consumer(
-                stream=stream, name=name, changed=event.t, since=state.streams[stream].last
+        if report.action == "delete":
+            _forget_consumer(ledger, stream, name)
+        elif report.action == "create" and old.dseq:
+            ledger.consumers[old.key] = Consumer(
+                stream=stream, name=name, changed=event.t, since=ledger.streams[stream].last
             )
+            ledger.entries.append(Entry("recreated", stream, name))
 
 
-def _forget_consumer(state: State, stream: str, name: str) -> None:
-    """Remove a consumer from the state, if present, and record its name in `state.deleted`."""
-    if state.consumers.pop(f"{stream}/{name}", None) is not None:
-        state.deleted[stream] = name
-        state.gone = [*state.gone[-MAX_GONE:], f"{stream}/{name}"]
-        state.change.record("deleted", name, state.now)
+def _forget_consumer(ledger: Ledger, stream: str, name: str) -> None:
+    """Remove a consumer from the ledger, if present, and record its name in `ledger.deleted`."""
+    if ledger.consumers.pop(f"{stream}/{name}", None) is not None:
+        ledger.deleted[stream] = name
+        ledger.gone = [*ledger.gone[-MAX_GONE:], f"{stream}/{name}"]
+        ledger.entries.append(Entry("deleted", stream, name))

@@ -3,18 +3,18 @@
 from __future__ import annotations
 
 from natslab.tape.event import Ack, Deliver
-from natslab.views.acks.state import (
+from natslab.tape.ledger.records import (
     MAX_ATTEMPTS,
     MAX_GAPS,
     MAX_RUNS,
-    MAX_TRACKED,
     MIN_TRACKED,
     SETTLED,
     WAITING,
     Attempt,
     Cell,
     Consumer,
-    State,
+    Entry,
+    Ledger,
     Stream,
 )
 
@@ -23,18 +23,17 @@ _MAX_CLIENTS = 50
 _CROSSING = 0.25  # seconds
 
 
-def ensure_consumer(state: State, stream: str, name: str) -> Consumer:
-    """Return the consumer, adding it and its stream to the state if they are new.
+def ensure_consumer(ledger: Ledger, stream: str, name: str) -> Consumer:
+    """Return the consumer, adding it and its stream to the ledger if they are new.
 
-    Adding a consumer also removes its stream's entry from `state.deleted`.
+    Adding a consumer also removes its stream's entry from `ledger.deleted`.
     """
     key = f"{stream}/{name}"
-    if key not in state.consumers:
-        state.streams.setdefault(stream, Stream(name=stream))
-        state.consumers[key] = Consumer(stream=stream, name=name, since=state.streams[stream].last)
-        state.deleted.pop(stream, None)
-        state.change.record("created", name, state.now)
-    return state.consumers[key]
+    if key not in ledger.consumers:
+        ledger.consumers[key] = Consumer(stream=stream, name=name, since=ledger.ensure_stream(stream).last)
+        ledger.deleted.pop(stream, None)
+        ledger.entries.append(Entry("created", stream, name))
+    return ledger.consumers[key]
 
 
 def set_state(consumer: Consumer, cell: Cell, state: str) -> None:
@@ -49,7 +48,7 @@ def raise_attempt(consumer: Consumer, cell: Cell, attempt: int) -> None:
     cell.attempt = max(cell.attempt, attempt)
 
 
-def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
+def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     """Record a delivery as an attempt on the message's cell, and update the consumer's counters and clients.
 
     The cell is added if necessary; if there is no room, the message is tracked in `runs`. A redelivery ends
@@ -75,7 +74,7 @@ def record_delivery(state: State, consumer: Consumer, event: Deliver) -> None:
         if counted or (stale and consumer.beyond and event.seq > consumer.horizon):
             consumer.repeats += event.attempt > 1
             return
-        cell = add_cell(state, consumer, event.seq)
+        cell = add_cell(ledger, consumer, event.seq)
         if cell is None:
             consumer.repeats += event.attempt > 1
             if not stale:
@@ -124,7 +123,7 @@ def _crosses_late_ack(cell: Cell, event: Deliver) -> bool:
     return bool(last.silent) and event.t - last.ended < _CROSSING
 
 
-def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
+def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     """Apply an ack, nak, +WPI, term, expiry or exhaustion to its cell; if that settles it, advance the floor.
 
     A message in `runs` is removed from them. Only a term or exhaustion adds a missing cell. A cell that was
@@ -137,7 +136,7 @@ def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
     if cell is None:
         if event.verb not in ("term", "exhausted") or event.seq > consumer.delivered:
             return
-        cell = add_cell(state, consumer, event.seq)
+        cell = add_cell(ledger, consumer, event.seq)
         if cell is None:
             return
         set_state(consumer, cell, "acked")
@@ -176,7 +175,7 @@ def record_ack(state: State, consumer: Consumer, event: Ack) -> None:
         _advance_floor(consumer)
 
 
-def ack_preceding(consumer: Consumer, event: Ack) -> None:
+def ack_preceding(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
     """Settle all pending messages before the acked one and raise the floor, for ack policy "all".
 
     Sequences up to the acked one are also removed from `consumer.runs`.
@@ -187,6 +186,7 @@ def ack_preceding(consumer: Consumer, event: Ack) -> None:
         cell = consumer.cells[seq]
         if cell.waits:
             settle(consumer, cell, event.t, guessed=False)
+            ledger.entries.append(Entry("covered", consumer.stream, consumer.name, seq))
     for run in list(consumer.runs):
         if run[0] <= event.seq:
             consumer.runs.remove(run)
@@ -246,12 +246,12 @@ def _advance_floor(consumer: Consumer) -> None:
         consumer.floor += 1
 
 
-def add_cell(state: State, consumer: Consumer, seq: int) -> Cell | None:
+def add_cell(ledger: Ledger, consumer: Consumer, seq: int) -> Cell | None:
     """Add and return a cell for `seq` in the state "new", evicting the oldest settled one at the limit.
 
     Return None, adding nothing, if none can be evicted.
     """
-    limit = max(MIN_TRACKED, MAX_TRACKED // max(1, len(state.consumers)))
+    limit = max(MIN_TRACKED, ledger.capacity // max(1, len(ledger.consumers)))
     if len(consumer.cells) >= limit:
         old = next((s for s, c in consumer.cells.items() if c.state in SETTLED), None)
         if old is None:

@@ -1,0 +1,133 @@
+"""The Snaps about streams and consumers as typed structs, with the server's field names and defaults."""
+
+from __future__ import annotations
+
+from typing import TypeAlias
+
+import msgspec
+
+from natslab.tape.event import Snap
+
+
+class StreamConfig(msgspec.Struct):
+    """The settings of a stream that affect its consumers."""
+
+    storage: str = "file"
+    retention: str = "limits"
+
+
+class StreamCounters(msgspec.Struct):
+    """What a stream holds."""
+
+    messages: int = 0
+    first_seq: int = 0
+    last_seq: int = 0
+    num_deleted: int = 0
+
+
+class StreamReport(msgspec.Struct):
+    """The Snap "stream"."""
+
+    name: str
+    gone: bool = False
+    config: StreamConfig = msgspec.field(default_factory=StreamConfig)
+    state: StreamCounters = msgspec.field(default_factory=StreamCounters)
+
+
+class ConsumerConfig(msgspec.Struct):
+    """A consumer's settings. Durations are in nanoseconds."""
+
+    ack_policy: str = ""  # a server always states it
+    ack_wait: float = 0
+    backoff: list[float] | None = None
+    max_deliver: int = -1
+    max_ack_pending: int = -1
+    filter_subject: str = ""
+    filter_subjects: list[str] | None = None
+    deliver_policy: str = "all"
+    opt_start_seq: int = 0
+    deliver_subject: str = ""
+    deliver_group: str = ""
+    idle_heartbeat: float = 0
+    mem_storage: bool = False
+
+    @property
+    def filters(self) -> list[str]:
+        """Its filter subjects, from either setting; empty if it has none."""
+        return [subject for subject in self.filter_subjects or [self.filter_subject] if subject]
+
+
+class Sequences(msgspec.Struct, frozen=True):
+    """A consumer's position."""
+
+    consumer_seq: int = 0
+    stream_seq: int = 0
+
+
+class ConsumerReport(msgspec.Struct):
+    """The Snap "consumer"."""
+
+    stream: str
+    name: str
+    gone: bool = False
+    config: ConsumerConfig = msgspec.field(default_factory=ConsumerConfig)
+    delivered: Sequences = Sequences()
+    ack_floor: Sequences = Sequences()
+    num_ack_pending: int = 0
+    num_redelivered: int = 0
+    num_waiting: int = 0
+    num_pending: int = 0
+    paused: bool = False
+    push_bound: bool = False
+
+
+class StateFile(msgspec.Struct):
+    """The Snap "pending". `floor` is None for a consumer without a state file."""
+
+    stream: str
+    consumer: str
+    floor: tuple[int, int] | None = None
+    delivered: tuple[int, int] = (0, 0)
+    pending: list[tuple[int, int, float]] = []
+    redelivered: list[tuple[int, int]] = []
+    left_out: int = 0
+    left_out_again: int = 0
+    singly: bool = True
+
+
+class Reset(msgspec.Struct):
+    """The Snap "reset"."""
+
+    stream: str
+    consumer: str
+    seq: int
+
+
+class Advisory(msgspec.Struct):
+    """The Snap "advisory"."""
+
+    type: str = ""
+    stream: str = ""
+    consumer: str = ""
+    action: str = ""
+    paused: bool = False
+
+
+Report: TypeAlias = StreamReport | ConsumerReport | StateFile | Reset | Advisory
+
+_TYPES: dict[str, type[Report]] = {
+    "stream": StreamReport,
+    "consumer": ConsumerReport,
+    "pending": StateFile,
+    "reset": Reset,
+    "advisory": Advisory,
+}
+
+
+def decode_report(event: Snap) -> Report | None:
+    """Return a Snap's report; None if it is of another kind, or malformed, as a forged advisory may be."""
+    kind = _TYPES.get(event.what)
+    try:
+        return msgspec.convert(event.data, kind) if kind else None
+    except (msgspec.ValidationError, UnicodeError):
+        return None
