@@ -37,7 +37,7 @@ class StreamReport(msgspec.Struct):
 class ConsumerConfig(msgspec.Struct):
     """A consumer's settings. Durations are in nanoseconds."""
 
-    ack_policy: str = ""  # a server always states it
+    ack_policy: str = "explicit"
     ack_wait: float = 0
     backoff: list[float] | None = None
     max_deliver: int = -1

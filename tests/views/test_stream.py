@@ -511,9 +511,9 @@ def test_external_deliveries_come_from_the_state_file() -> None:
     story.tell(Snap(what="pending", data=data))
     hands = orders.readers["w"].hands
     assert {s: h.state for s, h in hands.items()} == {2: "out", 3: "out"}
-    data = {**data, "pending": [[3, 3, 0]]}
+    data = {**data, "floor": [2, 2], "pending": [[3, 3, 0]]}
     story.tell(Snap(what="pending", data=data))
-    assert hands[2].state == "acked"
+    assert orders.readers["w"].hands[2].state == "acked"
     story.draw()
 
 
@@ -684,12 +684,12 @@ def test_inferred_deliveries_are_not_counted_twice() -> None:
     story.add_stream()
     story.store(*range(1, 9))
     story.consumer("billing", delivered=4, floor=2)
-    billing = story.state.streams["ORDERS"].readers["billing"]
-    billing.due = 4
     for seq in (3, 4):  # the report came first, and the state file has no num_pending
         story.tell(Deliver(stream="ORDERS", consumer="billing", seq=seq, how="inferred"))
+    billing = story.state.streams["ORDERS"].readers["billing"]
     assert (billing.out, billing.due) == (2, 4)
     story.tell(Deliver(stream="ORDERS", consumer="billing", seq=5, how="inferred"))
+    billing = story.state.streams["ORDERS"].readers["billing"]
     assert (billing.out, billing.due, billing.delivered) == (3, 3, 5)
 
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections import Counter
+
 import msgspec
 
 from natslab._util.subjects import matches
@@ -108,6 +110,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
     changed: float = -9.0  # tape seconds of the newest event about it
     skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
+    _report_n: int = 0  # the position of its latest report
 
     @property
     def workers(self) -> list[str]:
@@ -155,6 +158,18 @@ class Consumer(msgspec.Struct, omit_defaults=True):
             return cell.state
         end = self.deadline(cell)
         return "expired" if end is not None and now > end + 0.05 else cell.state
+
+    def has_settled(self, seq: int) -> bool:
+        """Return whether it is known to be done with a message. Reaching max_deliver settles none."""
+        cell = self.cells.get(seq)
+        if cell is not None:
+            return cell.state in SETTLED
+        return seq <= (self.delivered if self.ack == "none" else self.floor)
+
+    def awaits_ack(self, seq: int) -> bool:
+        """Return whether a message is known to be ack pending."""
+        cell = self.cells.get(seq)
+        return cell.waits if cell else any(a <= seq <= b for a, b in self.runs)
 
     def last_chance(self, cell: Cell) -> bool:
         """Return whether the cell has reached max_deliver, so that it will not be delivered again."""
@@ -274,12 +289,24 @@ class Ledger(msgspec.Struct, omit_defaults=True):
         start = max(consumer.delivered + 1, consumer.first, stream.first)
         if not consumer.filters:
             return stream.within(start, stream.last)
-        matching = [s for s, subject in stream.subjects.items() if s >= start and consumer.wants(subject)]
-        if sum(1 for s in stream.subjects if s >= start and stream.holds(s)) < stream.within(
-            start, stream.last
-        ):
+        known = Counter(subject for s, subject in stream.subjects.items() if s >= start and stream.holds(s))
+        if known.total() < stream.within(start, stream.last):
             return consumer.says.get("stored", 0)  # some subjects are unknown: trust the server
-        return sum(1 for s in matching if stream.holds(s))
+        return sum(count for subject, count in known.items() if consumer.wants(subject))
+
+    def count_undelivered(self, consumer: Consumer) -> int:
+        """Return the server's latest num_pending, or the ledger's own count after later events."""
+        stream, reported = self.streams[consumer.stream], consumer.says.get("stored")
+        if reported is not None and consumer.says_t >= max(consumer.changed, stream.active):
+            return reported
+        if reported is not None and stream.says_t >= stream.active and stream.says < stream.messages:
+            return min(reported, self.stored(consumer))  # some removed sequences are unknown
+        return self.stored(consumer)
+
+    def count_unacked(self, consumer: Consumer) -> int:
+        """Return the server's latest num_ack_pending, or the ledger's own count after later events."""
+        latest = max(consumer.changed, consumer.file_t, self.streams[consumer.stream].dropped)
+        return consumer.says["pending"] if consumer.says and consumer.says_t >= latest else consumer.pending
 
 
 @per_render

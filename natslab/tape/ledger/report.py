@@ -100,7 +100,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         return
     consumer = ensure_consumer(ledger, stream, name)
     _set_leader(consumer, event.place)
-    if report.config != ConsumerConfig():
+    if event.data.get("config"):
         _configure(ledger, consumer, report.config)
     consumer.paused = report.paused
     delivered, floor = report.delivered, report.ack_floor
@@ -116,7 +116,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         "waiting": report.num_waiting,
         "bound": int(report.push_bound),
     }
-    consumer.says_t = event.t
+    consumer.says_t, consumer._report_n = event.t, event.n
     if event.t >= consumer.changed:
         consumer.left = consumer.says["stored"]
     _check_doubts(ledger, consumer, event.t)
@@ -139,7 +139,7 @@ def expect_rollback(consumer: Consumer) -> None:
 
 def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> None:
     """Copy a consumer's settings to its record."""
-    consumer.ack = config.ack_policy or "explicit"
+    consumer.ack = config.ack_policy
     consumer.ack_wait = config.ack_wait / 1e9 or 30.0
     consumer.backoff = [wait / 1e9 for wait in config.backoff or ()]
     consumer.max_deliver = config.max_deliver or -1

@@ -22,7 +22,8 @@ For lessons:
 from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
 from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, draw, table
-from natslab.views.stream.state import Answer, Gone, Hand, Limits, Range, Reader, Slot, State, Stream, start
+from natslab.views.stream.readers import Hand, Reader
+from natslab.views.stream.state import Answer, Gone, Limits, Range, Slot, State, Stream, start
 from natslab.views.stream.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.stream.summary import describe
 

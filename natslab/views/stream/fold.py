@@ -8,7 +8,9 @@ from typing import Any
 from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
 from natslab.tape.causes import REPORT_LAG
-from natslab.tape.event import LOST, Ack, Deliver, Drop, Event, Server, Snap, Store
+from natslab.tape.event import LOST, Drop, Event, Server, Snap, Store
+from natslab.tape.ledger.fold import apply_event
+from natslab.tape.reports import Advisory, decode_report
 from natslab.views._contract import fold_common
 from natslab.views.stream.overlaps import find_uncounted, remove_unnamed
 from natslab.views.stream.reasons import guess_reason
@@ -16,7 +18,6 @@ from natslab.views.stream.state import (
     BLOCK,
     DEFAULT_WINDOW,
     MAX_ANSWERS,
-    MAX_DELIVERIES,
     MAX_GONE,
     MAX_RANGES,
     MAX_SLOTS,
@@ -25,10 +26,8 @@ from natslab.views.stream.state import (
     MIN_SLOTS,
     Answer,
     Gone,
-    Hand,
     Limits,
     Range,
-    Reader,
     Slot,
     State,
     Stream,
@@ -36,6 +35,13 @@ from natslab.views.stream.state import (
 from natslab.views.stream.steps import record_change
 
 _BATCH_TAIL = 40  # the newest messages of a batch still get their own slots
+#: The kind of a ledger's entry -> that of the view's change
+_CHANGES = {
+    "created": "consumer",
+    "deleted": "consumer deleted",
+    "redelivered": "delivered",
+    **{kind: kind for kind in ("delivered", "ack", "term", "exhausted")},
+}
 
 
 def fold(state: State, event: Event) -> None:
@@ -52,17 +58,6 @@ def fold(state: State, event: Event) -> None:
         if _is_wanted(state, event.stream):
             _on_drop(_ensure_stream(state, event.stream), event)
             record_change(state, "removed")
-    elif event.source == "acks" and _is_about_deleted_consumer(state, event):
-        return
-    elif isinstance(event, Deliver):
-        if event.stream in state.streams:
-            _on_deliver(state.streams[event.stream], event)
-            record_change(state, "delivered")
-    elif isinstance(event, Ack):
-        if event.stream in state.streams:
-            _on_ack(state.streams[event.stream], event)
-            if event.verb in ("ack", "term", "exhausted") and not event.ignored and not event.removed:
-                record_change(state, event.verb)
     elif isinstance(event, Snap):
         _on_snapshot(state, event)
     elif isinstance(event, Server) and event.state == "down" and not (state.foreign or event.cluster):
@@ -74,14 +69,25 @@ def fold(state: State, event: Event) -> None:
         for stream in state.streams.values():
             if stream.limits.replicas == 1 and stream.place in ("", event.name):
                 stream.again, stream.restarted = True, event.t
+    _update_ledgers(state, event)
 
 
-def _is_about_deleted_consumer(state: State, event: Event) -> bool:
-    """Return whether an ack, or what was inferred about a delivery, came after its consumer's deletion."""
-    names = event.data if isinstance(event, Snap) else {}
-    stream = state.streams.get(getattr(event, "stream", names.get("stream", "")))
-    name = getattr(event, "consumer", names.get("consumer"))
-    return stream is not None and name not in stream.readers and (name in stream.left or not stream.exists)
+def _update_ledgers(state: State, event: Event) -> None:
+    """Apply an event to the ledger of its stream, or a server's change to all ledgers."""
+    if type(event) is Server:
+        for each in state.streams.values():
+            apply_event(each._ledger, event)
+        return
+    if type(event) is Snap:
+        name = str(event.data.get("name" if event.what == "stream" else "stream", ""))
+    else:
+        name = getattr(event, "stream", "")
+    stream = state.streams.get(name)
+    if stream is None or (event.source == "acks" and not stream.exists):  # acks can follow its deletion
+        return
+    for entry in apply_event(stream._ledger, event):
+        if entry.kind in _CHANGES:
+            record_change(state, _CHANGES[entry.kind])
 
 
 def _is_wanted(state: State, name: str) -> bool:
@@ -179,9 +185,8 @@ def _record_answer(stream: Stream, event: Store) -> None:
 def _store_one(state: State, stream: Stream, event: Store) -> None:
     """Add a Slot for a newly stored message, or refine its existing one.
 
-    A new one updates the stream's last sequence and subject counts, and its consumers' `due`. A message that
-    is already removed or counted in a range gets no Slot. The payload text of the message MAX_TEXTS earlier
-    is dropped.
+    A new one updates the stream's last sequence and subject counts. A message that is already removed or
+    counted in a range gets no Slot. The payload text of the message MAX_TEXTS earlier is dropped.
     """
     seq, slot = event.seq, stream.slots.get(event.seq)
     headers = {k.lower(): v for k, v in event.headers}
@@ -199,9 +204,6 @@ def _store_one(state: State, stream: Stream, event: Store) -> None:
             later.append(stream.slots.popitem())
         stream.slots.update([(seq, slot), *reversed(later)])
         _count_subject(stream, event.subject, 1)
-        for reader in stream.readers.values():
-            if reader.exact < event.n and seq > reader.delivered and reader.wants(event.subject):
-                reader.due += 1
     elif not event.client:
         # Read from the stream itself, which is more exact than a client's publish ack.
         slot.t, slot.size = event.t, event.size
@@ -375,9 +377,6 @@ def _on_drop(stream: Stream, event: Drop) -> None:
         stream.missing += min(removed, -stream.missing)  # an earlier report already reflected this
     if removed < event.count:
         _drop_untracked(stream, event, first, last, removed)
-    for reader in stream.readers.values():
-        if reader.due > stream.messages and not (reader.filters or reader.delivered):
-            reader.due = stream.messages  # all that is stored is pending for it
 
 
 def _drop_untracked(stream: Stream, event: Drop, first: int, last: int, removed: int) -> None:
@@ -456,92 +455,18 @@ def _cut_ranges(stream: Stream, first: int, last: int) -> dict[str, int]:
     return {s: n for s, n in removed.items() if n}
 
 
-# --- consumers --------------------------------------------------------------------------------
-
-
-def _on_deliver(stream: Stream, event: Deliver) -> None:
-    """Record a delivery on its consumer, which is created if new, and update its position and counts.
-
-    Its oldest deliveries beyond MAX_DELIVERIES are evicted.
-    """
-    reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
-    hand = reader.hands.pop(event.seq, None)
-    # A delivery inferred from the state file has no pending count, and a report may have included it already.
-    observed, counted = event.how != "inferred", event.seq <= reader.delivered
-    if hand is None and event.seq > reader.floor and (observed or not counted):
-        reader.out += reader.ack != "none"
-    client = event.client or (hand.client if hand is not None else "")
-    reader.hands[event.seq] = Hand(client, "out", event.t, event.attempt, event.held)
-    reader.delivered = max(reader.delivered, event.seq)
-    if observed:
-        reader.due = event.pending
-    elif not counted:
-        reader.due = max(0, reader.due - 1)
-    while len(reader.hands) > MAX_DELIVERIES:
-        del reader.hands[next(iter(reader.hands))]
-
-
-def _on_ack(stream: Stream, event: Ack) -> None:
-    """Apply an ack, nak, term, expiry or exhaustion to a consumer's deliveries, unacked count and floor.
-
-    The consumer and the delivery are created if they are new. With ack policy "all", an ack or term also acks
-    earlier deliveries. A +WPI only restarts a known delivery's ack wait, and an ignored ack only creates the
-    consumer.
-    """
-    reader = stream.readers.setdefault(event.consumer, Reader(name=event.consumer))
-    if event.ignored:
-        return
-    if event.verb == "wpi":
-        if event.seq in reader.hands:
-            reader.hands[event.seq].t = event.t
-        return
-    seqs = [event.seq]
-    if reader.ack == "all" and event.verb in ("ack", "term"):
-        seqs = [s for s in reader.hands if s <= event.seq] or seqs
-        reader.floor = max(reader.floor, event.seq)
-    for seq in seqs:
-        hand = reader.hands.setdefault(seq, Hand(event.client, "out", event.t, event.attempt))
-        if hand.state in ("acked", "term"):
-            continue
-        hand.state = "acked" if event.verb == "ack" or seq < event.seq else event.verb
-        if event.verb in ("ack", "term", "exhausted"):
-            reader.out = max(0, reader.out - 1)
-    while (reader.floor + 1 in reader.hands) and reader.hands[reader.floor + 1].state in ("acked", "term"):
-        reader.floor += 1
-
-
 # --- server reports ---------------------------------------------------------------------------
 
 
 def _on_snapshot(state: State, event: Snap) -> None:
-    """Apply a stream, consumer or state file report, a consumer reset, or a stream deletion advisory."""
-    data = event.data
-    if event.what == "stream" and _is_wanted(state, str(data.get("name", ""))):
-        _on_stream_report(state, event, str(data["name"]))
+    """Apply a stream's report, or the advisory of its deletion."""
+    if event.what == "stream" and _is_wanted(state, str(event.data.get("name", ""))):
+        _on_stream_report(state, event, str(event.data["name"]))
     elif event.what == "advisory":
-        if (
-            data.get("action") == "delete"
-            and not data.get("consumer")
-            and data.get("stream") in state.streams
-        ):
-            # Do not wait for the report: by then the stream may have been recreated.
-            _end_stream(state, str(data["stream"]), event.t)
-    elif event.what == "reset" and data["stream"] in state.streams:
-        if reader := state.streams[data["stream"]].readers.get(data["consumer"]):
-            reader.delivered = reader.floor = int(data["seq"]) - 1
-            reader.began, reader.out, reader.hands = min(reader.began, reader.floor), 0, {}
-    elif event.what in ("consumer", "pending") and str(data.get("stream", "")) in state.streams:
-        stream = state.streams[str(data["stream"])]
-        name = str(data.get("name" if event.what == "consumer" else "consumer", ""))
-        if data.get("gone"):
-            if stream.readers.pop(name, None):
-                record_change(state, "consumer deleted")
-                stream.left = [*stream.left[-MAX_GONE:], name]
-        elif name:
-            if name not in stream.readers:
-                record_change(state, "consumer")
-            reader = stream.readers.setdefault(name, Reader(name=name))
-            (_on_consumer_report if event.what == "consumer" else _on_state_file)(reader, event)
+        match decode_report(event):
+            case Advisory(action="delete", consumer="", stream=name) if name in state.streams:
+                # Do not wait for the report: by then the stream may have been recreated.
+                _end_stream(state, name, event.t)
 
 
 def _on_stream_report(state: State, event: Snap, name: str) -> None:
@@ -653,48 +578,3 @@ def parse_limits(data: dict[str, Any]) -> Limits:
         mirror=str((config.get("mirror") or {}).get("name", "")),
         sources=[str(s.get("name", "")) for s in config.get("sources") or []],
     )
-
-
-def _on_consumer_report(reader: Reader, event: Snap) -> None:
-    """Update a consumer's position, counters and config from its report; ack deliveries up to the floor."""
-    data, config = event.data, event.data.get("config") or {}
-    delivered, floor = (int((data.get(k) or {}).get("stream_seq", 0)) for k in ("delivered", "ack_floor"))
-    if reader.began < 0:
-        reader.began = floor if delivered else max(floor, 0)
-    reader.delivered, reader.floor = max(reader.delivered, delivered), max(reader.floor, floor)
-    if delivered < reader.delivered and not reader.hands:
-        reader.delivered = delivered
-    reader.out = int(data.get("num_ack_pending", 0))
-    reader.due = int(data.get("num_pending", 0))
-    reader.pulls = int(data.get("num_waiting", 0))
-    reader.ack = str(config.get("ack_policy", "explicit"))
-    reader.wait = int(config.get("ack_wait") or 0) / 1e9 or 30.0
-    single = [config["filter_subject"]] if config.get("filter_subject") else []
-    reader.filters = [str(f) for f in config.get("filter_subjects") or single]
-    reader.paused = bool(data.get("paused"))
-    reader.exact = event.n
-    for seq, hand in reader.hands.items():
-        if seq <= floor and hand.state == "out":
-            hand.state = "acked"
-
-
-def _on_state_file(reader: Reader, event: Snap) -> None:
-    """Update a consumer's position and pending deliveries from its state file, which covers all clients.
-
-    If the file's lists are complete, outstanding deliveries that they omit become acked. An event without an
-    ack floor is ignored.
-    """
-    data = event.data
-    if "floor" not in data:
-        return  # a memory consumer has no file; the event only says that its acks are too fast to list
-    floor, delivered = int(data["floor"][1]), int(data["delivered"][1])
-    pending = {int(p[0]) for p in data.get("pending") or []}
-    redelivered = {int(r[0]) for r in data.get("redelivered") or []}
-    reader.floor, reader.delivered = max(reader.floor, floor), max(reader.delivered, delivered)
-    for seq in sorted(pending)[:MAX_DELIVERIES]:
-        if seq not in reader.hands:
-            reader.hands[seq] = Hand("", "out", event.t)
-    if not data.get("left_out") and not data.get("left_out_again"):
-        for seq, hand in reader.hands.items():
-            if hand.state == "out" and seq <= delivered and seq not in pending and seq not in redelivered:
-                hand.state = "acked"

@@ -56,7 +56,7 @@ TABLE_REASONS = {"no interest": "it had no consumer", "consumer deleted": "its c
 
 def guess_reason(stream: Stream, slot: Slot, now: float) -> str:
     """Return the likely reason why `slot` was removed, from the stream's limits and acks; "" if unclear."""
-    limits, readers = stream.limits, list(stream.readers.values())
+    limits, readers = stream.limits, stream._ledger.consumers.values()
     due = stream.expires(slot)
     if due and due <= now + 0.5:
         return "ttl" if slot.ttl > 0 and (not limits.age or slot.ttl < limits.age) else "max_age"
@@ -64,9 +64,9 @@ def guess_reason(stream: Stream, slot: Slot, now: float) -> str:
         wanting = [r for r in readers if r.wants(slot.subject)]
         if not wanting:  # a message that was stored must have had a consumer
             return "no interest" if stream.by_events or slot.seq not in stream.slots else ""
-        if all(r.settled(slot.seq) for r in wanting):
+        if all(r.has_settled(slot.seq) for r in wanting):
             return "acked"
-    if limits.retention == "workqueue" and any(r.settled(slot.seq) for r in readers):
+    if limits.retention == "workqueue" and any(r.has_settled(slot.seq) for r in readers):
         return "acked"
     if limits.discard == "old" or limits.per_subject:
         shelf = stream.subjects.get(slot.subject, 0)

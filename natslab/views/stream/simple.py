@@ -12,8 +12,9 @@ from natslab.views._contract import describe_outage
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row
 from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
+from natslab.views.stream.readers import Reader
 from natslab.views.stream.reasons import LIMITS, SHORT_REASONS
-from natslab.views.stream.state import Reader, Slot, State, Stream
+from natslab.views.stream.state import Slot, State, Stream
 from natslab.views.stream.summary import (
     awaits_ack,
     describe_end,

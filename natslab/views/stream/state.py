@@ -6,9 +6,10 @@ from collections import Counter
 
 import msgspec
 
-from natslab.tape.subject import matches
+from natslab.tape.ledger.records import Ledger
 from natslab.views._change import Change
 from natslab.views._contract import ViewState
+from natslab.views.stream.readers import Reader, build_reader
 
 # Limits on what is stored individually; counts are unbounded.
 MAX_SLOTS = 5_000  # messages, of all streams together
@@ -19,7 +20,7 @@ BLOCK = 1_000  # sequences per range when slots are merged
 MAX_RANGES = 400
 MAX_SUBJECTS = 1_000
 MAX_ANSWERS = 200
-MAX_DELIVERIES = 500  # per consumer
+MAX_DELIVERIES = 500  # per stream
 DEFAULT_WINDOW = 120.0  # the server's default duplicate window in seconds
 
 
@@ -100,47 +101,6 @@ class Answer(msgspec.Struct, omit_defaults=True):
     count: int = 1  # consecutive identical results
 
 
-class Hand(msgspec.Struct, omit_defaults=True, array_like=True):
-    """A delivery of a message to a consumer's client, and its ack state."""
-
-    client: str
-    state: str  # out | acked | nak | term | expired | exhausted
-    t: float  # when it was delivered, or its ack wait was restarted
-    attempt: int = 1
-    held: bool = False  # the lab holds it, so that a command can ack it
-
-
-class Reader(msgspec.Struct, omit_defaults=True):
-    """A consumer, shown as a cursor over the stream; `hands` holds its deliveries by sequence."""
-
-    name: str
-    delivered: int = 0  # sequence in the stream
-    floor: int = 0  # everything up to here is settled
-    began: int = -1  # its floor when it was first seen; -1 = not yet
-    out: int = 0  # num_ack_pending
-    due: int = 0  # num_pending
-    pulls: int = 0  # num_waiting
-    ack: str = "explicit"
-    wait: float = 30.0
-    filters: list[str] = []
-    paused: bool = False
-    exact: int = 0  # event number of its latest report
-    hands: dict[int, Hand] = {}
-
-    def wants(self, subject: str) -> bool:
-        """Return whether `subject` matches the consumer's filters; True if it has none."""
-        return not self.filters or any(matches(f, subject) for f in self.filters)
-
-    def settled(self, seq: int) -> bool:
-        """Return whether the consumer is known to be done with a message; False if it is exhausted."""
-        if self.ack == "none":
-            return seq <= self.delivered
-        hand = self.hands.get(seq)
-        if hand is not None and hand.state == "exhausted":
-            return False  # the floor may pass it, but it was never acked
-        return seq <= self.floor or (hand is not None and hand.state in ("acked", "term"))
-
-
 class Stream(msgspec.Struct, omit_defaults=True):
     """One stream: its limits, stored and removed messages, publish acks and consumers.
 
@@ -159,8 +119,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
     answers: dict[str, Answer] = {}  # by subject, the newest last
     refused: int = 0
     duplicates: int = 0
-    readers: dict[str, Reader] = {}
-    left: list[str] = []  # recently deleted consumers
+    _ledger: Ledger = msgspec.field(default_factory=Ledger)
     bytes: int = 0  # as the server counts them, headers and subjects included
     told: int = 0  # messages in the server's newest report
     sized: int = 0  # the last sequence in that report
@@ -179,6 +138,19 @@ class Stream(msgspec.Struct, omit_defaults=True):
     hint: str = ""  # the reason for removals whose sequences are unknown
     again: bool = False  # its only server restarted after the latest report
     restarted: float = 0.0  # tape seconds of that restart
+
+    def __post_init__(self) -> None:
+        self._ledger.of, self._ledger.capacity = (self.name,), MAX_DELIVERIES
+
+    @property
+    def readers(self) -> dict[str, Reader]:
+        """Its consumers by name."""
+        return {each.name: build_reader(self._ledger, each) for each in self._ledger.consumers.values()}
+
+    @property
+    def left(self) -> list[str]:
+        """The names of its recently deleted consumers."""
+        return [key.rpartition("/")[2] for key in self._ledger.gone]
 
     @property
     def counted(self) -> int:

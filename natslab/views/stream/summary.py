@@ -8,8 +8,9 @@ from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import SENTENCE, first_short, join_note, sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
 from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
+from natslab.views.stream.readers import Reader, find_hand
 from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS, displaced_by
-from natslab.views.stream.state import Answer, Gone, Reader, Slot, State, Stream
+from natslab.views.stream.state import Answer, Gone, Slot, State, Stream
 
 MAX_CARDS = 8  # streams that are drawn when there are several
 RETENTION_LABELS = {"limits": "limits", "workqueue": "work queue", "interest": "interest"}
@@ -401,18 +402,19 @@ def describe_jobs(stream: Stream) -> str:
 def awaits_ack(stream: Stream, slot: Slot) -> bool:
     """Return whether a message has been delivered, and is neither settled nor exhausted."""
     return not is_exhausted(stream, slot) and any(
-        slot.seq in r.hands and not r.settled(slot.seq) for r in stream.readers.values()
+        consumer.awaits_ack(slot.seq) for consumer in stream._ledger.consumers.values()
     )
 
 
 def is_exhausted(stream: Stream, slot: Slot) -> bool:
     """Return whether a message reached max_deliver at some consumer without being acked."""
-    return any(r.hands[slot.seq].state == "exhausted" for r in stream.readers.values() if slot.seq in r.hands)
+    cells = (consumer.cells.get(slot.seq) for consumer in stream._ledger.consumers.values())
+    return any(cell and cell.state == "exhausted" for cell in cells)
 
 
 def is_unwanted(stream: Stream, slot: Slot) -> bool:
     """Return whether no consumer's filters match the message's subject."""
-    return not any(r.wants(slot.subject) for r in stream.readers.values())
+    return not any(consumer.wants(slot.subject) for consumer in stream._ledger.consumers.values())
 
 
 def next_to_expire(stream: Stream) -> Slot | None:
@@ -498,7 +500,7 @@ def describe_slot_status(stream: Stream, slot: Slot) -> str:
     """
     parts = []
     for reader in stream.readers.values():
-        hand = reader.hands.get(slot.seq)
+        hand = find_hand(reader, slot.seq)
         if stream.limits.retention == "limits" or not reader.wants(slot.subject):
             continue
         if reader.settled(slot.seq):
