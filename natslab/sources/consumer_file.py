@@ -10,7 +10,7 @@ A private format, measured with nats-server 2.15.1: `<stream's folder>/obs/<cons
     uv R     how many were redelivered, R x (uv stream seq - floor, uv deliveries - 1)
 
 Differences wrap as unsigned 64-bit numbers, because a message that reached max_deliver stays in the list
-after the floor has passed it.
+after the floor has passed it, and a purge by subject can move the floor past pending deliveries.
 
 The consumer seq is that of the first delivery, even if more followed. The time is when the message was
 stored, in whole seconds; delivery times are not in the file.
@@ -67,7 +67,7 @@ def decode(data: bytes) -> ConsumerState:
         if count := uv():
             base = sv()
             for _ in range(count):
-                seq, cseq, age = uv() + floor[1], uv() + floor[0], sv()
+                seq, cseq, age = (uv() + floor[1]) & _MASK, (uv() + floor[0]) & _MASK, sv()
                 pending[seq] = (cseq, base - age)
         redelivered: dict[int, int] = {}
         for _ in range(uv()):

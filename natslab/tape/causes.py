@@ -33,6 +33,7 @@ from natslab.tape.event import (
     Snap,
     Store,
 )
+from natslab.tape.reports import Advisory, ConsumerReport, Reset, StateFile, StreamReport, decode_report
 
 MAX_DELAY = 10.0  # seconds by which an event can move back; beyond that, the clock may have been set
 REPORT_LAG = 0.5  # seconds by which a report or a state file may be outdated
@@ -122,10 +123,7 @@ class Intake:
     def _set_role(self, entry: Entry, entries: list[Entry]) -> None:
         """Give the entry its role in JetStream, if it has one."""
         event, previous = entry.event, self._previous
-        try:
-            entry.role, entry.asset, entry.number = _find_role(event)
-        except (LookupError, TypeError, ValueError, AttributeError, OverflowError):
-            return  # an incomplete report proves nothing
+        entry.role, entry.asset, entry.number = _find_role(event)
         stream, consumer = entry.asset
         if entry.role == "delivery" and event.source == "clients":
             entry.receipt, self._receipt = self._receipt, None
@@ -181,19 +179,28 @@ def _find_role(event: Event) -> tuple[str, _Asset, float]:
             return "retry", (event.stream, event.consumer), 0
         case Server(state="starting"):
             return "restart", ("", ""), 0
-        case Snap(what="stream" | "consumer", data=data):
-            name = str(data["name"])
-            asset = (name, "") if event.what == "stream" else (str(data["stream"]), name)
-            if data.get("gone"):
-                return "deletion", asset, math.inf
-            last = data["delivered"]["consumer_seq"] if asset[1] else data["state"]["last_seq"]
-            return "report", asset, last + _REPORT
-        case Snap(what="pending", data=data):
-            return "state file", (str(data["stream"]), str(data["consumer"])), data["delivered"][0] + _REPORT
-        case Snap(what="reset", data=data):
-            return "restart", (str(data["stream"]), str(data["consumer"])), 0
-        case Snap(what="advisory", data={"action": "delete"} as data):
-            return "deletion", (str(data["stream"]), str(data.get("consumer", ""))), math.inf
+        case Snap():
+            return _find_report_role(event)
+    return "", ("", ""), 0
+
+
+def _find_report_role(event: Snap) -> tuple[str, _Asset, float]:
+    """Return what `_find_role` does, for a Snap. An incomplete report proves nothing."""
+    match report := decode_report(event):
+        case StreamReport(gone=True):
+            return "deletion", (report.name, ""), math.inf
+        case ConsumerReport(gone=True):
+            return "deletion", (report.stream, report.name), math.inf
+        case StreamReport() if "state" in event.data:
+            return "report", (report.name, ""), report.state.last_seq + _REPORT
+        case ConsumerReport() if "delivered" in event.data:
+            return "report", (report.stream, report.name), report.delivered.consumer_seq + _REPORT
+        case StateFile() if "delivered" in event.data:
+            return "state file", (report.stream, report.consumer), report.delivered[0] + _REPORT
+        case Reset():
+            return "restart", (report.stream, report.consumer), 0
+        case Advisory(action="delete") if report.stream:
+            return "deletion", (report.stream, report.consumer), math.inf
     return "", ("", ""), 0
 
 

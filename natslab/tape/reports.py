@@ -2,26 +2,30 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Annotated, TypeAlias
 
 import msgspec
 
 from natslab.tape.event import Snap
 
+Seq: TypeAlias = Annotated[int, msgspec.Meta(le=2**63 - 1)]
+
 
 class StreamConfig(msgspec.Struct):
     """The settings of a stream that affect its consumers."""
 
+    subjects: list[str] | None = None
     storage: str = "file"
     retention: str = "limits"
+    max_msgs: int = -1
 
 
 class StreamCounters(msgspec.Struct):
     """What a stream holds."""
 
     messages: int = 0
-    first_seq: int = 0
-    last_seq: int = 0
+    first_seq: Seq = 0
+    last_seq: Seq = 0
     num_deleted: int = 0
 
 
@@ -45,7 +49,7 @@ class ConsumerConfig(msgspec.Struct):
     filter_subject: str = ""
     filter_subjects: list[str] | None = None
     deliver_policy: str = "all"
-    opt_start_seq: int = 0
+    opt_start_seq: Seq = 0
     deliver_subject: str = ""
     deliver_group: str = ""
     idle_heartbeat: float = 0
@@ -60,8 +64,8 @@ class ConsumerConfig(msgspec.Struct):
 class Sequences(msgspec.Struct, frozen=True):
     """A consumer's position."""
 
-    consumer_seq: int = 0
-    stream_seq: int = 0
+    consumer_seq: Seq = 0
+    stream_seq: Seq = 0
 
 
 class ConsumerReport(msgspec.Struct):
@@ -86,8 +90,8 @@ class StateFile(msgspec.Struct):
 
     stream: str
     consumer: str
-    floor: tuple[int, int] | None = None
-    delivered: tuple[int, int] = (0, 0)
+    floor: tuple[Seq, Seq] | None = None
+    delivered: tuple[Seq, Seq] = (0, 0)
     pending: list[tuple[int, int, float]] = []
     redelivered: list[tuple[int, int]] = []
     left_out: int = 0
@@ -100,7 +104,7 @@ class Reset(msgspec.Struct):
 
     stream: str
     consumer: str
-    seq: int
+    seq: Seq
 
 
 class Advisory(msgspec.Struct):

@@ -12,6 +12,7 @@ from typing import NamedTuple
 import msgspec
 
 from natslab.tape.event import Conn, Deliver, Event, Many, Snap, Sub, numeric_sid
+from natslab.tape.reports import ConsumerReport, StreamReport, decode_report
 from natslab.views._accounts import client_account, stream_account
 from natslab.views._contract import ViewState
 
@@ -115,28 +116,23 @@ class Consumers(msgspec.Struct, omit_defaults=True):
         return self.by_key.setdefault(key, Consumer(stream, name))
 
     def _on_report(self, state: ViewState, event: Snap) -> Iterator[Receipt]:
-        data = event.data
-        if event.what == "stream" and data.get("gone"):
-            self.subjects.pop(str(data.get("name")), None)
+        report = decode_report(event) if event.what in ("stream", "consumer") else None
+        if isinstance(report, StreamReport) and report.gone:
+            self.subjects.pop(report.name, None)
             for consumer in self.by_key.values():
-                consumer.deleted |= consumer.stream == data.get("name")
-        elif event.what == "stream":
-            self.subjects[str(data.get("name"))] = list((data.get("config") or {}).get("subjects") or [])
-        elif event.what == "consumer":
-            consumer = self._ensure(str(data.get("stream")), str(data.get("name")))
-            was_deleted, consumer.deleted = consumer.deleted, bool(data.get("gone"))
+                consumer.deleted |= consumer.stream == report.name
+        elif isinstance(report, StreamReport):
+            self.subjects[report.name] = report.config.subjects or []
+        elif isinstance(report, ConsumerReport):
+            consumer, config = self._ensure(report.stream, report.name), report.config
+            was_deleted, consumer.deleted = consumer.deleted, report.gone
             if consumer.deleted:
                 return
-            config = data.get("config") or {}
-            consumer.delivered = int((data.get("delivered") or {}).get("consumer_seq", 0))
+            consumer.delivered = report.delivered.consumer_seq
             if was_deleted and not consumer.delivered:
                 consumer.attributed = 0
-            consumer.filters = [
-                *filter(None, config.get("filter_subjects") or [config.get("filter_subject")])
-            ]
-            consumer.deliver_subject = str(config.get("deliver_subject") or "")
-            consumer.deliver_group = str(config.get("deliver_group") or "")
-            consumer.has_heartbeats = bool(config.get("idle_heartbeat"))
+            consumer.filters, consumer.has_heartbeats = config.filters, bool(config.idle_heartbeat)
+            consumer.deliver_subject, consumer.deliver_group = config.deliver_subject, config.deliver_group
             yield from _bind(state, [consumer], list(self.inboxes.values()))
         elif event.what == "connz" and self.by_key:
             yield from self._count_external(event)

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches
 from natslab._util.text import join_names, pluralize
-from natslab.tape.event import Store
+from natslab.tape.event import Ack, Store
 from natslab.tape.observations.deliveries import format_ack_wait
 from natslab.tape.observations.observation import clip, is_user
 from natslab.tape.observations.settings import format_setting
@@ -35,20 +35,15 @@ class ConsumerFates:
         self._stream, self._history, self._name = stream, stream.history, name
         self._consumer, self._label = stream.consumers[name], f"Consumer {clip(name)}"
         self._config, self._describe = self._consumer.config, stream.describe
-        self._filters = stream.list_filters(name)
-        births = (o for o in self._history.observations if (o.kind, o.consumer) == ("created", name))
-        self._created = max((o.n for o in births if o.stream == stream.name), default=0)
-        own = [event for event in stream.deliveries if event.consumer == name]
-        self._deliveries = [
-            event for event in own if event.n > self._created or len(own) <= self._consumer.last
-        ]
+        self._record, self._life = stream.records[name], stream.lives[name]
+        self._deliveries = [e for e in stream.deliveries if e.consumer == name and e.n >= self._life.n]
         self._new = [event for event in self._deliveries if event.n > self._history.since]
-        self._is_complete = not self._consumer.is_fast and self._consumer.last <= len(self._deliveries)
+        self._is_complete = not self._consumer.is_fast and self._record.dseq <= len(self._deliveries)
 
     def find_all(self) -> Iterator[Finding]:
         """Yield the findings, if the consumer or a message for it is new."""
         history, stream = self._history, self._stream.name
-        configured = history.configs.get((stream, self._name), [(0, {})])[-1][0]
+        configured = max(self._life.n, history.configs.get((stream, self._name), [(0, {})])[-1][0])
         is_fed = any(event.stream == stream for event in history.list_new(Store))
         is_abandoned = "durable_name" not in self._config and configured < history.since and not self._new
         if (configured > history.since or self._new or is_fed) and not is_abandoned:
@@ -62,27 +57,27 @@ class ConsumerFates:
             yield from self._find_effects_of_settings()
 
     def _find_skipped(self) -> Iterator[Finding]:
-        stream, consumer = self._stream, self._consumer
+        stream, record = self._stream, self._record
         delivered, read = {e.seq for e in self._deliveries}, {e.seq for e in stream.deliveries}
         missed = {seq: subject for seq, subject in stream.kept.items() if seq not in delivered and subject}
-        unwanted = {seq for seq, subject in missed.items() if not stream.is_wanted(subject, self._name)}
+        unwanted = {seq for seq, subject in missed.items() if not record.wants(subject)}
         sentence = f"{self._label} did not deliver {{messages}} of {clip(stream.name)}."
-        wanted = {s for s in set(missed.values()) if any(stream.is_wanted(s, c) for c in stream.consumers)}
+        wanted = {s for s in set(missed.values()) if any(c.wants(s) for c in stream.records.values())}
         other = {seq for seq in unwanted - read if missed[seq] not in wanted}
         if other and "subject_transform" not in stream.stream.config:
             subjects = sorted({missed[seq] for seq in other})[:3]
-            filters = join_names(clip(each, 60) for each in self._filters[:3])
-            difference = describe_near_miss(self._filters[0], subjects[0]) * (not delivered)
+            filters = join_names(clip(each, 60) for each in record.filters[:3])
+            difference = "" if delivered else describe_near_miss(record.filters[0], subjects[0])
             cause = f"Its filter {filters} does not match {join_names(clip(s, 60) for s in subjects)}"
-            cause += f": {difference}." if difference and len(subjects) == len(self._filters) == 1 else "."
+            cause += f": {difference}." if difference and len(subjects) == len(record.filters) == 1 else "."
             if (key := (stream.name, self._name)) in self._history.configs and was_reused(
                 self._history, *key
             ):
                 cause += " Subscribing to a durable consumer that exists does not change its filter."
             yield self._describe("filter", sentence, cause, ROUTINE if delivered else NOTABLE, other)
-        older = [seq for seq in missed if seq not in unwanted and seq <= consumer.created_after]
-        is_behind = consumer.pending != 0 and not any(max(older, default=0) < seq for seq in delivered)
-        if older and "deliver_policy" in self._config and not is_behind:
+        older = [seq for seq in missed if seq not in unwanted and seq <= self._consumer.created_after]
+        is_behind = stream.ledger.count_undelivered(record) and record.delivered <= max(older, default=0)
+        if older and "deliver_policy" in self._config and not is_behind and not record.resumes:
             cause = (
                 f"Its deliver_policy is {format_setting(self._config, 'deliver_policy')}, which skips "
                 "messages that were stored before it was created."
@@ -92,26 +87,21 @@ class ConsumerFates:
     def _find_evicted(self) -> Iterator[Finding]:
         """Yield the messages that a limit removed before this consumer had finished with them."""
         stream, consumer = self._stream, self._consumer
-        acks = (event for event in stream.acks if event.consumer == self._name and not event.removed)
-        done = {event.seq for event in acks if event.verb in ("ack", "term")}
-        if self._config.get("ack_policy", "explicit") != "explicit":
+        done = self._life.list_seqs("ack", "covered", "term")
+        if self._record.ack not in ("explicit", "all"):
             done |= {event.seq for event in self._deliveries}
-        first = consumer.created_after if "deliver_policy" in self._config else 0
-        first, since = (
-            max(first, self._config.get("opt_start_seq", 0) - 1),
-            max(self._created, self._history.since),
-        )
+        skipped = consumer.created_after if "deliver_policy" in self._config else 0
+        first = max(skipped + 1, self._config.get("opt_start_seq", 0), self._record.resumes)
+        since = max(self._life.n, self._history.since)
         lost = {
             seq: drop
             for seq, drop in (stream.removed.items() if "opt_start_time" not in self._config else ())
-            if seq > first and seq not in done and drop.why in _LIMITS and drop.n > since
-            if stream.is_wanted(stream.stored[seq].subject, self._name)
+            if seq >= first and seq not in done and drop.why in _LIMITS and drop.n > since
+            if self._record.wants(stream.stored[seq].subject)
         }
         if lost:
-            drop, more = (
-                lost[max(lost)],
-                " or more" * any(event.count > 1 for event in stream.stored.values()),
-            )
+            drop = lost[max(lost)]
+            more = " or more" if any(event.count > 1 for event in stream.stored.values()) else ""
             sentence = f"{self._label} had not finished with {{messages}}{more} at the time of removal."
             cause = f"A limit ({drop.why}) removes messages whether or not they were delivered or acked."
             yield self._describe("removed", sentence, cause, SURPRISE, lost, drop.n)
@@ -134,26 +124,40 @@ class ConsumerFates:
             yield self._describe("one consumer", sentence, cause, ROUTINE, (event.seq for event in firsts))
 
     def _find_unacked(self) -> Iterator[Finding]:
-        wait = format_ack_wait(self._consumer)
-        if held := {seq: each for seq, each in self._consumer.held.items() if each.end in ("", "expired")}:
-            clients = {"you" if is_user(each.client) else clip(each.client) for each in held.values()}
-            who = join_names(sorted(clients - {""})[:3])
-            limit, is_push = self._config.get("max_deliver", math.inf), "deliver_subject" in self._config
-            cause = f"{'They were' if len(held) > 1 else 'It was'} delivered{f' to {who}' * bool(who)}. "
-            if all(each.attempt >= limit for each in held.values()):
-                cause += f"That was the last delivery, because max_deliver is {limit}."
+        record, wait = self._record, format_ack_wait(self._consumer)
+        naked = [cell.seq for cell in record.cells.values() if cell.state == "nak"]
+        held = [cell for cell in record.cells.values() if cell.waits and cell.state != "nak"]
+        if (count := self._stream.ledger.count_unacked(record) - len(naked)) > 0:
+            held = held if len(held) == count else []  # otherwise only their number is known
+            clients = {cell.last.client if cell.last else "" for cell in held}
+            names = sorted({"you" if is_user(client) else clip(client) for client in clients})
+            who = f" to {join_names(names)}" if 0 < len(names) <= 3 and all(names) else ""
+            cause = f"{'They were' if count > 1 else 'It was'} delivered{who}. "
+            if held and all(map(record.last_chance, held)):
+                cause += f"That was the last delivery, because max_deliver is {record.max_deliver}."
             else:
                 cause += (
-                    f"Until the ack wait{f' of {wait}' * bool(wait)} has ended, an unacked message goes "
+                    f"Until the ack wait{f' of {wait}' if wait else ''} has ended, an unacked message goes "
                     "to no other worker, even if its client has disconnected. It stays ack pending after "
-                    f"that too{', and is redelivered only to a fetch' * (not is_push)}."
+                    f"that too{'' if record.push else ', and is redelivered only to a fetch'}."
                 )
-            if is_push and len(held) > 1:
+            if record.push and count > 1:
                 cause += " A push consumer sends ahead, up to max_ack_pending, even if nobody reads."
-            sentence = f"{self._label} still lacks an ack for {{messages}}."
-            yield self._describe("unacked", sentence, cause, NOTABLE, held)
-        if self._new and self._config.get("ack_policy") == "none":
-            is_answered = any(event.consumer == self._name for event in self._stream.acks)
+            messages = "{messages}" if held else pluralize(count, "message")
+            sentence = f"{self._label} still lacks an ack for {messages}."
+            yield self._describe("unacked", sentence, cause, NOTABLE, (cell.seq for cell in held))
+        if naked:
+            cause = "After a nak, a message stays ack pending. It waits for the nak’s delay, if any, and for "
+            cause += "a subscriber." if record.push else "a fetch."
+            if any(record.last_chance(record.cells[seq]) for seq in naked):
+                cause += f" It is delivered no more than max_deliver ({record.max_deliver}) times."
+            sentence = f"{self._label} has not redelivered {{messages}} since the nak."
+            yield self._describe("nak", sentence, cause, ROUTINE, naked)
+        if self._new and record.ack == "none":
+            acks = (event for event in self._history.list_all(Ack) if event.n > self._life.n)
+            is_answered = any(
+                (event.stream, event.consumer) == (record.stream, record.name) for event in acks
+            )
             if is_answered or "durable_name" in self._config:
                 cause = "Its ack_policy is none, so a delivery counts as done, and acks and naks are ignored."
                 if "durable_name" not in self._config and self._config.get("max_deliver") == 1:
@@ -162,7 +166,7 @@ class ConsumerFates:
                 yield self._describe("ack none", sentence, cause, NOTABLE, (e.seq for e in self._new))
 
     def _find_undelivered(self) -> Iterator[Finding]:
-        consumer, target = self._consumer, self._config.get("deliver_subject", "")
+        record, target = self._record, self._config.get("deliver_subject", "")
         sharing = [
             name for name, c in self._stream.consumers.items() if c.config.get("deliver_subject") == target
         ]
@@ -171,15 +175,18 @@ class ConsumerFates:
             cause = f"A subscription to {clip(target, 60)} gets the deliveries of all of them."
             yield self._describe("deliver subject", sentence, cause, SURPRISE, (e.seq for e in self._new))
         is_over = target and "durable_name" not in self._config and self._deliveries  # it will expire
-        unread = self._stream.kept.keys() - {event.seq for event in self._deliveries}
-        is_empty = not unread and len(self._stream.stored) == self._stream.stream.last  # its count may be old
-        if consumer.pending <= 0 or consumer.is_limited or is_over or is_empty:
+        pending = self._stream.ledger.count_undelivered(record)
+        is_full = 0 < record.limit <= self._stream.ledger.count_unacked(record)
+        if not pending or is_over or (is_full and self._consumer.is_limited):  # that has its own observation
             return
-        sentence = f"{self._label} has yet to deliver {pluralize(consumer.pending, 'message')}."
+        sentence = f"{self._label} has yet to deliver {pluralize(pending, 'message')}."
         subs = [s.opened for s in self._history.subscriptions if target and matches(s.opened.subject, target)]
         group = self._config.get("deliver_group", "")
-        if consumer.paused:
+        if record.paused:
             yield self._describe("paused", sentence, "It is paused.", NOTABLE)
+        elif is_full:
+            cause = f"It has reached its max_ack_pending of {record.limit}."
+            yield self._describe("max_ack_pending", sentence, cause, NOTABLE)
         elif subs and not any(sub.queue == group and sub.subject == target for sub in subs):
             wanted = (
                 f"in its deliver group {clip(group)}"
@@ -190,6 +197,8 @@ class ConsumerFates:
             yield self._describe("deliver subject", sentence, cause, SURPRISE)
         elif any(s.closed == math.inf and s.opened.subject == target for s in self._history.subscriptions):
             return
+        elif record.says.get("bound") or record.says.get("waiting"):
+            yield self._describe("pending", sentence, "The tape does not show why.", ROUTINE)
         elif target:
             how = (
                 f"in the queue group {clip(group)}"
@@ -199,15 +208,14 @@ class ConsumerFates:
             cause = f"A push consumer delivers only while a client subscribes to its deliver subject, {how}."
             yield self._describe("deliver subject", sentence, cause, ROUTINE)
         else:
-            cause = "A pull consumer delivers only as many messages as clients fetch."
+            cause = "No fetch is waiting at the server now."
             yield self._describe("pending", sentence, cause, ROUTINE)
 
     def _find_redeliveries(self) -> Iterator[Finding]:
         """Yield the redeliveries that came out of order, and those of messages that waited in a client."""
-        acks = [event for event in self._stream.acks if event.consumer == self._name]
-        naked = {event.seq for event in acks if event.verb == "nak"}
+        naked = self._life.list_seqs("nak")
         firsts = {event.seq: event for event in reversed(self._deliveries) if event.attempt == 1}
-        acked = {event.seq: event for event in reversed(acks) if event.verb == "ack"}
+        acked = {seq: e for seq, e in self._life.events.get("ack", {}).items() if isinstance(e, Ack)}
         newest, overtaken, buffered = 0, [], []
         for event in self._new:
             if event.attempt > 1 and event.seq < newest:

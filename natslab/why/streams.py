@@ -7,10 +7,11 @@ from collections.abc import Iterable, Iterator
 
 from natslab._util.subjects import matches
 from natslab._util.text import join_names, pluralize
-from natslab.tape.event import COPYING_CONSUMERS, Ack, Deliver, Drop, Recv
+from natslab.tape.event import COPYING_CONSUMERS, Deliver, Drop, Recv
 from natslab.tape.observations.observation import clip, format_seqs, merge_ranges
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.history import INTERNAL, Finding, History
+from natslab.why.lives import read_lives
 
 
 def list_used(history: History) -> list[StreamFates]:
@@ -30,6 +31,7 @@ class StreamFates:
     kept: the subject of each message that it still holds, by sequence.
     removed: the event that removed each of the others.
     consumers: those that exist, without the server's own.
+    records: what the ledger has about each of them.
     """
 
     def __init__(self, history: History, name: str, n: int) -> None:
@@ -37,7 +39,6 @@ class StreamFates:
         self.stream, self.stored = history.context.streams[name], history.stored.get(name, {})
         start = history.recreated.get(name, 0)
         self.deliveries = [e for e in history.list_all(Deliver) if e.stream == name and e.n > start]
-        self.acks = [e for e in history.list_all(Ack) if e.stream == name and e.n > start]
         self.drops = [e for e in history.list_all(Drop) if e.stream == name and e.n > start]
         seqs, self.removed = sorted(self.stored), dict[int, Drop]()
         for drop in self.drops:
@@ -50,11 +51,14 @@ class StreamFates:
             for seq, event in (self.stored if self.stream.exists else {}).items()
             if seq <= self.stream.last and seq not in self.removed
         }
-        self.consumers = {
-            consumer: state
-            for consumer, state in self.stream.consumers.items()
-            if state.exists and not consumer.startswith(COPYING_CONSUMERS)
+        self.ledger, self.lives = read_lives(history.events, name)
+        existing = {key: each for key, each in self.stream.consumers.items() if each.exists}
+        self.records = {
+            record.name: record
+            for record in self.ledger.consumers.values()
+            if record.name in existing and not record.name.startswith(COPYING_CONSUMERS)
         }
+        self.consumers = {key: existing[key] for key in self.records}
 
     def describe(
         self, topic: str, sentence: str, cause: str, rank: int, seqs: Iterable[int] = (), n: int = 0
@@ -66,15 +70,6 @@ class StreamFates:
         subjects = tuple({self.stored[seq].subject for seq in numbers if seq in self.stored})
         clients = tuple({e.client for e in self.deliveries if e.client})
         return Finding(topic, text, cause, n or self.n, rank, subjects, clients, self.name, tuple(ranges))
-
-    def list_filters(self, consumer: str) -> list[str]:
-        """Return a consumer's filter subjects; [">"] if it has none."""
-        config = self.consumers[consumer].config
-        return list(config.get("filter_subjects") or [config.get("filter_subject", ">")])
-
-    def is_wanted(self, subject: str, consumer: str) -> bool:
-        """Return whether a consumer's filter matches a subject."""
-        return any(matches(pattern, subject) for pattern in self.list_filters(consumer))
 
     def find_all(self) -> Iterator[Finding]:
         """Yield the findings about the stream as a whole."""
@@ -93,22 +88,30 @@ class StreamFates:
                 readers.setdefault(event.seq, {})[event.consumer] = None
         if shared := {seq: names for seq, names in readers.items() if len(names) > 1}:
             names = list(dict.fromkeys(clip(name) for each in shared.values() for name in each))
-            sentence = f"{clip(self.name)} delivered {{messages}} through {len(names)} consumers."
-            listed = join_names(names[:4] + ["others"] * bool(names[4:]))
+            count = str(len(names))
+            if any(len(each) < len(names) for each in shared.values()):
+                count = f"at least {min(map(len, shared.values()))} of {count}"
+            sentence = f"{clip(self.name)} delivered {{messages}} through {count} consumers."
+            listed = join_names([*names[:4], "others"] if names[4:] else names)
             cause = f"Each consumer has its own position and its own acks ({listed})."
             if any("deliver_group" in each.config for each in self.consumers.values()):
                 cause += " A deliver group shares messages only within one consumer."
             yield self.describe("consumers", sentence, cause, NOTABLE, shared)
 
+    def _list_ended(self, *kinds: str) -> set[int]:
+        """Return the kept messages that have newly ended in one of these ways, and have not come back."""
+        return {
+            seq
+            for name, life in self.lives.items()
+            for seq in life.list_seqs(*kinds, since=self.history.since)
+            if seq in self.kept and not (name in self.records and self.records[name].awaits_ack(seq))
+        }
+
     def _find_kept(self) -> Iterator[Finding]:
         retention = self.stream.config.get("retention", "limits")
-        ends = {verb: set[int]() for verb in ("ack", "term", "exhausted")}
-        for event in self.acks:
-            if event.verb in ends and event.n > self.history.since and event.seq in self.kept:
-                ends[event.verb].add(event.seq)
+        ends = {"acked": self._list_ended("ack", "covered"), "terminated": self._list_ended("term")}
         sentence = f"{clip(self.name)} still holds {{messages}}"
-        done = ends["ack"] | ends["term"]
-        how = " or ".join(word for verb, word in (("ack", "acked"), ("term", "terminated")) if ends[verb])
+        done, how = ends["acked"] | ends["terminated"], " or ".join(word for word in ends if ends[word])
         if done and retention == "limits":
             cause = (
                 "Its retention is limits, so reading removes nothing. Only the consumer moves on, and it "
@@ -116,21 +119,19 @@ class StreamFates:
             )
             yield self.describe("retention", f"{sentence}, although {how}.", cause, ROUTINE, done)
         elif done and retention == "interest":
-            finished = {(e.consumer, e.seq) for e in self.acks if e.verb in ("ack", "term")}
             behind = [
                 clip(name)
-                for name, each in self.consumers.items()
-                if each.pending > 0 or each.held or each.unacked
-                if any((name, seq) not in finished and self.is_wanted(self.kept[seq], name) for seq in done)
+                for name, each in self.records.items()
+                if any(each.wants(self.kept[seq]) and not each.has_settled(seq) for seq in done)
             ]
             if behind:
                 cause = f"Its retention is interest, so it needs acks from {join_names(behind[:4])} too."
                 yield self.describe("retention", f"{sentence}, although {how}.", cause, NOTABLE, done)
-        if stuck := ends["exhausted"] - done:
+        if stuck := self._list_ended("exhausted") - done:
             cause = "Reaching max_deliver ends the deliveries, but does not remove a message from its stream."
             yield self.describe("max_deliver", f"{sentence}.", cause, NOTABLE, stuck)
         is_new = any(event.n > self.history.since for event in self.stored.values())
-        if retention == "workqueue" and self.kept and is_new and not self.stream.consumers:
+        if retention == "workqueue" and self.kept and is_new and not self.ledger.consumers:
             cause = "A work queue keeps a message until a consumer’s client acks it, and it has no consumer."
             yield self.describe("retention", f"{sentence}.", cause, ROUTINE, self.kept)
 

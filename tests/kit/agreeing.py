@@ -1,4 +1,4 @@
-"""Compare the acks view with the server's consumer info."""
+"""Compare the readers of the ledger with the server's consumer info."""
 
 from __future__ import annotations
 
@@ -7,6 +7,9 @@ from typing import Any
 from natslab.clients.jsapi import Api
 from natslab.lab import Lab
 from natslab.loop import run
+from natslab.why.consumers import ConsumerFates
+from natslab.why.history import History
+from natslab.why.streams import StreamFates
 
 
 async def call(lab: Lab, subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -41,3 +44,24 @@ def agree(lab: Lab, stream: str, consumer: str, *, each: bool = True, state: Any
     if each:
         assert one.waiting == said["num_ack_pending"], "the cells alone"
     return said
+
+
+def agree_everywhere(lab: Lab, stream: str, consumer: str) -> None:
+    """Assert that the acks, stream and dead letters views and `why` match the server, and each other."""
+    acks = lab.view("acks", stream).state
+    info = agree(lab, stream, consumer, state=acks)
+    counts = info["num_ack_pending"], info["num_pending"]
+    position = info["ack_floor"]["stream_seq"], info["delivered"]["stream_seq"]
+    shown = lab.view("stream", stream).state.streams[stream]
+    reader = shown.readers[consumer]
+    assert ((reader.floor, reader.delivered), (reader.out, reader.due)) == (position, counts), "stream view"
+
+    cells = acks.consumer(stream, consumer).cells
+    dead = {seq for seq, cell in cells.items() if cell.state in ("terminated", "exhausted")}
+    letters = {letter.seq for letter in lab.view("deadletters", stream, consumer).state.letters.values()}
+    assert letters & set(shown.kept) == dead & set(shown.kept), "dead letters view"
+
+    findings = list(ConsumerFates(StreamFates(History(lab.tape), stream, 0), consumer).find_all())
+    unacked = sum(b - a + 1 for each in findings if each.topic in ("unacked", "nak") for a, b in each.seqs)
+    pending = sum(int(each.sentence.split()[-2]) for each in findings if each.topic == "pending")
+    assert (unacked, pending) == counts, "why"

@@ -40,7 +40,8 @@ class _SystemClient(GuardedClient):
             if asyncio.current_task() is task and task.cancelling() > before:
                 raise asyncio.CancelledError
 
-        await super().connect(*args, **options | {"error_cb": on_error})
+        options["error_cb"] = on_error
+        await super().connect(*args, **options)
 
     async def subscribe(self, *args: Any, **options: Any) -> Subscription:
         """Subscribe as nats-py does, after waiting for `subscribe_lock` if that is set."""

@@ -50,6 +50,13 @@ def apply_event(ledger: Ledger, event: Event) -> Sequence[Entry]:
     return entries
 
 
+def find_stream(event: Event) -> str:
+    """Return the name of the stream that an event is about, or ""."""
+    if type(event) is Snap:
+        return str(event.data.get("name" if event.what == "stream" else "stream", ""))
+    return getattr(event, "stream", "")
+
+
 def _is_followed(ledger: Ledger, event: Deliver | Ack) -> bool:
     """Return whether the ledger covers an event's consumer, and the event is not a deleted one's last."""
     is_late = event.source == "acks" and ledger.is_gone(event.stream, event.consumer)

@@ -20,6 +20,8 @@ LAG = 0.5  # seconds by which a report may be older than the events before it
 #: A cell's states. The first three are the server's "ack pending".
 WAITING = ("flight", "nak", "expired")
 SETTLED = ("acked", "terminated", "removed")
+#: The entries with which a consumer begins a new life, at their `seq`.
+NEW_LIFE = ("created", "recreated", "reset", "rolled back")
 REMOVAL_LAG = 2.0  # seconds within which a late removal event overrides an inferred ack
 
 
@@ -111,6 +113,9 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     changed: float = -9.0  # tape seconds of the newest event about it
     skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
     _report_n: int = 0  # the position of its latest report
+    _passed: int = 0  # the last sequence that it has read with an earlier filter
+    _is_unconfirmed: bool = False  # no current report has followed its leader's restart or election
+    _has_rolled_back: bool = False
 
     @property
     def workers(self) -> list[str]:
@@ -216,7 +221,7 @@ class Entry(msgspec.Struct, array_like=True, gc=False):
     """One change of the ledger.
 
     Kinds for a stream: stored, removed (purged or deleted) and evicted (for another reason).
-    For a consumer: created, recreated, reset and deleted.
+    For a consumer: created, recreated, reset, rolled back and deleted.
     For a message: delivered, redelivered, covered (by a later message's ack) and each `Ack.verb`.
     """
 
@@ -269,7 +274,9 @@ class Ledger(msgspec.Struct, omit_defaults=True):
             return "flight"
         stream = self.streams[consumer.stream]
         subject = stream.subjects.get(seq)
-        if seq < consumer.first or (consumer.filters and (subject is None or not consumer.wants(subject))):
+        if seq < consumer.first or seq <= consumer._passed:
+            return ""
+        if consumer.filters and (subject is None or not consumer.wants(subject)):
             return ""
         if consumer.newest and seq <= consumer.since and seq not in last_per_subject(self, consumer):
             return ""
@@ -286,7 +293,7 @@ class Ledger(msgspec.Struct, omit_defaults=True):
         if consumer.newest:
             return consumer.left
         stream = self.streams[consumer.stream]
-        start = max(consumer.delivered + 1, consumer.first, stream.first)
+        start = max(consumer.delivered + 1, consumer._passed + 1, consumer.first, stream.first)
         if not consumer.filters:
             return stream.within(start, stream.last)
         known = Counter(subject for s, subject in stream.subjects.items() if s >= start and stream.holds(s))
@@ -297,7 +304,7 @@ class Ledger(msgspec.Struct, omit_defaults=True):
     def count_undelivered(self, consumer: Consumer) -> int:
         """Return the server's latest num_pending, or the ledger's own count after later events."""
         stream, reported = self.streams[consumer.stream], consumer.says.get("stored")
-        if reported is not None and consumer.says_t >= max(consumer.changed, stream.active):
+        if reported is not None and consumer.says_t > max(consumer.changed, stream.active):
             return reported
         if reported is not None and stream.says_t >= stream.active and stream.says < stream.messages:
             return min(reported, self.stored(consumer))  # some removed sequences are unknown
@@ -306,7 +313,7 @@ class Ledger(msgspec.Struct, omit_defaults=True):
     def count_unacked(self, consumer: Consumer) -> int:
         """Return the server's latest num_ack_pending, or the ledger's own count after later events."""
         latest = max(consumer.changed, consumer.file_t, self.streams[consumer.stream].dropped)
-        return consumer.says["pending"] if consumer.says and consumer.says_t >= latest else consumer.pending
+        return consumer.says["pending"] if consumer.says and consumer.says_t > latest else consumer.pending
 
 
 @per_render

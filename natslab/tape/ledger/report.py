@@ -100,6 +100,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         return
     consumer = ensure_consumer(ledger, stream, name)
     _set_leader(consumer, event.place)
+    filters = consumer.filters
     if event.data.get("config"):
         _configure(ledger, consumer, report.config)
     consumer.paused = report.paused
@@ -109,6 +110,8 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if not consumer.first and not floor.consumer_seq and floor.stream_seq:
         # Until the first ack, the floor is just before the consumer's first sequence.
         consumer.first = floor.stream_seq + 1
+    if (consumer.says and consumer.filters != filters) or consumer._passed > consumer.delivered:
+        _find_passed(ledger, consumer, report.num_pending)
     consumer.says = {
         "pending": report.num_ack_pending,
         "redelivered": report.num_redelivered,
@@ -124,6 +127,18 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
         _reconstruct(ledger, consumer, event.t)
 
 
+def _find_passed(ledger: Ledger, consumer: Consumer, num_pending: int) -> None:
+    """Record how far a consumer had read when its filter changed.
+
+    It does not return to messages that the old filter skipped, and only num_pending shows which those are.
+    """
+    stream = ledger.streams[consumer.stream]
+    wanted = (
+        seq for seq, subject in stream.subjects.items() if stream.holds(seq) and consumer.wants(subject)
+    )
+    consumer._passed = max([consumer.delivered, *sorted(wanted, reverse=True)[num_pending:]])
+
+
 def _set_leader(consumer: Consumer, server: str) -> None:
     """Set `consumer.place` to its leader, `server`."""
     if consumer.place and consumer.place != server:
@@ -133,7 +148,7 @@ def _set_leader(consumer: Consumer, server: str) -> None:
 
 def expect_rollback(consumer: Consumer) -> None:
     """Trust the next report over earlier events, because a restarted or new leader may remember less."""
-    consumer.changed = -9.0
+    consumer.changed, consumer._is_unconfirmed = -9.0, True
     consumer.doubts.clear()
 
 
@@ -163,21 +178,17 @@ def _set_position(
     dropped; `runs` are trimmed likewise. A report that may predate the latest event moves nothing back.
     `dseq` is the consumer sequence; `live` means that the report is certainly newer than all events so far.
     """
-    fresh = t - consumer.changed > LAG
+    fresh = t - consumer.changed > LAG or not (dseq or consumer.dseq or consumer.waiting)
     if not consumer.first and dseq == 0:
         consumer.first = delivered + 1
     elif dseq == 0 and delivered > max(consumer.delivered, consumer.floor):  # a reset has skipped forwards
         consumer.first = consumer.skipped_to = delivered + 1
         consumer.cells = {n: cell for n, cell in consumer.cells.items() if cell.state in SETTLED}
         consumer.waiting, consumer.runs = 0, []
+    if live and consumer._is_unconfirmed and (t >= consumer.file_t or dseq >= consumer.file_dseq):
+        fresh, consumer._is_unconfirmed = True, False
     if fresh and (dseq < consumer.dseq or delivered < consumer.delivered):
-        # The consumer was reset or lost recent state in a crash, so the report wins.
-        for seq in [s for s in consumer.cells if s > delivered]:
-            gone = consumer.cells.pop(seq)
-            consumer.repeats -= gone.attempt - 1
-            set_state(consumer, gone, "gone")
-        consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
-        consumer.dseq, consumer.delivered, consumer.told = dseq, delivered, dseq
+        _roll_back(ledger, consumer, dseq, delivered)
     consumer.dseq, consumer.delivered = max(consumer.dseq, dseq), max(consumer.delivered, delivered)
     consumer.floor = floor if fresh or live else max(consumer.floor, floor)
     if floor:
@@ -190,6 +201,22 @@ def _set_position(
             else:
                 settle(consumer, cell, t, guessed=True)
         consumer.runs = [[max(a, floor + 1), b] for a, b in consumer.runs if b > floor]
+
+
+def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) -> None:
+    """Move a consumer back to a reported position: it was reset, or has lost recent state in a crash."""
+    for seq in [s for s in consumer.cells if s > delivered]:
+        gone = consumer.cells.pop(seq)
+        consumer.repeats -= gone.attempt - 1
+        set_state(consumer, gone, "gone")
+    consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
+    consumer.dseq, consumer.delivered, consumer.told = dseq, delivered, dseq
+    consumer.file_dseq, consumer._passed = min(consumer.file_dseq, dseq), min(consumer._passed, delivered)
+    consumer.first, consumer.skipped_to, consumer.resumes = (
+        min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
+    )
+    consumer._has_rolled_back = True
+    ledger.entries.append(Entry("rolled back", consumer.stream, consumer.name, delivered + 1))
 
 
 def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
@@ -400,7 +427,7 @@ def _count_attempts(consumer: Consumer, count: int) -> int:
 def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
     """Discard a reset consumer's deliveries, except the settled ones before its new position."""
     old, seq = ledger.consumers.get(f"{report.stream}/{report.consumer}"), report.seq
-    if old is None or not (old.dseq or old.cells):  # its state file may have zeroed `dseq` already
+    if old is None or not (old.dseq or old.cells or old._has_rolled_back):  # its state file may come first
         return  # it was recreated instead
     skips = seq > max(old.floor + 1, old.first)  # those messages would look acked
     ledger.consumers[old.key] = replace(
@@ -411,6 +438,7 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         floor=seq - 1,
         delivered=seq - 1,
         resumes=seq,
+        _passed=min(old._passed, seq - 1),
         changed=max(old.changed, event.t),
         runs=[],
         doubts={},

@@ -121,7 +121,8 @@ def count_untracked_settled(state: State, consumer: Consumer) -> int:
     a, b = max(consumer.first, 1), consumer.delivered
     cells = sum(1 for s in consumer.cells if a <= s <= b)
     runs = consumer.pending - consumer.waiting
-    if consumer.newest or not consumer.first or (consumer.filters and not _all_subjects_known(stream, a, b)):
+    has_gaps = consumer.newest or consumer._passed or not consumer.first
+    if has_gaps or (consumer.filters and not _all_subjects_known(stream, a, b)):
         # Only the number of delivered messages is known, not their sequences.
         return max(0, consumer.dseq - consumer.repeats - len(consumer.cells) - runs)
     if consumer.filters:

@@ -6,6 +6,8 @@ import zlib
 
 from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, Drop, Event, Snap, Store
+from natslab.tape.ledger.fold import apply_event
+from natslab.tape.ledger.records import NEW_LIFE, Entry
 from natslab.views._contract import fold_common
 from natslab.views.deadletters.state import UNSURE, Letter, Message, State, message_key
 
@@ -15,6 +17,13 @@ MAX_LETTERS, MAX_MESSAGES, MAX_ATTEMPTS = 200, 2_000, 20  # the newest are kept
 def fold(state: State, event: Event) -> None:
     """Update `state` in place with one tape event."""
     fold_common(state, event)
+    for entry in apply_event(state._ledger, event):
+        if entry.kind in NEW_LIFE:
+            _forget_answers(state, entry)
+        elif entry.kind == "covered":
+            cell = state._ledger.consumers[f"{entry.stream}/{entry.consumer}"].cells.get(entry.seq)
+            answers = _ensure_message(state, entry.stream, entry.seq).answers.setdefault(entry.consumer, {})
+            answers[cell.attempt if cell else 1] = "ack"
     if isinstance(event, Store) and event.seq and event.count == 1:
         _handle_store(state, event)
     elif isinstance(event, Deliver):
@@ -32,6 +41,14 @@ def fold(state: State, event: Event) -> None:
             state.fast.append(stream)
     if len(state.messages) > 2 * MAX_MESSAGES:
         _evict_messages(state)
+
+
+def _forget_answers(state: State, entry: Entry) -> None:
+    """Forget what a consumer did with the messages that it may deliver again in its new life."""
+    for key, message in state.messages.items():
+        if message.stream == entry.stream and message.seq >= entry.seq and not message.gone:
+            message.answers.pop(entry.consumer, None)
+            state.letters.pop(f"{key}@{entry.consumer}", None)
 
 
 def _evict_messages(state: State) -> None:

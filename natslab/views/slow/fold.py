@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from natslab.tape.event import Event, Server, Snap
+from natslab.tape.reports import ConsumerReport, StreamReport, decode_report
 from natslab.tape.subject import overlaps
 from natslab.views._contract import fold_common
 from natslab.views.slow.state import Lane, Sample, State
@@ -31,16 +32,22 @@ def fold(state: State, event: Event) -> None:
             _apply_connections(state, event)
         case "backlog":
             _apply_backlog(state, event)
-        case "consumer":
-            _apply_consumer_report(state, event)
-        case "stream" if data.get("gone"):
-            state.max_msgs.pop(data["name"], None)
-            for lane in _stream_lanes(state, data["name"]):
-                del state.lanes[lane.key]
-        case "stream":
-            state.max_msgs[data["name"]] = max(0, (data.get("config") or {}).get("max_msgs", 0))
-            for lane in _stream_lanes(state, data["name"]):
-                lane.limit = state.max_msgs[data["name"]]
+        case "consumer" if isinstance(report := decode_report(event), ConsumerReport):
+            _apply_consumer_report(state, event, report)
+        case "stream" if isinstance(report := decode_report(event), StreamReport):
+            _apply_stream_report(state, report)
+
+
+def _apply_stream_report(state: State, report: StreamReport) -> None:
+    """Update the limit of a stream's lanes, or remove them with the stream."""
+    if report.gone:
+        state.max_msgs.pop(report.name, None)
+        for lane in _stream_lanes(state, report.name):
+            del state.lanes[lane.key]
+    else:
+        state.max_msgs[report.name] = max(0, report.config.max_msgs)
+        for lane in _stream_lanes(state, report.name):
+            lane.limit = state.max_msgs[report.name]
 
 
 def _stream_lanes(state: State, stream: str) -> list[Lane]:
@@ -148,22 +155,21 @@ def _end_other_lanes(state: State, server: str, keys: set[str]) -> None:
             lane.ended = True
 
 
-def _apply_consumer_report(state: State, event: Snap) -> None:
+def _apply_consumer_report(state: State, event: Snap, report: ConsumerReport) -> None:
     """Update a consumer's lane from its report, creating it once messages are pending, or remove it.
 
     A consumer with no lane and nothing pending is only noted in `state.empty`.
     """
-    data = event.data
-    key = f"consumer/{data['stream']}/{data['name']}"
-    if data.get("gone"):
+    key = f"consumer/{report.stream}/{report.name}"
+    if report.gone:
         state.lanes.pop(key, None)
         state.empty.pop(key, None)
-    elif data.get("num_pending") or key in state.lanes:
-        new = Lane(key=key, where="stream", reader=data["name"], reads=data["stream"], place=event.place)
+    elif report.num_pending or key in state.lanes:
+        new = Lane(key=key, where="stream", reader=report.name, reads=report.stream, place=event.place)
         lane = _ensure_lane(state, new, key)
-        _add_sample(state, lane, Sample(event.t, data.get("num_pending", 0)))
+        _add_sample(state, lane, Sample(event.t, report.num_pending))
         lane.place, lane.limit = event.place, state.max_msgs.get(lane.reads, 0)
-        lane.sent = (data.get("delivered") or {}).get("consumer_seq", 0)
-        lane.unacked = data.get("num_ack_pending", 0)
+        lane.sent = report.delivered.consumer_seq
+        lane.unacked = report.num_ack_pending
     else:
         state.empty[key] = event.t, [key]

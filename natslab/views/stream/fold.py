@@ -9,7 +9,7 @@ from natslab._util.times import parse_ttl
 from natslab.drawing.text import preview_payload
 from natslab.tape.causes import REPORT_LAG
 from natslab.tape.event import LOST, Drop, Event, Server, Snap, Store
-from natslab.tape.ledger.fold import apply_event
+from natslab.tape.ledger.fold import apply_event, find_stream
 from natslab.tape.reports import Advisory, decode_report
 from natslab.views._contract import fold_common
 from natslab.views.stream.overlaps import find_uncounted, remove_unnamed
@@ -78,11 +78,7 @@ def _update_ledgers(state: State, event: Event) -> None:
         for each in state.streams.values():
             apply_event(each._ledger, event)
         return
-    if type(event) is Snap:
-        name = str(event.data.get("name" if event.what == "stream" else "stream", ""))
-    else:
-        name = getattr(event, "stream", "")
-    stream = state.streams.get(name)
+    stream = state.streams.get(find_stream(event))
     if stream is None or (event.source == "acks" and not stream.exists):  # acks can follow its deletion
         return
     for entry in apply_event(stream._ledger, event):
