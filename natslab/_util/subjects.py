@@ -17,6 +17,11 @@ def tokens(subject: str) -> list[str]:
     return subject.split(".")
 
 
+def has_empty_token(subject: str) -> bool:
+    """Return whether a subject has two dots in a row, or one at an end. The server routes it to nobody."""
+    return ".." in subject or subject.startswith(".") or subject.endswith(".")
+
+
 def matches(pattern: str, subject: str) -> bool:
     """Return whether a subscription to `pattern` receives a message published to `subject`.
 

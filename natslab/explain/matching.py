@@ -107,6 +107,13 @@ def find_entries(line: str, *, is_about_nats: bool = False) -> list[Match]:
     return list(by_name.values())[:MAX_MATCHES]
 
 
+def is_common_text(entry: Entry, line: str) -> bool:
+    """Return whether a line has only those texts of an entry that other software prints too."""
+    lowered = _encode(line).translate(_LOWER)
+    found = _load_texts().search(lowered, _split_words(lowered))
+    return all(is_common for (each, is_common), _ in found if each.name == entry.name)
+
+
 def find_calls(frames: str) -> frozenset[str]:
     """Return the names of the entries whose `calls` appear in some frames of a traceback."""
     lowered = _encode(frames).translate(_LOWER)

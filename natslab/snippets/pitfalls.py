@@ -61,7 +61,8 @@ def _list_sleeps(function: ast.AsyncFunctionDef, name: str) -> list[tuple[ast.Ca
 
 
 def _describe_callback(callback: ast.AsyncFunctionDef, subject: str, events: list[Event]) -> Answer | None:
-    seconds = max((each for _, each in _list_sleeps(callback, "asyncio.sleep")), default=0.0)
+    sleeps = _list_sleeps(callback, "asyncio.sleep")
+    seconds = max((each for call, each in sleeps if isinstance(call.args[0], ast.Constant)), default=0.0)
     latest: dict[tuple[str, int], float] = {}
     for event in events:
         if isinstance(event, Recv) and subject in (event.pattern, event.subject) and not event.status:

@@ -16,16 +16,25 @@ from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURP
 from natslab.tape.tape import Tape
 from natslab.why import settings
 from natslab.why.hindsight import find_in_hindsight
-from natslab.why.history import BUCKETS, Finding, History
+from natslab.why.history import BUCKETS, INBOXES, Finding, History
 from natslab.why.misses import explain_miss
 from natslab.why.remedies import REMEDIES, Remedy
 
 MAX_MISSES = 200  # the latest messages without a receiver that are examined singly
-MAX_CAUSES = 2  # of an error
+MAX_EXIT_DELAY = 2.0  # seconds from an error to the exit that it causes
 
 _UNKNOWN = "The tape does not show why."
-_NEED_A_CAUSE = ("redelivered", "removed", "timeout", "empty fetch", "lost", "acked again")
 _MISSES = ("not delivered", "no responders")
+_NEED_A_CAUSE = (
+    *_MISSES,
+    "redelivered",
+    "repeated",
+    "removed",
+    "timeout",
+    "empty fetch",
+    "lost",
+    "acked again",
+)
 #: Ordinary observations that deserve an answer: by kind, and by reason.
 _NOTABLE_KINDS = ("removed", "at limit", "position kept", "late ack")
 _NOTABLE_REASONS = (
@@ -61,7 +70,8 @@ class Answer:
     @property
     def text(self) -> str:
         """The sentence and the cause, or an admission that the cause is unknown."""
-        return f"{self.sentence} {self.cause or _UNKNOWN * (self.topic in _NEED_A_CAUSE)}".strip()
+        unknown = _UNKNOWN if self.topic in _NEED_A_CAUSE else ""
+        return f"{self.sentence} {self.cause or unknown}".strip()
 
 
 @dataclass(frozen=True)
@@ -147,6 +157,7 @@ def _follow(history: History, message: Pub | None, stream: str, seq: int) -> lis
 def _survey(history: History, name: str) -> list[Finding]:
     """Return the findings about a stream, client or subject, or for "" all; the most surprising first."""
     observed = [each for each in history.observations if each.n > history.since]
+    _promote_last_fetches(observed)
     if name:
         observed = [each for each in observed if _concerns(history, name, _convert(each, ""))]
     findings = _explain_observations(history, observed, is_whole=False)
@@ -156,6 +167,18 @@ def _survey(history: History, name: str) -> list[Finding]:
         steps = merge_similar(each for each in observed if each.kind in _FATES and each.significance)
         findings += [_convert(each, "", DETAIL) for each in steps if not _find_topic(each)]
     return sorted(findings, key=lambda each: (-each.rank, each.n))
+
+
+def _promote_last_fetches(observed: list[Observation]) -> None:
+    """Rank an empty fetch as a surprise if it is the last thing that a program did before it crashed."""
+    latest: dict[str, Observation] = {}
+    for each in observed:
+        for program in (client.partition("+")[0] for client in each.actors):
+            if each.reason == "crashed" and (last := latest.pop(program, None)):
+                if last.kind == "empty fetch" and each.t - last.t < MAX_EXIT_DELAY:
+                    last.significance = SURPRISE
+            elif each.kind not in ("unsubscribed", "left", "closed", "disconnected"):
+                latest[program] = each
 
 
 def _explain_observations(history: History, observed: list[Observation], *, is_whole: bool) -> list[Finding]:
@@ -199,8 +222,9 @@ def _find_topic(observation: Observation) -> str:
         return ""
     if (kind, reason) == ("empty fetch", "error"):
         return "fetch failed"
-    if observation.significance >= SURPRISE or kind in _NOTABLE_KINDS or reason in _NOTABLE_REASONS:
-        return reason if reason in REMEDIES else kind if kind in REMEDIES else ""
+    is_surprise = observation.significance >= SURPRISE
+    if is_surprise or kind in _NOTABLE_KINDS or reason in _NOTABLE_REASONS:
+        return reason if reason in REMEDIES else kind if kind in REMEDIES or is_surprise else ""
     return ""
 
 
@@ -218,14 +242,20 @@ def _answer(finding: Finding) -> Answer:
         for match in find_entries(finding.cause, is_about_nats=True)[:1]:
             found = build_remedy(match.entry)
             remedy = Remedy(remedy.view, found.lesson or remedy.lesson, f"{match.entry.means} {found.advice}")
+    elif remedy and finding.topic in _NEED_A_CAUSE and not finding.cause:
+        remedy = remedy._replace(advice="", lesson="")  # either would imply a cause
+    elif remedy and finding.topic in _MISSES and all(s.startswith(INBOXES) for s in finding.subjects):
+        remedy = remedy._replace(view="")  # the views take a message to an inbox for a reply
     texts = sanitize_text(finding.sentence), sanitize_text(finding.cause)
     return Answer(finding.topic, *texts, remedy, int(finding.n), finding.rank, finding.stream)
 
 
 def build_remedy(entry: Entry) -> Remedy:
     """Return the remedy for an error of the catalogue, with its usual causes. It has no view."""
-    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes[:MAX_CAUSES])
-    return Remedy("", entry.lesson, f"Usual causes: {causes}" if causes else entry.general_advice)
+    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes)
+    return Remedy(
+        "", entry.lesson, f"Usual causes, not checked: {causes}" if causes else entry.general_advice
+    )
 
 
 def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: int) -> bool:

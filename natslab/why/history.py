@@ -9,6 +9,7 @@ from typing import Any, TypeVar
 from natslab._util.subjects import matches
 from natslab.tape.event import Conn, Deliver, End, Event, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, observe
+from natslab.tape.observations.story import apply_actor
 from natslab.tape.tape import Tape
 
 E = TypeVar("E")
@@ -89,7 +90,9 @@ class History:
 
     def _add_observations(self, event: Event) -> None:
         for each in observe(self.context, event):
-            if each.kind != "actor":
+            if each.kind == "actor":
+                apply_actor(self.observations, each)
+            else:
                 self.observations.append(each)
             if each.kind in ("deleted", "gone") and not each.consumer:
                 self._deleted.add(each.stream)

@@ -2,28 +2,28 @@
 
 from __future__ import annotations
 
-import re
-
 from natslab._util.subjects import matches, tokens
 from natslab._util.text import format_interval, pluralize
-from natslab.tape.event import Pub, Snap
+from natslab.tape.event import Hop, Pub
 from natslab.tape.observations import Observation
 from natslab.tape.observations.observation import clip
 from natslab.why.history import INTERNAL, History, Subscription
 
 MAX_RACE = 0.1  # seconds in which a publish may overtake another connection's subscription
 
-_ECHO_ON = re.compile(r'"echo": ?true')
-_NO_ECHO = (
-    "The only matching subscription was on the publisher’s own connection, which the server skips if the "
-    "client has turned echo off."
-)
+_NO_ECHO = "The server skipped the publisher’s own subscription, because that connection has turned echo off."
 
 
 def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
     """Return the topic and the cause of a message that reached nobody; None if hindsight adds nothing."""
+    if miss.reason == "invalid subject":
+        return miss.reason, miss.cause
     if (message := history.ended.get(miss.first)) is None or message.subject.startswith(INTERNAL):
         return None
+    hops = [hop for hop in history.list_all(Hop) if hop.id == message.id]
+    if mapping := next((hop for hop in hops if hop.step == "map"), None):
+        effect = f"changed its subject to {clip(mapping.to, 60)}" if mapping.to else "dropped it"
+        return "mapped", f"A mapping {effect}."
     account, (start, end) = history.account(message.client), history.find_run(message.client, message.n)
     plain = [each for each in history.subscriptions if not each.opened.subject.startswith(INTERNAL)]
     matching = [each for each in plain if matches(each.opened.subject, message.subject)]
@@ -31,16 +31,10 @@ def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
     earlier = [each for each in own if each.opened.n < message.n]
     used_up = [each for each in earlier if 0 < each.limit <= each.received]
     if live := [each for each in earlier if each.closed > message.n and each not in used_up]:
-        is_own = all(each.opened.client == message.client for each in live)
-        if is_own:
-            return None if _has_echo(history, message) else ("no echo", _NO_ECHO)
-        sub = live[-1].opened
-        cause = f"{clip(sub.client)} had just sent its subscription, which had not taken effect yet."
-        return (
-            ("late subscriber", cause)
-            if message.t - sub.t < MAX_RACE and sub.client != message.client
-            else None
-        )
+        if error := next((hop.error for hop in hops if hop.step == "egress" and hop.error), ""):
+            quoted = f"The server’s trace reports “{clip(error, 120)}”."
+            return ("no echo", _NO_ECHO) if "no echo" in error else ("withheld", quoted)
+        return _explain_skipped(history, message, live)
     if used_up:
         client, limit = clip(used_up[-1].opened.client), pluralize(used_up[-1].limit, "message")
         return "limit", f"The subscription of {client} had ended at its limit of {limit}."
@@ -57,7 +51,8 @@ def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
             f"The subscription of {clip(later.client)} to {clip(later.subject, 60)} reached the server "
             f"{delay} afterwards, and {keeper}."
         )
-    if other := next((each for each in matching if each.covers(message.subject, message.n)), None):
+    foreign = (each for each in matching if account and each.account not in ("", account))
+    if other := next((each for each in foreign if each.covers(message.subject, message.n)), None):
         return "other account", (
             f"{clip(other.opened.client)} had subscribed in account {clip(other.account)}, but it was "
             f"published in account {clip(account)}."
@@ -65,13 +60,19 @@ def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
     return _find_near_miss(history, message, [each for each in plain if each.account == account])
 
 
-def _has_echo(history: History, message: Pub) -> bool:
-    """Return whether the CONNECT of a message's publisher is known to have asked for echo."""
-    frames = (e.data for e in history.list_all(Snap) if e.what == "frame" and e.n < message.n)
-    texts = [
-        str(f.get("text")) for f in frames if (f.get("op"), f.get("client")) == ("CONNECT", message.client)
-    ]
-    return bool(texts and _ECHO_ON.search(texts[-1]))
+def _explain_skipped(history: History, message: Pub, live: list[Subscription]) -> tuple[str, str] | None:
+    """Return the topic and the cause of a miss despite matching subscriptions; None if there is no sign."""
+    sub = live[-1].opened
+    denials = (each for each in history.observations if each.kind == "denied" and each.n > sub.n)
+    if any(
+        each.detail == "subscribe" and sub.subject in each.subjects and sub.client in each.actors
+        for each in denials
+    ):
+        return "denied", f"The server had refused the subscription of {clip(sub.client)}."
+    if all(message.t - each.opened.t < MAX_RACE and each.opened.client != message.client for each in live):
+        cause = f"{clip(sub.client)} had just sent its subscription, which had not taken effect yet."
+        return "late subscriber", cause
+    return None
 
 
 def _find_near_miss(

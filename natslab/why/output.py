@@ -2,8 +2,13 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+
 from natslab.drawing.text import sanitize_text
-from natslab.explain.matching import find_entries
+from natslab.explain.catalogue import Entry, load_entries, load_group
+from natslab.explain.matching import Match, find_entries, is_common_text, narrow_by_calls
+from natslab.explain.tracebacks import attach_calls
 from natslab.tape.observations.observation import clip
 from natslab.tape.observations.texts.kinds import ROUTINE, SURPRISE
 from natslab.why.answers import Answer, Answers, build_remedy
@@ -12,22 +17,53 @@ MAX_LINES = 500  # of the output's beginning, and of its end
 MAX_ERRORS = 3
 
 _REFUSALS = ("rejected", "conflict", "key exists")
+_TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
+_FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
 
 
-def add_errors(answers: Answers, output: str) -> Answers:
-    """Return the answers, preceded by the output's errors that none of them explains."""
-    texts = (f"{answer.sentence} {answer.cause}" for answer in answers.items)
+def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> Answers:
+    """Return the answers, preceded by the output's errors that none of them explains.
+
+    If the program `has_failed`, its last error counts even if it is usually harmless, such as a timeout.
+    """
+    texts = (f"{a.sentence} {a.cause}" for a in answers.items if a.rank >= SURPRISE)
     known = {match.entry.name for text in texts for match in find_entries(text, is_about_nats=True)}
-    is_refused = any(answer.topic in _REFUSALS for answer in answers.items)
-    lines, errors = output.splitlines(), []
-    for line in dict.fromkeys([*lines[:MAX_LINES], *lines[-MAX_LINES:]]):
-        is_own = line.startswith(("natslab:", "  "))  # or a traceback's source line
-        for entry, start, end in find_entries(line[:1000]) if not is_own else ():
-            # The tape knows better why a stream refused a message, or what timed out.
-            is_on_tape = (entry.code and is_refused) or "timeout" in line[start:end].lower()
-            if entry.name not in known and not is_on_tape:
-                known.add(entry.name)
-                sentence = sanitize_text(f"The output has the error “{clip(line[start:end], 120)}”.")
-                rank = SURPRISE if entry.level == "problem" else ROUTINE
-                errors.append(Answer("error", sentence, entry.means, build_remedy(entry), 0, rank))
+    explained = {answer.topic for answer in answers.items if answer.cause}
+    found, errors = list(_find_errors(output)), []
+    ending = found[-1:] if has_failed else []
+    for entry, text in ending + found:
+        is_ending = (entry, text) in ending
+        is_timeout = "timeout" in (entry.name, *entry.narrows) or entry.name == "pull-no-messages"
+        if entry.name in known or (entry.code and explained.intersection(_REFUSALS)):
+            continue
+        known.add(entry.name)
+        remedy = build_remedy(entry)
+        if is_timeout and explained.intersection(_TIMEOUTS):
+            remedy = remedy._replace(advice="")  # the tape knows better than a list of usual causes
+        rank = SURPRISE if is_ending or (entry.level == "problem" and not is_timeout) else ROUTINE
+        sentence = sanitize_text(f"The output has the error “{clip(text, 120)}”.")
+        errors.append(Answer("error", sentence, entry.means, remedy, 0, rank))
+    errors.sort(key=lambda error: -error.rank)
     return Answers([*errors[:MAX_ERRORS], *answers.items], answers.caveats)
+
+
+def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:
+    """Yield the catalogue's entry and the text of each error, in the output's order."""
+    lines = output.splitlines()
+    del lines[MAX_LINES:-MAX_LINES]
+    for line, calls in attach_calls(line[:1000] for line in lines):
+        if line.startswith(("natslab:", "  ")):  # or a traceback's source line
+            continue
+        matches = [match for match in find_entries(line) if _is_client_error(match.entry, line)]
+        if calls and line == "TimeoutError":  # nats-py lets asyncio's own error through
+            matches = [Match(load_entries()["timeout"], 0, len(line))]
+        for entry, start, end in narrow_by_calls(matches, calls):
+            yield entry, line[start:end]
+
+
+def _is_client_error(entry: Entry, line: str) -> bool:
+    """Return False if the line's words may be the program's own, such as its progress or its own crash."""
+    if entry.code or not is_common_text(entry, line):
+        return True
+    is_from_server = any(entry.name in load_group(group) for group in ("server", "storage"))
+    return not is_from_server and bool(_FAILURE.search(line))

@@ -65,8 +65,7 @@ def _find_unconfirmed(history: History, stream: str, config: dict[str, Any]) -> 
     ]
     if lost:
         sentence = f"{clip(lost[0].client)} got no PubAck for {pluralize(len(lost), 'message')}."
-        cause = (
-            f"{clip(stream)} was changing its leader, and only a leader responds. {elections[-1].sentence}"
-        )
+        cause = f"{clip(stream)} changed its leader at about that time, and only a leader responds. "
+        cause += elections[-1].sentence
         subjects, clients = (lost[0].subject,), (lost[0].client,)
         yield Finding("election", sentence, cause, elections[-1].n, SURPRISE, subjects, clients, stream)

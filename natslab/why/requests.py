@@ -56,7 +56,7 @@ def _explain_slow(slow: list[Pub], ends: dict[str, End], receipts: dict[str, Rec
         sentence = (
             f"{clip(receipt.client)} had {len(ahead)} requests at once, and replied about every {pace}."
         )
-        cause = "A subscription’s callback handles one message at a time, unless it starts tasks."
+        cause = "That fits a callback that handles one message at a time, as it does unless it starts tasks."
         yield _describe("one at a time", sentence, cause, end.n, NOTABLE, ahead)
 
 
@@ -73,6 +73,8 @@ def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv) -> Fin
         f"{clip(receipt.client)} received the last one by subscribing to {clip(receipt.pattern, 60)}, and "
         "has sent nothing to its reply subject. Any matching subscription prevents a “no responders” error."
     )
+    if replies := [e for e in history.list_new(Pub) if e.subject == last.reply and e.n > last.n]:
+        cause = f"{clip(replies[0].client)} replied to the last one, but that reply was not seen to arrive."
     return _describe("timeout", sentence, cause, receipt.n, ROUTINE if is_waiting else SURPRISE, ignored)
 
 

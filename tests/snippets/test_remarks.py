@@ -74,8 +74,8 @@ sub = await nc.subscribe("a.>"); await nc.publish("a.b.c"); await sub.next_msg(3
 }
 
 
-def run(lab, code):
-    return lab.run("natslab snippet --wait 60s", f"{code}\nawait nc.drain()")
+def run(lab, code, flags="--all"):
+    return lab.run(f"natslab snippet {flags} --wait 60s", f"{code}\nawait nc.drain()")
 
 
 @pytest.mark.parametrize("code", SURPRISES, ids=[topic for topic, _ in SURPRISES.values()])
@@ -93,6 +93,22 @@ def test_correct_code_raises_no_alarm_when_it_runs_again(name):
             result = run(lab, CORRECT[name])
             alarms = [answer for answer in result if answer.rank > ROUTINE or answer.topic == "mismatch"]
             assert (result.exit_code, alarms) == (0, [])
+
+
+def test_only_real_problems_are_remarked_on():
+    code = """from nats.js.api import StreamConfig
+try: await js.update_stream(StreamConfig(name="T"))
+except nats.js.errors.NotFoundError: await js.add_stream(name="T")
+await js.add_consumer("S", name="r", inactive_threshold=300); await js.delete_consumer("S", "r")
+await (await (await js.pull_subscribe("s", "c")).fetch(timeout=30))[0].ack_sync()
+await nc.subscribe("a.*.b"); await nc.publish("a..b")
+with contextlib.suppress(nats.errors.NoRespondersError): await nc.request(nc.new_inbox(), timeout=30)"""
+    with Lab.start() as lab:
+        result = run(lab, START + code, "")
+        assert {answer.topic for answer in result} == {"invalid subject", "no responders"}
+        assert "--all" in result.text()
+        topics = {answer.topic for answer in lab.run("natslab why --all")}
+    assert "retention" in topics and not topics & {"inactive", "request failed"}
 
 
 def test_a_publish_that_never_left_the_client_is_noticed():
@@ -119,7 +135,7 @@ except TimeoutError: pass"""
     with Lab.start() as lab:
         lab.run("stream add S --subjects s --defaults")
         lab.run("pub s x -J")
-        runs = [[answer.topic for answer in run(lab, code)] for _ in range(2)]
+        runs = [[answer.topic for answer in run(lab, code, "")] for _ in range(2)]
     assert ["position kept" in topics for topics in runs] == [False, True]
 
 

@@ -130,7 +130,9 @@ await nc.close()"""
         (False, "await msg.respond(b'')", "slow reply"),
     )
     with natslab.Lab.start() as lab:
-        answers = [list(lab.run("natslab snippet --wait 60s", code.format(*case[:2]))) for case in cases]
+        answers = [
+            list(lab.run("natslab snippet --all --wait 60s", code.format(*case[:2]))) for case in cases
+        ]
     assert [[a.topic for a in each] for each in answers] == [[case[2]] for case in cases]
     assert answers[1][0].rank > answers[2][0].rank  # only the first is sure to have failed
 

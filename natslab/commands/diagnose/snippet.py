@@ -21,7 +21,7 @@ from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FILE, flag, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.diagnose.why import WhyCard
+from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
 from natslab.commands.learning.card import heading_html
 from natslab.errors import Cancelled, CommandError, NatslabError
 from natslab.lab import Lab
@@ -36,6 +36,7 @@ from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.why.answers import Answers, ask
 from natslab.why.choice import choose_view
 from natslab.why.output import add_errors
+from natslab.why.remarks import select_remarks
 
 UPDATE_PERIOD = 0.3  # seconds between updates of a snippet in the background
 MAX_LATER_LINES = 20
@@ -52,8 +53,9 @@ class SnippetCard(WhyCard):
     program: the `Program`, whose `log()` has its output.
     """
 
-    def __init__(self, snippet: Snippet) -> None:
-        super().__init__(snippet.lab, Answers([], []))
+    def __init__(self, snippet: Snippet, shows_all: bool = False) -> None:
+        super().__init__(snippet.lab, Answers([], []), None if shows_all else MAX_SHOWN)
+        self._shows_all = shows_all
         self._snippet, self.program = snippet, snippet.program
         self._later: list[str] = []  # the last lines of its output since the cell ended
         self._conclude()
@@ -68,16 +70,21 @@ class SnippetCard(WhyCard):
         snippet, lab = self._snippet, self._snippet.lab
         lab.settle()
         events = lab.tape.order.between(max(lab.tape.first, snippet.since), lab.tape.head)
-        self.answers = add_errors(ask(lab.tape, since=snippet.since), snippet.output)
-        topics = {answer.topic for answer in self.answers.items}
-        pitfalls = find_pitfalls(snippet.source, snippet.output, events)
-        self.answers.items.extend(answer for answer in pitfalls if answer.topic not in topics)
-        self.answers.items.sort(key=lambda answer: -answer.rank)
+        has_failed = (self.exit_code or 0) > 0
+        found = add_errors(ask(lab.tape, since=snippet.since), snippet.output, has_failed=has_failed)
+        topics = {answer.topic for answer in found.items}
+        pitfalls = [a for a in find_pitfalls(snippet.source, snippet.output, events) if a.topic not in topics]
+        facts = sorted(found.items + pitfalls, key=lambda answer: -answer.rank)
+        remarks = select_remarks(facts, events, snippet.output)
+        if has_failed and not remarks:
+            found.caveats.append("natslab has found no cause for the program’s failure.")
+        self.answers = Answers(facts if self._shows_all else remarks, found.caveats)
+        self._omitted = [answer for answer in facts if answer not in self.answers.items]
         self._has_connected = any(isinstance(e, Conn) and e.client == snippet.name for e in events)
         self._until = 0 if self.exit_code is None else lab.tape.head
         if self._in_cell is not None:
             self._in_cell.widget.replay = self._until
-        surprises = [answer for answer in self.answers.items if answer.rank > ROUTINE]
+        surprises = [answer for answer in remarks + facts if answer.rank > ROUTINE]
         if self.view is None and (view := choose_view(events, surprises)):
             self.view = lab.view(*view)
 
@@ -87,6 +94,16 @@ class SnippetCard(WhyCard):
             return None if self.exit_code is None else view.picture()
         self._in_cell = ReplayView(view, self._until)
         return self._in_cell
+
+    def _list_closing_lines(self) -> list[str]:
+        """Return the closing lines of `why`, and how to see the facts that are no remarks."""
+        lines = super()._list_closing_lines()
+        if self._omitted:
+            # `why` needs the lab, which ends with a terminal's command, and it knows only the tape.
+            can_ask = not frontend.streams_output() and all(answer.step for answer in self._omitted)
+            how = "run %natslab why --all" if can_ask else "add --all"
+            lines.append(f"For {pluralize(len(self._omitted), 'other fact')} about this run, {how}.")
+        return lines
 
     def _describe_state(self) -> str:
         name, code = self._snippet.name, self.exit_code
@@ -191,6 +208,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 @flag("--language", type=click.Choice(LANGUAGES), help="the code's language (default: recognised)")
 @flag("--python", type=FILE, help="Python interpreter to use, such as that of another environment")
 @flag("--report", type=FILE, help="write a reproduction to this Markdown file, for a bug tracker")
+@switch("--all", help="also remark on ordinary facts, not only on losses, repeats and refusals")
 def snippet(
     context: Context,
     words: tuple[str, ...],
@@ -200,6 +218,7 @@ def snippet(
     language: Language | None,
     python: str | None,
     report: str | None,
+    all: bool,
 ) -> SnippetCard:
     """Run pasted NATS code unchanged, show what it does, and explain any surprise.
 
@@ -230,7 +249,7 @@ def snippet(
         signalled = Signal.SIGINT
     except BrokenPipeError:  # the reader has closed the pipe
         signalled = Signal.SIGPIPE
-    result, code = SnippetCard(running), -signalled or running.exit_code or 0
+    result, code = SnippetCard(running, all), -signalled or running.exit_code or 0
     result.exits(code if code >= 0 else _SIGNALLED - code)
     result.notes += [*source.notes, *running.notes]
     if is_first:

@@ -135,7 +135,9 @@ def _end_consumer(context: Context, stream: str, name: str, kind: str, t: float)
         if stream.startswith("KV_"):
             observation.significance = DETAIL
         elif kind == "deleted" and (threshold := format_setting(consumer.config, "inactive_threshold")):
-            observation.reason, observation.evidence = "inactive", threshold
+            age = t - consumer.changed + LAG
+            if age >= consumer.config["inactive_threshold"] / 1e9:
+                observation.reason, observation.evidence = "inactive", threshold
         yield observation
 
 

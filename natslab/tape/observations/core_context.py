@@ -13,6 +13,7 @@ class Message(msgspec.Struct, array_like=True, gc=False):
     payload: str
     timeout: float
     is_reply: bool
+    t: float  # tape seconds
     receivers: tuple[str, ...] = ()
     timed_out: bool = False
     pattern: str = ""  # of the wildcard subscription that was its only receiver
@@ -27,6 +28,7 @@ class CoreContext(ClusterContext):
     inboxes: dict[str, str] = {}  # reply subject -> the request's id
     accounts: dict[str, bool] = {}  # those of the clients
     subscribers: dict[str, tuple[str, bool]] = {}  # pattern -> its latest client, and whether it is open
+    spans: dict[str, tuple[float, float]] = {}  # pattern -> tape seconds of its latest opening and change
     members: dict[str, int] = {}  # "pattern queue" -> the number of its subscriptions
     unconfirmed: dict[str, tuple[str, str]] = {}  # client -> the subject and payload that await a PubAck
     missed: tuple[str, str] | None = None  # the latest of those whose client stopped waiting

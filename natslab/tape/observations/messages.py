@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from natslab._util.subjects import matches
+from natslab._util.subjects import has_empty_token, matches
 from natslab._util.text import format_interval, pluralize
 from natslab.tape.event import Conn, End, Many, Pub, Recv, Server, Snap, Sub
 from natslab.tape.observations import library, mappings
@@ -23,6 +23,8 @@ def on_subscription(context: Context, event: Sub) -> Iterator[Observation]:
         kind = "subscribed" if event.state == "open" else "unsubscribed"
         subjects = (event.subject,)
         remember(context.subscribers, event.subject, (event.client, event.state == "open"))
+        opened = event.t if event.state == "open" else context.spans.get(event.subject, (0.0, 0.0))[0]
+        remember(context.spans, event.subject, (opened, event.t))
         observation = Observation(kind, actors=credit(event.client), subjects=subjects)
         if event.queue:  # the other members' shares depend on its server
             observation.detail, observation.evidence = clip(event.queue), _name_server(context, event.place)
@@ -36,8 +38,9 @@ def on_publish(context: Context, event: Pub) -> Iterator[Observation]:
     if event.dry:
         return
     request, text = context.messages.get(context.inboxes.get(event.subject, "")), quote(event.payload)
-    is_reply = request is not None or event.subject.startswith(_INBOXES)
-    remember(context.messages, event.id, Message(event.client, event.subject, text, event.timeout, is_reply))
+    is_reply = request is not None or (event.subject.startswith(_INBOXES) and not event.timeout)
+    message = Message(event.client, event.subject, text, event.timeout, is_reply, event.t)
+    remember(context.messages, event.id, message)
     if event.reply:
         remember(context.inboxes, event.reply, event.id)
     kind = "replied" if is_reply else "requested" if event.timeout else "published"
@@ -140,25 +143,24 @@ def on_many(context: Context, event: Many) -> Iterator[Observation]:
 def on_end(context: Context, event: End) -> Iterator[Observation]:
     """Observe that a message has reached nobody, or that a request has failed."""
     message = context.messages.get(event.id)
-    if message is None or message.is_reply or event.outcome in ("delivered", "answered", "refused"):
+    if message is None or event.outcome in ("delivered", "answered", "refused"):
+        return
+    if message.is_reply and event.outcome != "no responders":
         return
     if event.outcome == "timeout" and event.count and 0 < event.took < 0.9 * message.timeout:
         return  # it collected replies until they paused
     observation = Observation(event.outcome, actors=credit(message.client), subjects=(message.subject,))
     observation.stream = _find_stream(context, message.subject)
-    if outage := describe_outage(context):
+    if has_empty_token(message.subject):
+        observation.reason = "invalid subject"
+    elif outage := describe_outage(context):
         observation.reason, observation.evidence = "outage", outage
     if event.outcome == "nobody":
         if message.timeout:
             return
         observation.kind, observation.payloads = "not delivered", (message.payload,)
-        observation.others = tuple(
-            client
-            for pattern, (client, is_open) in context.subscribers.items()
-            if (not is_open or client in context.absent) and matches(pattern, message.subject)
-            if not pattern.startswith(("*", ">"))  # a tap on everything was not the intended receiver
-        )[-1:]
-        observation.reason = observation.reason or ("subscriber gone" if observation.others else "not kept")
+        if not observation.reason:
+            observation.reason, observation.others = _explain_no_receiver(context, message)
     elif event.outcome == "error":
         observation.kind, observation.reason, observation.evidence = "error reply", "error", event.error
     elif event.outcome == "no responders":
@@ -175,6 +177,22 @@ def on_end(context: Context, event: End) -> Iterator[Observation]:
             observation.reason, observation.others = "no reply", message.receivers
             observation.evidence = clip(message.pattern)
     yield observation
+
+
+def _explain_no_receiver(context: Context, message: Message) -> tuple[str, tuple[str, ...]]:
+    """Return the reason why a message reached nobody, and any client that it names; "" if one listened."""
+    gone, account = "", context.client_accounts.get(message.client)
+    for pattern, (client, is_open) in context.subscribers.items():
+        opened, changed = context.spans[pattern]
+        is_foreign = account and context.client_accounts.get(client, account) != account
+        if opened > message.t or is_foreign or not matches(pattern, message.subject):
+            continue
+        has_left = client in context.absent and client != message.client
+        if not has_left and (is_open or changed > message.t):
+            return "", ()
+        if not pattern.startswith(("*", ">")):  # a tap on everything was not the intended receiver
+            gone = client
+    return ("subscriber gone", (gone,)) if gone else ("not kept", ())
 
 
 def on_violation(_: Context, event: Snap) -> Iterator[Observation]:
@@ -194,7 +212,7 @@ def _find_stream(context: Context, subject: str) -> str:
     """Return the name of a stream that is configured to store a subject; "" if none is known."""
     for name, stream in context.streams.items():
         if any(matches(pattern, subject) for pattern in stream.config.get("subjects", ())):
-            return name
+            return "" if has_empty_token(subject) else name
     return ""
 
 

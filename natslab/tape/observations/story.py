@@ -8,11 +8,12 @@ from collections.abc import Callable, Iterable
 import msgspec
 
 from natslab.tape.observations.context import Context
-from natslab.tape.observations.observation import Observation
+from natslab.tape.observations.observation import Observation, is_user
 from natslab.tape.observations.texts.kinds import CHANGE, DETAIL, FAULT, SURPRISE
 
 MAX_OBSERVATIONS = 160
 MAX_LOOKBACK = 40  # observations among which a late report of an actor finds its own
+MAX_PROBE_AGE = 5.0  # seconds in which a client follows a refused request with its alternative
 HEADLINE_AGE = 60.0  # seconds of later activity after which an observation is no longer news
 
 #: The kind of a fault or change -> the kind that ends it
@@ -21,6 +22,11 @@ _ENDS = {
     "link fault": "link healed",
     "frozen": "back",
 }
+#: The errors that say whether a stream, or a consumer, exists.
+_PROBE_ERRORS = (
+    ("stream not found", "stream name already in use"),
+    ("consumer does not exist", "consumer already exists", "consumer name already in use"),
+)
 
 
 class Story(msgspec.Struct, omit_defaults=True):
@@ -38,7 +44,7 @@ class Story(msgspec.Struct, omit_defaults=True):
     def add(self, observation: Observation, since: int = 0) -> None:
         """Add an observation of the experiment that began after `since`, and forget any earlier one."""
         if observation.kind == "actor":
-            self._name_actor(observation)
+            apply_actor(self.observations, observation)
             return
         if since != self.since:
             if observation.significance == DETAIL:
@@ -47,17 +53,6 @@ class Story(msgspec.Struct, omit_defaults=True):
         self.observations.append(observation)
         if len(self.observations) > MAX_OBSERVATIONS:
             self._compact()
-
-    def _name_actor(self, report: Observation) -> None:
-        """Add the client of a PubAck, a receipt or an audit to the observation that it belongs to."""
-        kinds = report.detail.split(",")
-        for each in self.observations[: -MAX_LOOKBACK - 1 : -1]:
-            if each.kind in kinds and each.stream == report.stream and each.consumer == report.consumer:
-                is_it = each.seqs == report.seqs and (each.seqs or report.t - each.t < 1)
-                if is_it and not each.actors:
-                    each.actors = {name: n for name, n in report.actors.items() if name != "?"}
-                    each.reason = "" if each.reason == "inactive" else each.reason
-                    return
 
     def _compact(self) -> None:
         """Shorten the list to at most half, apart from its newest entries."""
@@ -91,6 +86,35 @@ class Story(msgspec.Struct, omit_defaults=True):
                 candidates.append(each)
         recent = [each for each in merge_similar(candidates[::-1]) if newest - each.t < HEADLINE_AGE]
         return max(reversed(recent), key=_rank, default=None)
+
+
+def apply_actor(observations: list[Observation], report: Observation) -> None:
+    """Correct recent observations with an "actor": the client of a PubAck, a receipt or an audit."""
+    kinds, recent = report.detail.split(","), observations[: -MAX_LOOKBACK - 1 : -1]
+    for each in recent if "created" in kinds else ():
+        if _is_probe(each, report):
+            each.significance = DETAIL
+    for each in recent:
+        if each.kind in kinds and each.stream == report.stream and each.consumer == report.consumer:
+            is_it = each.seqs == report.seqs and (each.seqs or report.t - each.t < 1)
+            if is_it and not each.actors:
+                each.actors = {name: n for name, n in report.actors.items() if name != "?"}
+                each.reason = "" if each.reason == "inactive" else each.reason
+                return
+
+
+def _is_probe(failure: Observation, success: Observation) -> bool:
+    """Return whether a refused request only showed a program whether to create or to update."""
+    return (
+        failure.kind == "request failed"
+        and failure.detail.startswith(("create", "update"))
+        and failure.evidence.startswith(_PROBE_ERRORS[bool(failure.consumer)])
+        and (failure.stream, failure.consumer) == (success.stream, success.consumer)
+        # An audit cannot always name its client.
+        and all(name in failure.actors or name.startswith(("?", "cid ")) for name in success.actors)
+        and success.t - failure.t < MAX_PROBE_AGE
+        and not any(map(is_user, failure.actors))
+    )
 
 
 def _rank(observation: Observation) -> float:

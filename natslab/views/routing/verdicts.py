@@ -11,6 +11,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from natslab._util.subjects import has_empty_token
 from natslab._util.text import format_int, pluralize
 from natslab.tape.event import COPYING_CONSUMERS, Hop
 from natslab.tape.subject import matches, tokens
@@ -194,7 +195,7 @@ def _select_core(state: State) -> Shown:
         v = Verdict(
             sub,
             True,
-            bool(subject) and matches(sub.subject, subject),
+            bool(subject) and not has_empty_token(subject) and matches(sub.subject, subject),
             burst is not None and _got_burst(state, burst, sub),
         )
         if burst is not None:
@@ -344,6 +345,9 @@ class _Trace:
         v = Verdict(sub, existed, matched, hop is not None and not hop.error, hop)
         if hop is not None:
             self._explain_delivery(v, hop)
+        elif self.routed and has_empty_token(subject):
+            v.matched = False
+            _explain_mismatch(v, subject)
         elif self.routed and not same_account and matches(sub.subject, subject):
             _mark_other_account(v, account)
         elif not existed:
@@ -430,12 +434,15 @@ class _Trace:
             v.why = [("not permitted", "")]
         elif is_local and not self.crossed and (sub.unconfirmed or sub.confirmed > self.message.n):
             v.unflushed, v.why = True, [("SUB had not arrived", "")]
-        elif self.began - sub.since < RACE:
+        elif self.began - sub.since < RACE and sub.client != self.message.publisher:
             v.why = [("subscribed at the same time", "")]
 
 
 def _explain_mismatch(v: Verdict, subject: str) -> None:
     """Set a verdict's `fail`, `why` and `short` to the token at which its pattern and `subject` differ."""
+    if has_empty_token(subject):
+        v.why, v.short = [("the subject has an empty token", "")], [("invalid", "")]
+        return
     pattern, given = tokens(v.sub.subject), tokens(subject)
     for i, token in enumerate(pattern):
         if i >= len(given):

@@ -33,6 +33,7 @@ CAUSES = {
     "batch": "An atomic batch is stored only when it is committed.",
     "captured": "Stream {evidence} stores that subject, so it answers with a PubAck.",
     "subscriber gone": "{Others} had subscribed, but had stopped listening, and core NATS stores nothing.",
+    "invalid subject": "A subject with an empty token is invalid, and matches no subscription.",
     "not kept": "Core NATS keeps nothing for later subscribers.",
     "to frozen": "{evidence} was frozen, so {they} waited unread.",
     "buffered": "Without a connection, the client kept {it} in its reconnect buffer.",

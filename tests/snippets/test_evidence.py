@@ -1,0 +1,106 @@
+"""A remark needs a problem, and a cause needs evidence."""
+
+import pytest
+
+from natslab.tape.event import End, Hop, Pub, Recv, Snap, Sub
+from natslab.tape.observations import Observation
+from natslab.tape.observations.story import apply_actor
+from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
+from natslab.tape.tape import Tape
+from natslab.why.answers import Answer, Answers, ask
+from natslab.why.output import add_errors
+from natslab.why.remarks import select_remarks
+
+FETCH = 'Traceback (most recent call last):\n  File "/lib/nats/js/client.py", line 1, in fetch\n'
+
+
+def explain(*events):
+    """Return the answers about (type, fields) pairs, which happen a quarter of a second apart."""
+    tape = Tape()
+    try:
+        for index, (kind, fields) in enumerate(events):
+            tape.append(kind(t=index / 4, source="clients", **fields))
+        return ask(tape).items
+    finally:
+        tape.close()
+
+
+def explain_miss(*between):
+    (answer,) = explain(
+        (Sub, {"client": "app", "sid": 1, "subject": "a"}),
+        (Pub, {"id": "m", "client": "app", "subject": "a"}),
+        *between,
+        (End, {"of": "trace", "id": "m", "outcome": "nobody"}),
+    )
+    return answer
+
+
+@pytest.mark.parametrize(
+    "later", [[], [(Sub, {"client": "app", "sid": 1, "subject": "a", "state": "closed"})]]
+)
+def test_a_miss_despite_a_subscription_is_unexplained(later):
+    answer = explain_miss(*later)
+    assert (answer.cause, answer.remedy.advice) == ("", "") and answer.text != answer.sentence
+
+
+@pytest.mark.parametrize("hop", [{"step": "map", "to": "xyz"}, {"step": "egress", "error": "xyz"}])
+def test_the_trace_explains_a_miss(hop):
+    assert "xyz" in explain_miss((Hop, {"id": "m", **hop})).cause
+
+
+@pytest.mark.parametrize("ending", [{"code": 0}, {"code": 1, "error": "TimeoutError"}])
+def test_an_empty_fetch_is_a_surprise_before_a_crash(ending):
+    fetch = {"client": "app", "stream": "S", "consumer": "c", "waited": 0.1, "code": 408, "error": ""}
+    answers = explain(
+        (Snap, {"what": "empty fetch", "data": fetch}),
+        (Snap, {"what": "program", "data": {"client": "app", "state": "exited", **ending}}),
+    )
+    assert sum(answer.rank >= SURPRISE for answer in answers) == ending["code"]
+
+
+@pytest.mark.parametrize(
+    ("error", "creator", "rank"),
+    [
+        ("stream not found", "app", DETAIL),
+        ("stream not found", "cid 9", DETAIL),
+        ("stream not found", "other", SURPRISE),
+        ("invalid JSON", "app", SURPRISE),
+    ],
+)
+def test_only_a_probe_is_excused_by_a_later_create(error, creator, rank):
+    failure = Observation("request failed", "S", "", {"app": 1}, detail="update", evidence=error)
+    failure.significance = SURPRISE
+    apply_actor([failure], Observation("actor", "S", "", {creator: 1}, detail="created"))
+    assert failure.significance == rank
+
+
+@pytest.mark.parametrize(
+    ("output", "has_failed", "count"),
+    [
+        ("consumer deleted: true", False, 0),
+        ("Error: consumer deleted", False, 1),
+        ("panic: runtime error: index out of range", True, 0),
+        ("nats: timeout", False, 0),
+        ("nats: timeout", True, 1),
+        (FETCH + "TimeoutError", True, 1),
+        ("TimeoutError", True, 0),
+    ],
+)
+def test_errors_in_the_output(output, has_failed, count):
+    errors = add_errors(Answers([], []), output, has_failed=has_failed).items
+    assert len(select_remarks(errors, [], output)) == count
+
+
+@pytest.mark.parametrize(
+    ("ranks", "output", "expected"),
+    [
+        ({"new topic": SURPRISE, "other topic": NOTABLE}, "", ["new topic"]),
+        ({"removed": NOTABLE, "blocked": NOTABLE, "filter": NOTABLE}, "", ["removed", "blocked"]),
+        ({"removed": ROUTINE, "blocked": NOTABLE}, "", []),
+        ({"filter": NOTABLE}, "timed out", ["filter"]),
+    ],
+)
+def test_selection(ranks, output, expected):
+    answers = [Answer(topic, "", "", None, 0, rank) for topic, rank in ranks.items()]
+    receipt = Recv(t=0, source="clients", id="m", client="app", sid=1, subject="a")
+    assert [answer.topic for answer in select_remarks(answers, [receipt], output)] == expected
