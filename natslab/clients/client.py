@@ -48,6 +48,7 @@ from natslab.clients.in_flight import PendingRequest, current_request, is_untrac
 from natslab.clients.js_publish import PubAck
 from natslab.clients.js_responses import ResponseReporter
 from natslab.clients.meter import Meter, StoreMeter
+from natslab.clients.pulls import PullCounter
 from natslab.clients.subject import check_subject
 from natslab.errors import ClientError, NoResponders, Timeout
 
@@ -117,6 +118,7 @@ class Client(LabConnection):
         self._muted: dict[bytes, None] = {}
         self._pull_inboxes: dict[str, str] = {}  # the reply subject of the last pull from each consumer
         self._js_responses = ResponseReporter(label, hub.add_report)
+        self._pulls = PullCounter(label, hub.add_report)
         # The two lookups of the hot path.
         self._fast_pub = self._pub_meter.fast
         self._fast_recv = self._recv_meter.fast
@@ -170,6 +172,13 @@ class Client(LabConnection):
         if granted := self.hub.find_grant(self._server_info["server_id"], self._client_id or 0):
             self.trace, self.account = granted
         self.hub.register(self)
+
+    def _report_state(self, state: Any, reason: str = "") -> None:
+        """Report the connection's state; if it is closed, its pulls first. They can outlive a reconnect."""
+        if state == "closed":
+            self._pulls.abandon()
+            self._pulls.report()
+        super()._report_state(state, reason)
 
     def _on_slow_consumer(self, e: nats.errors.SlowConsumerError) -> None:
         """Count a message that nats-py dropped, in the drop meter and the subscription's backlog."""
@@ -230,6 +239,8 @@ class Client(LabConnection):
     def _report_subscription(self, sub: NatsSubscription, state: Any = "open", limit: int = 0) -> None:
         """Report a subscription's state and limit to the registry, after any pending counts."""
         self.hub.flush_counts()
+        if state == "closed":
+            self._pulls.abandon(sub._subject)
         self.hub.add_report(
             records.Subscription(
                 at=time.time(),
@@ -261,6 +272,8 @@ class Client(LabConnection):
 
         A message without headers for a busy subscription is counted and queued directly.
         """
+        if reply and self._pulls.open:
+            self._pulls.add_delivery(reply)
         tally = self._fast_recv.get(sid)
         if tally is not None and headers is None and subject not in self._muted:
             sub = self._subs.get(sid)
@@ -309,6 +322,8 @@ class Client(LabConnection):
         sub = self._subs.get(sid)
         if subject in self._muted:
             self._js_responses.check_response(subject, headers, data)
+            if status and headers:
+                self._pulls.add_status(subject, headers)
         elif sub is not None:
             now = time.time()
             if not sub._pending_queue.empty():
@@ -423,6 +438,8 @@ class Client(LabConnection):
                 self._mute(reply)
                 if ".API." in subject:
                     self._js_responses.record_request(subject, reply.encode(), payload)
+                if ".API.CONSUMER.MSG.NEXT." in subject:
+                    self._pulls.add_request(subject, reply.encode(), payload)
             if ".API." in subject and not is_read_only(subject):
                 self.hub.record_api_request(subject, self.label, bytes(payload[:MAX_API_BODY]))
             # Acks and API requests are not reported: a source observes the acks, and the rest is clutter.

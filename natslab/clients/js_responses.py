@@ -82,6 +82,7 @@ class ResponseReporter:
         if data and (kind in ("kv read", "settings differ") or self._count_failure(streak)):
             self._reported += 1
             data |= {"last": True} if self._reported == MAX_PER_SECOND else {}
+            data |= {"sampled": True} if pull and (streak.failed >= MAX_REPEATS or "last" in data) else {}
             self._send(records.Note(at=time.time(), client=self._client, kind=kind, data=names | data))
 
     def check_batch_response(self, body: bytes) -> None:
@@ -132,6 +133,14 @@ def _parse_read(subject: str | None, request: bytes, response: bytes) -> dict[st
     if not subject or not (revision or is_missing):
         return {}
     return {"subject": str(subject), "revision": int(revision[1]) if revision else 0}
+
+
+def parse_read_error(headers: bytes, body: bytes) -> str:
+    """Return the error of a read that got no message; "" if there merely was none to get."""
+    if headers.startswith(b"NATS/1.0 404") or b'"err_code":10037' in body:
+        return ""
+    status = _STATUS.match(headers)
+    return str(_parse_error(headers, body).get("error", status[2].decode(errors="replace") if status else ""))
 
 
 def _compare_settings(request: bytes, response: bytes) -> dict[str, Any]:

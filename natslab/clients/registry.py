@@ -320,6 +320,11 @@ class ClientRegistry:
         with self._lock:
             self._reports.extend(self._collect_counts(time.time(), force=True))
 
+    def flush_pulls(self) -> None:
+        """Queue the totals of the pulls that have ended since the last call."""
+        for client in tuple(self.clients.values()):
+            client._pulls.report()
+
     def reset_rates(self) -> None:
         """Make all clients report their next messages individually, without waiting for a window to pass."""
         for meters in tuple(self._meters.values()):

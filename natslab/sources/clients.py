@@ -85,6 +85,7 @@ class ClientSource:
 
     def flush_with_counters(self) -> None:
         """Append all pending client reports to the tape, then the current backlogs and service counters."""
+        self._registry.flush_pulls()
         self.flush()
         self._emit_readings(counters=True)
 
@@ -289,7 +290,9 @@ class ClientSource:
                 frame = parse_frame(report.data)._replace(size=report.size)
                 fields = {"connection": report.connection, "sent": report.sent, "last": report.last}
                 return _make_snap(common, "frame", fields | frame._asdict())
-            case records.Note(kind="empty fetch" | "api error" | "settings differ" | "kv read"):
+            case records.Note(
+                kind="empty fetch" | "api error" | "settings differ" | "kv read" | "kv value" | "pulls"
+            ):
                 stream = self._stream_label(report, report.data["stream"])
                 return _make_snap(common, report.kind, report.data | {"stream": stream})
             case records.Note():

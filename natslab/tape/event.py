@@ -497,11 +497,19 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`,
         and as `error` the type of an exception in its output).
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
-        `reply` subject of an acknowledgement, or the `subject` and `revision` of a key.
+        `reply` subject of an acknowledgement, or the `subject` and `revision` of a key. A value may also
+        have its `stream`, and the `error` of a read that failed for another reason than a missing key.
     reply ignored: a message of `client` to the ack subject `reply` that is no acknowledgement: its `size`,
         and the beginning of its `payload`.
     empty fetch: a pull of `client` from a `consumer` of `stream` ended with the status `code` and its text
-        `error`, `waited` seconds after the latest request; also its min_pending and min_ack_pending.
+        `error`, `waited` seconds after the latest request; also its min_pending and min_ack_pending. With
+        sampled=True, the following ones may be left out.
+    pulls: the exact `count` of pulls of `client` from a `consumer` of `stream` with the same batch, max_bytes
+        and no_wait that ended alike, and the messages `received` by all. It is reported when the lab settles
+        or the connection closes. `end` is "filled"; by the server's `status` "no_wait", "expired",
+        "max_bytes", "refused" or "interrupted"; "abandoned" by the client; "unanswered" after its expiry; or
+        unknown: "overlapped" with another pull during a delivery, or "untracked" among too many. The last
+        of them had `expires` (nanoseconds), `waited` some seconds, and ended some seconds `ago`.
     api error: the `error` of a request of `client` to change a `stream` or `consumer`, and its `operation`,
         such as STREAM.UPDATE or BATCH. Of a long run of these or of empty fetches, ever fewer are reported.
     settings differ: the `settings` (name: [requested, actual or None]) that the server has changed or ignored

@@ -7,11 +7,9 @@ from collections.abc import Iterator
 
 from natslab.tape.event import Store
 from natslab.tape.observations.observation import clip
-from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
-from natslab.why.history import Finding, History
+from natslab.tape.observations.texts.kinds import ROUTINE, SURPRISE
+from natslab.why.history import Finding
 from natslab.why.streams import StreamFates
-
-_WRONG_LAST_SEQUENCE = 10071
 
 
 def find_all(bucket: StreamFates) -> Iterator[Finding]:
@@ -26,35 +24,6 @@ def find_all(bucket: StreamFates) -> Iterator[Finding]:
                 for finding in _compare(bucket, clip(subject.split(".", 2)[-1]), old, new):
                     found.setdefault(finding.topic, finding)
     yield from found.values()
-    yield from _find_stale_updates(bucket)
-
-
-def _find_stale_updates(bucket: StreamFates) -> Iterator[Finding]:
-    """Yield the conflicts of a replicated bucket's only writer with itself."""
-    history, config = bucket.history, bucket.stream.config
-    writes = [event for event in history.list_new(Store) if event.stream == bucket.name and event.client]
-    conflicts = [
-        event for event in writes if event.code == _WRONG_LAST_SEQUENCE and _is_update(history, event)
-    ]
-    reported = history.configs.get((bucket.name, ""), [(0, {})])[-1][1]
-    is_alone = len({event.client for event in writes}) == 1
-    has_read = any(snap.data["stream"] == bucket.name for snap in history.list_snaps("kv read"))
-    if (
-        conflicts
-        and is_alone
-        and has_read
-        and config.get("num_replicas", 1) > 1
-        and reported.get("allow_direct")
-    ):
-        sentence = f"{clip(conflicts[0].client)} is the only writer, but its expected revision was outdated."
-        cause = "A get can cause that: any replica may answer it, even one that lacks the latest write."
-        yield bucket.describe("stale read", sentence, cause, NOTABLE, n=conflicts[0].n)
-
-
-def _is_update(history: History, rejection: Store) -> bool:
-    """Return whether a rejected write named a revision, unlike a create."""
-    headers = dict(message.headers) if (message := history.published.get(rejection.id)) else {}
-    return headers.get("Nats-Expected-Last-Subject-Sequence") != "0"
 
 
 def _compare(bucket: StreamFates, key: str, old: Store, new: Store) -> Iterator[Finding]:

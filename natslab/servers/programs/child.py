@@ -156,6 +156,7 @@ class Control(Channel):
             await asyncio.wait(pending, timeout=min(remaining, _STALL_CHECK))
         for relay in self._relays():
             relay.observer.report_counts(force=True)
+            relay.observer.pulls.report()
 
 
 def main(path: str, first_number: str) -> None:

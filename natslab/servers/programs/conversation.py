@@ -45,6 +45,7 @@ class Awaited:
     digest: int = 0  # as in its Step
     report: records.Published | None = None  # None if it was only counted
     responses: int = 0
+    stream: str = ""  # of a read
 
 
 @dataclass(slots=True)
@@ -128,7 +129,7 @@ class Conversation:
 
     def interpret_sent(self, frame: Frame, account: str = "") -> Meaning:
         """Return the meaning of a message sent in `account`, and remember it if it expects a response."""
-        subject = text(frame.subject)
+        subject, stream = text(frame.subject), ""
         if frame.subject.startswith(ACK_PREFIX):
             verb = ack_verb(frame.payload) or "ignored"
             meaning = Meaning("progress" if verb == "wpi" else verb, reference=subject)
@@ -141,6 +142,7 @@ class Conversation:
             elif read := _KV_READ.search(subject):
                 key = read[2] or load_object(frame.payload).get("last_by_subj")
                 kind, subject = "read", key if isinstance(key, str) else f"$KV.{read[1]}"
+                stream = f"KV_{read[1]}"
         elif frame.subject in self._received or subject.startswith("_INBOX."):
             meaning, kind = Meaning("reply", self._received.get(frame.subject, "")), "request"
         else:
@@ -148,6 +150,7 @@ class Conversation:
             kind = "store" if frame.reply and self._gets_pub_ack(account, subject) else "request"
         if frame.reply:
             meaning.awaited = Awaited(kind, subject, len(frame.payload), meaning.reference * (kind == "ack"))
+            meaning.awaited.stream = stream
             _remember(self._awaited, frame.reply, meaning.awaited)
         return meaning
 

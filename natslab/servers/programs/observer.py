@@ -18,8 +18,9 @@ from natslab.clients.header_block import (
     parse_header_lines,
     strip_trace,
 )
-from natslab.clients.js_responses import ResponseReporter
+from natslab.clients.js_responses import ResponseReporter, parse_read_error
 from natslab.clients.meter import Meter, StoreMeter, Tally
+from natslab.clients.pulls import PullCounter
 from natslab.servers.programs.conversation import Awaited, Meaning, load_object, parse_pub_ack, text
 from natslab.servers.programs.frames import Frame, FrameSplitter
 from natslab.servers.programs.messages import EXPLORED_PAYLOAD, Step, StreamSubjects
@@ -80,6 +81,7 @@ class Observer:
         self._published, self._received = Meter(label, "pub"), Meter(label, "recv")
         self._stored = StoreMeter(label)
         self._js_responses = ResponseReporter(label, self._send)
+        self.pulls = PullCounter(label, self._send)
 
     def _common(self) -> dict[str, Any]:
         """Return the fields that every report has."""
@@ -92,6 +94,9 @@ class Observer:
     def report_connection(self, state: Any, why: str = "") -> None:
         """Report that the connection is "open" or "closed", after any pending counts."""
         self.report_counts(force=True)
+        if state == "closed":
+            self.pulls.abandon()
+            self.pulls.report()
         place: dict[str, Any] = {"server": self.server, "cid": self.cid, "account": self.account}
         self._send(records.Connection(**self._common(), **place, no=self.number, state=state, why=why))
 
@@ -160,6 +165,8 @@ class Observer:
     def _report_subscription(self, subscription: _Subscription, state: Any) -> None:
         """Report a subscription's state and limit, after any pending counts."""
         self.report_counts(force=True)
+        if state == "closed":
+            self.pulls.abandon(subscription.subject)
         kind = "subscribe" if state == "open" else "unsubscribe"
         self.report_step(kind, subscription.subject, str(subscription.sid))
         self._send(
@@ -183,6 +190,8 @@ class Observer:
             self._js_responses.record_request(meaning.awaited.subject, frame.reply, frame.payload)
         if meaning.kind == "pull":
             self._endpoint.mark_listening(again=False)
+            if meaning.awaited and not self._shared.injector.exploring:  # its faults withhold frames
+                self.pulls.add_request(meaning.awaited.subject, frame.reply, frame.payload)
         elif meaning.kind == "ignored":
             if not self._received.counting:
                 self._send(records.make_ignored_reply_report(self.label, meaning.reference, frame.payload))
@@ -252,6 +261,10 @@ class Observer:
         """Report or count a message for the program, and return its frame without the trace header."""
         block, message_id = strip_trace(frame.headers)
         subscription, awaited = self._subscriptions.get(frame.sid), meaning.awaited
+        if frame.reply and self.pulls.open:
+            self.pulls.add_delivery(frame.reply)
+        elif awaited is not None and awaited.kind == "pull":
+            self.pulls.add_status(frame.subject, frame.headers)
         if awaited is not None and awaited.kind == "store":
             if not self._report_pub_ack(frame, awaited) and subscription is not None:
                 self._report_delivery(frame, subscription, message_id)  # a subscriber has replied too
@@ -312,7 +325,9 @@ class Observer:
                 message = {} if is_direct else load_object(frame.payload).get("message")
                 stored = message.get("seq", "") if isinstance(message, dict) else ""
                 revision = parse_header_lines(frame.headers).get("Nats-Sequence", stored)
-                self.note("kv value", subject=request.subject, revision=str(revision))
+                error = "" if revision else parse_read_error(frame.headers, frame.payload)
+                names = {"stream": request.stream, "subject": request.subject}
+                self.note("kv value", **names, revision=str(revision), error=error)
         elif ".API.CONSUMER." in request.subject or _STREAM_CHANGE.search(request.subject):
             self._learn_configuration(load_object(frame.payload))
 

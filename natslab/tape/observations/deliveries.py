@@ -101,8 +101,7 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
 def _explain_redelivery(consumer: Consumer, previous: Delivery, t: float) -> tuple[str, str]:
     """Return the reason and the evidence for the delivery that follows `previous`."""
     if previous.end == "nak":
-        is_immediate = "backoff" in consumer.config and not previous.delay
-        return "plain nak" if is_immediate else "nak", _format_delay(previous.delay)
+        return _explain_nak(consumer, previous, t)
     if previous.end == "ack" and previous.overdue:
         return "ack too late", format_ack_wait(consumer)
     if previous.end in ("ack", "skipped"):
@@ -116,11 +115,28 @@ def _explain_redelivery(consumer: Consumer, previous: Delivery, t: float) -> tup
     return "expired", format_ack_wait(consumer)
 
 
+def _explain_nak(consumer: Consumer, previous: Delivery, t: float) -> tuple[str, str]:
+    """Return the reason and the evidence for a delivery at `t` that follows a nak."""
+    delay = _format_delay(previous.delay)
+    if waits := consumer.config.get("backoff"):
+        if not previous.delay:
+            return "plain nak", ""
+        # The server backdates the delivery by the first step, but then waits for the current one.
+        extra = (waits[min(previous.attempt, len(waits)) - 1] - waits[0]) / 1e9
+        if extra > 0 and t - previous.t >= previous.delay + 0.9 * extra:
+            return "nak with backoff", f"{delay}, to which the backoff added {_format_delay(extra)}"
+    return "nak", delay
+
+
 def _explain_repeat(stream: Stream, consumer: Consumer, event: Deliver) -> tuple[str, str]:
     """Return why an acked message has a first delivery; no reason if another application simply reads it."""
     name, client = stream.acked[event.seq]
     if name == event.consumer:
-        return "reset" if consumer.is_reset else "new consumer", ""
+        if consumer.is_reset:
+            return "reset", ""
+        # A recreation clears this state, so the one that got the ack has it still, or has counted further.
+        is_recreated = event.seq not in consumer.done and event.cseq >= consumer.last
+        return "new consumer" if is_recreated else "", ""
     earlier = stream.consumers.get(name, Consumer())
     if not consumer.exists or consumer.config.get("ack_policy") == "none":
         return "", ""
@@ -265,7 +281,7 @@ def on_empty_fetch(context: Context, event: Snap) -> Iterator[Observation]:
         return  # the status ends a batch that is not full
     reason, evidence, others = _explain_empty_fetch(consumer, data, event.t)
     observation = Observation("empty fetch", stream, name, credit(client), reason=reason, evidence=evidence)
-    observation.others = others
+    observation.others, observation.is_sampled = others, "sampled" in data
     if reason in ("", "nothing pending", "nak delay", "all held"):
         # That is how every worker's loop ends.
         observation.significance = DETAIL if client in consumer.served and client != "you" else NOTABLE
@@ -280,7 +296,7 @@ def _explain_empty_fetch(
     holders = tuple(dict.fromkeys(each.client for each in held.values()))
     unacked = max(len(consumer.held), consumer.unacked)
     if data["code"] not in (404, 408):
-        return "error", str(data["error"] or "no responders"), ()
+        return "error", "no responders" if data["code"] == 503 else str(data["error"] or data["code"]), ()
     if consumer.paused:
         return "paused", "", ()
     if consumer.pending and consumer.pinned and consumer.pinned != data["client"]:

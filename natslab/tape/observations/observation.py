@@ -62,6 +62,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
     t: float = 0.0
     final: str = ""
     held: float = -math.inf
+    is_sampled: bool = False  # it may have happened more than `count` times
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -118,6 +119,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             self.evidence = _join_delays(self.evidence, later.evidence)
         self.count, self.attempt = self.count + later.count, max(self.attempt, later.attempt)
         self.held += later.held
+        self.is_sampled |= later.is_sampled
         self.n, self.t, self.qualified = later.n, later.t, later.qualified
 
     def _fill(self, template: str) -> str:
@@ -186,6 +188,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         if not is_one:
             attempts = f"{'up to ' * (self.attempt > 2)}{attempts} each"
         requests = "a request" if self.count == 1 else pluralize(self.count, "request")
+        times = ("at least " if self.is_sampled else "") + pluralize(self.count, "time")
         has_pace = self.count > MAX_SAMPLES and len(self.actors) == 1 and self.held / self.count > MIN_PACE
         return {
             "pace": format_interval(float(f"{self.held / self.count:.2g}")) if has_pace else "",
@@ -199,7 +202,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
             "requests": requests,
             "Requests": _capitalize(requests),
             "duplicates": "a duplicate" if self.count == 1 else pluralize(self.count, "duplicate"),
-            "times": pluralize(self.count, "time") if self.count > 1 else "",
+            "times": times if self.count > 1 else "",
             "repeats": pluralize(self.count, "time") if self.count > 1 and is_one else "",
             "final": f"“{self.final}”" if has_final else "",
             "attempts": attempts * (self.attempt > 1),

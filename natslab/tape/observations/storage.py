@@ -248,6 +248,19 @@ def _is_only_copied(stream: Stream) -> bool:
     return bool(stream.consumers) and all(name.startswith(COPYING_CONSUMERS) for name in stream.consumers)
 
 
+def _explain_gap(context: Context, stream: Stream, first: int, last: int) -> tuple[str, str]:
+    """Return the reason and the evidence for sequences that a mirror has skipped."""
+    mirror = stream.config.get("mirror", {})
+    if last < (start := mirror.get("opt_start_seq", 0)):
+        return "before start", str(start)
+    if not mirror or first < start or (first == 1 and "opt_start_time" in mirror):
+        return "", ""
+    if mirror.keys().isdisjoint(("filter_subject", "subject_transforms")):
+        return "not in origin", clip(stream.origin or "its origin")
+    origin = None if "external" in mirror else context.streams.get(mirror["name"])
+    return "filtered out" if origin and origin.messages >= origin.last >= last else "filtered or gone", ""
+
+
 def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
     """Observe that messages left a stream, or that a client dropped them."""
     why, last = event.why, max(event.seq, event.last)
@@ -257,12 +270,8 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         return
     stream = context.ensure_stream(event.stream)
     if why == "deleted" and any(a <= event.seq and last <= b for a, b in stream.gaps.items()):
-        is_filtered = {"filter_subject", "subject_transforms"} & {*stream.config.get("mirror", ())}
-        reason, origin = (
-            "filtered out" if is_filtered else "not in origin",
-            clip(stream.origin or "its origin"),
-        )
-        yield Observation("gap", event.stream, seqs=[(event.seq, last)], reason=reason, evidence=origin)
+        reason, evidence = _explain_gap(context, stream, event.seq, last)
+        yield Observation("gap", event.stream, seqs=[(event.seq, last)], reason=reason, evidence=evidence)
         return
     stream.messages -= event.count
     stream.is_interrupted &= why != "purged"

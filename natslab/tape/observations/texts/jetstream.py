@@ -86,6 +86,8 @@ CAUSES = {
     "writer gone": "{Others}, which had been writing to {stream}, was not running.",
     "not copied": "It had not copied {evidence}.",
     "filtered out": "It copies only what its filter matches, and a mirror keeps the sequence numbers.",
+    "filtered or gone": "A mirror keeps the sequence numbers of what it filters out or no longer finds.",
+    "before start": "It starts at sequence {evidence}, and a mirror keeps the sequence numbers.",
     "not in origin": "{They} {were} no longer in {evidence}, and a mirror keeps the sequence numbers.",
     # removals, as in `Drop.why`
     "max_msgs": "It was full at max_msgs[ {evidence}], so the oldest made room.",
@@ -113,6 +115,7 @@ CAUSES = {
     "no deliver group": "Without a deliver group, every subscriber gets every message.",
     "initial": "A new watcher first gets the latest revision of each key.",
     "nak": "[{Others}|A client] had sent a nak[ with a delay of {evidence}].",
+    "nak with backoff": "[{Others}|A client] had sent a nak with a delay of {evidence}.",
     "plain nak": "[{Others}|A client] had sent a nak without a delay, to which the backoff does not apply.",
     "expired": "The ack wait[ of {evidence}] ended without an ack[ from {others}].",
     "backoff": "No ack came[ from {others}] within the backoff of {evidence}.",

@@ -1,0 +1,127 @@
+"""The outcome of every pull request that has ended, and the findings among them."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import Iterator
+
+import msgspec
+
+from natslab._util.subjects import matches
+from natslab._util.text import format_int, pluralize
+from natslab.tape.event import Snap, Store
+from natslab.tape.observations.observation import clip, is_user
+from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
+from natslab.why.history import Finding
+from natslab.why.streams import StreamFates
+
+#: By `Pulls.end`. The other ends are part of every worker's life, and get no finding.
+_CAUSES = {
+    "no_wait": "With no_wait, a pull ends as soon as nothing more is available, even before its timeout.",
+    "expired": "The timeout ended before the batch was full.",
+    "max_bytes": "The next message would have exceeded max_bytes {max_bytes}.",
+    "refused": "The server refused with “{status}”.",
+    "interrupted": "The server ended the wait with “{status}”.",
+    "unanswered": "No status came from the server, even after the timeout. The tape does not show why.",
+}
+
+
+class Pulls(msgspec.Struct):
+    """Pulls that ended alike, with the fields of the Snap "pulls". The last ended at tape time `t`."""
+
+    client: str
+    consumer: str
+    end: str
+    status: str = ""
+    count: int = 1
+    received: int = 0
+    batch: int = 1
+    max_bytes: int = 0
+    no_wait: bool = False
+    expires: int = 0
+    waited: float = 0.0
+    ago: float = 0.0
+    t: float = 0.0
+    n: int = 0
+
+
+def list_outcomes(stream: StreamFates) -> list[Pulls]:
+    """Return the pulls from a stream's consumers that were reported after `since`; each is counted once."""
+    totals: dict[object, Pulls] = {}
+    for event in stream.history.list_snaps("pulls"):
+        with contextlib.suppress(msgspec.ValidationError):
+            if event.data.get("stream") == stream.name:
+                new = msgspec.convert(event.data, Pulls)
+                new.t, new.n = event.t - new.ago, event.n
+                options = new.batch, new.max_bytes, new.no_wait
+                key = new.client, new.consumer, new.end, new.status, options, new.received > 0
+                if old := totals.get(key):
+                    new.count, new.received = new.count + old.count, new.received + old.received
+                totals[key] = new
+    return list(totals.values())
+
+
+def find_all(stream: StreamFates) -> Iterator[Finding]:
+    """Yield the pulls that failed or got only part of a batch. Empty fetches are observed as they happen."""
+    groups: dict[object, list[Pulls]] = {}
+    for each in sorted(list_outcomes(stream), key=lambda each: each.t):
+        if each.end in _CAUSES and (each.received or each.end not in ("no_wait", "expired")):
+            key = each.client, each.consumer, each.end, each.status, each.max_bytes, each.received > 0
+            groups.setdefault(key, []).append(each)
+    for group in groups.values():
+        yield _describe(stream, group)
+
+
+def _describe(stream: StreamFates, group: list[Pulls]) -> Finding:
+    last, count, received = group[-1], sum(p.count for p in group), sum(p.received for p in group)
+    who = "You" if is_user(last.client) else clip(last.client)
+    times = f" {pluralize(count, 'time')}" if count > 1 else ""
+    got = pluralize(received, "message") if received else "nothing"
+    if received and not last.max_bytes:  # with it, clients send an arbitrary batch size
+        got += f" of the {format_int(sum(p.batch * p.count for p in group))} requested"
+    status = "no responders" if last.status == "503" else last.status
+    cause = _CAUSES[last.end].format(max_bytes=format_int(last.max_bytes), status=status)
+    topic, rank, seqs = "partial batch", ROUTINE, []
+    if last.status.startswith("408 Requests"):
+        topic, cause = (
+            "empty fetch",
+            "With no_wait, a pull yields to earlier ones that want all messages.",
+        )
+    elif last.end in ("refused", "interrupted") and not received:
+        topic, rank = "fetch failed", SURPRISE
+    elif last.end == "unanswered":
+        topic, rank = "unanswered pull", NOTABLE
+    elif last.end == "max_bytes" and not received:
+        topic, rank = "pull too small", NOTABLE
+        # Clients top a buffer up with small pulls, so only a message that stays undelivered is stuck.
+        for message in _list_undelivered(stream, last)[:1]:
+            if message.t < last.t and message.size > last.max_bytes:
+                rank, seqs = SURPRISE, [(message.seq, message.seq)]
+                cause += f" Message {message.seq} has {pluralize(message.size, 'byte')}, and is not skipped."
+    elif last.end == "no_wait":
+        deadline = last.t - last.waited + last.expires / 1e9
+        if missed := [each for each in _list_undelivered(stream, last) if last.t < each.t < deadline]:
+            topic, rank = "short fetch", SURPRISE
+            cause += f" {format_int(len(missed))} more arrived within that timeout, and stayed undelivered."
+    sentence = f"{who} fetched from {clip(last.consumer)}{times} and got {got}."
+    return Finding(topic, sentence, cause, last.n, rank, (), (last.client,), stream.name, tuple(seqs))
+
+
+def _list_undelivered(stream: StreamFates, pulls: Pulls) -> list[Store]:
+    """Return the messages that the consumer has yet to deliver, in order; [] if that is unknown."""
+    history = stream.history
+    reports = [
+        event.data
+        for event in history.list_all(Snap)
+        if event.what == "consumer" and "delivered" in event.data
+        if (event.data.get("stream"), event.data.get("name")) == (stream.name, pulls.consumer)
+    ]
+    if not reports or pulls.n < history.recreated.get(stream.name, 0):
+        return []
+    config, position = reports[-1]["config"], reports[-1]["delivered"]["stream_seq"]
+    position = max([position, *(e.seq for e in stream.deliveries if e.consumer == pulls.consumer)])
+    later = [stream.stored[seq] for seq in sorted(stream.kept) if seq > position]
+    if config.get("deliver_policy") == "last_per_subject" or any(e.count > 1 or not e.subject for e in later):
+        return []
+    filters = config.get("filter_subjects") or [config.get("filter_subject") or ">"]
+    return [each for each in later if any(matches(pattern, each.subject) for pattern in filters)]
