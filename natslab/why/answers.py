@@ -21,6 +21,7 @@ from natslab.why.misses import explain_miss
 from natslab.why.remedies import REMEDIES, Remedy
 
 MAX_MISSES = 200  # the latest messages without a receiver that are examined singly
+MAX_CAUSES = 2  # of an error
 MAX_EXIT_DELAY = 2.0  # seconds from an error to the exit that it causes
 
 _UNKNOWN = "The tape does not show why."
@@ -252,7 +253,7 @@ def _answer(finding: Finding) -> Answer:
 
 def build_remedy(entry: Entry) -> Remedy:
     """Return the remedy for an error of the catalogue, with its usual causes. It has no view."""
-    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes)
+    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes[:MAX_CAUSES])
     return Remedy(
         "", entry.lesson, f"Usual causes, not checked: {causes}" if causes else entry.general_advice
     )

@@ -16,6 +16,7 @@ from natslab.why.answers import Answer, Answers, build_remedy
 MAX_LINES = 500  # of the output's beginning, and of its end
 MAX_ERRORS = 3
 
+_UNEXPLAINED = "The program failed, but its output has no NATS error that natslab knows."
 _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
@@ -44,7 +45,8 @@ def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> An
         sentence = sanitize_text(f"The output has the error “{clip(text, 120)}”.")
         errors.append(Answer("error", sentence, entry.means, remedy, 0, rank))
     errors.sort(key=lambda error: -error.rank)
-    return Answers([*errors[:MAX_ERRORS], *answers.items], answers.caveats)
+    caveats = [_UNEXPLAINED] if has_failed and not found else []
+    return Answers([*errors[:MAX_ERRORS], *answers.items], answers.caveats + caveats)
 
 
 def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:

@@ -76,8 +76,6 @@ class SnippetCard(WhyCard):
         pitfalls = [a for a in find_pitfalls(snippet.source, snippet.output, events) if a.topic not in topics]
         facts = sorted(found.items + pitfalls, key=lambda answer: -answer.rank)
         remarks = select_remarks(facts, events, snippet.output)
-        if has_failed and not remarks:
-            found.caveats.append("natslab has found no cause for the program’s failure.")
         self.answers = Answers(facts if self._shows_all else remarks, found.caveats)
         self._omitted = [answer for answer in facts if answer not in self.answers.items]
         self._has_connected = any(isinstance(e, Conn) and e.client == snippet.name for e in events)
