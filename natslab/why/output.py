@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator
+from dataclasses import replace
 
 from natslab.drawing.text import sanitize_text
 from natslab.explain.catalogue import Entry, load_entries, load_group
@@ -19,6 +20,7 @@ MAX_ERRORS = 3
 _UNEXPLAINED = "The program failed, but its output has no NATS error that natslab knows."
 _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
+_MISSING_KEYS = ("key missing", "key elsewhere")
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
 
 
@@ -30,7 +32,7 @@ def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> An
     texts = (f"{a.sentence} {a.cause}" for a in answers.items if a.rank >= SURPRISE)
     known = {match.entry.name for text in texts for match in find_entries(text, is_about_nats=True)}
     explained = {answer.topic for answer in answers.items if answer.cause}
-    found, errors = list(_find_errors(output)), []
+    found, errors, items = list(_find_errors(output)), [], answers.items
     ending = found[-1:] if has_failed else []
     for entry, text in ending + found:
         is_ending = (entry, text) in ending
@@ -38,6 +40,9 @@ def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> An
         if entry.name in known or (entry.code and explained.intersection(_REFUSALS)):
             continue
         known.add(entry.name)
+        if entry.name == "key-not-found" and explained.intersection(_MISSING_KEYS):
+            items = [replace(a, rank=SURPRISE) if a.topic in _MISSING_KEYS else a for a in items]
+            continue
         remedy = build_remedy(entry)
         if is_timeout and explained.intersection(_TIMEOUTS):
             remedy = remedy._replace(advice="")  # the tape knows better than a list of usual causes
@@ -46,7 +51,7 @@ def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> An
         errors.append(Answer("error", sentence, entry.means, remedy, 0, rank))
     errors.sort(key=lambda error: -error.rank)
     caveats = [_UNEXPLAINED] if has_failed and not found else []
-    return Answers([*errors[:MAX_ERRORS], *answers.items], answers.caveats + caveats)
+    return Answers([*errors[:MAX_ERRORS], *items], answers.caveats + caveats)
 
 
 def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:

@@ -104,3 +104,9 @@ def test_selection(ranks, output, expected):
     answers = [Answer(topic, "", "", None, 0, rank) for topic, rank in ranks.items()]
     receipt = Recv(t=0, source="clients", id="m", client="app", sid=1, subject="a")
     assert [answer.topic for answer in select_remarks(answers, [receipt], output)] == expected
+
+
+def test_the_tapes_cause_of_a_missing_key_replaces_the_usual_ones():
+    answers = Answers([Answer("key missing", "", "xyz", None, 1, ROUTINE)], [])
+    items = add_errors(answers, "nats.js.errors.KeyNotFoundError: nats: key not found").items
+    assert [answer.cause for answer in select_remarks(items, [], "")] == ["xyz"]
