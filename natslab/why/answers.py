@@ -162,7 +162,10 @@ def _survey(history: History, name: str) -> list[Finding]:
     if name:
         observed = [each for each in observed if _concerns(history, name, _convert(each, ""))]
     findings = _explain_observations(history, observed, is_whole=False)
-    findings += [each for each in find_in_hindsight(history) if _concerns(history, name, each)]
+    later = [each for each in find_in_hindsight(history) if _concerns(history, name, each)]
+    # Failed fetches are observed as a sample. Their exact count replaces that, where the tape has it.
+    counted = {each.stream for each in later if each.topic in ("fetch failed", "pull too small")}
+    findings = [f for f in findings if f.topic != "fetch failed" or f.stream not in counted] + later
     if name:
         _check_name(history, name, is_known=bool(observed or findings))
         steps = merge_similar(each for each in observed if each.kind in _FATES and each.significance)

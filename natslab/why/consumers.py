@@ -39,6 +39,10 @@ class ConsumerFates:
         self._deliveries = [e for e in stream.deliveries if e.consumer == name and e.n >= self._life.n]
         self._new = [event for event in self._deliveries if event.n > self._history.since]
         self._is_complete = not self._consumer.is_fast and self._record.dseq <= len(self._deliveries)
+        # A report can overtake an ack that is on its way.
+        self._unacked = (
+            self._record.pending if self._is_complete else stream.ledger.count_unacked(self._record)
+        )
 
     def find_all(self) -> Iterator[Finding]:
         """Yield the findings, if the consumer or a message for it is new."""
@@ -127,7 +131,7 @@ class ConsumerFates:
         record, wait = self._record, format_ack_wait(self._consumer)
         naked = [cell.seq for cell in record.cells.values() if cell.state == "nak"]
         held = [cell for cell in record.cells.values() if cell.waits and cell.state != "nak"]
-        if (count := self._stream.ledger.count_unacked(record) - len(naked)) > 0:
+        if (count := self._unacked - len(naked)) > 0:
             held = held if len(held) == count else []  # otherwise only their number is known
             clients = {cell.last.client if cell.last else "" for cell in held}
             names = sorted({"you" if is_user(client) else clip(client) for client in clients})
@@ -176,7 +180,7 @@ class ConsumerFates:
             yield self._describe("deliver subject", sentence, cause, SURPRISE, (e.seq for e in self._new))
         is_over = target and "durable_name" not in self._config and self._deliveries  # it will expire
         pending = self._stream.ledger.count_undelivered(record)
-        is_full = 0 < record.limit <= self._stream.ledger.count_unacked(record)
+        is_full = 0 < record.limit <= self._unacked
         if not pending or is_over or (is_full and self._consumer.is_limited):  # that has its own observation
             return
         sentence = f"{self._label} has yet to deliver {pluralize(pending, 'message')}."

@@ -61,8 +61,9 @@ class CopyFates:
             event
             for event in history.list_all(Snap)
             if event.what == "stream" and event.data.get("name") == target.name
-            if event.n >= history.recreated.get(target.name, 0) and self._select(event.data.get("config", {}))
+            if self._select(event.data.get("config", {}))
         ]
+        reports = [e for e in reports if e.n >= history.recreated.get(target.name, 0)] or reports[-1:]
         self._linked, self._report = reports[0], reports[-1].data
         # An update may have changed them, so a setting is a cause only if all versions agree.
         entries = [entry for event in reports for entry in self._select(event.data["config"])]

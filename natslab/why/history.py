@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from natslab._util.subjects import matches
-from natslab.tape.event import Conn, Deliver, End, Event, Many, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import Conn, Deliver, End, Event, Hop, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, observe
 from natslab.tape.observations.story import apply_actor
 from natslab.tape.tape import Tape
@@ -85,6 +85,9 @@ class History:
             self._follow_streams(event)
             self._follow_subscriptions(event)
         self.published = {event.id: event for event in self.list_all(Pub)}
+        self.hops: dict[str, list[Hop]] = {}  # by message id
+        for hop in self.list_all(Hop):
+            self.hops.setdefault(hop.id, []).append(hop)
         #: The message whose trace or request ends at a position.
         self.ended = {e.n: self.published[e.id] for e in self.list_all(End) if e.id in self.published}
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.subjects import matches, tokens
 from natslab._util.text import format_interval, pluralize
-from natslab.tape.event import Hop, Pub
+from natslab.tape.event import Pub
 from natslab.tape.observations import Observation
 from natslab.tape.observations.observation import clip
 from natslab.why.history import INTERNAL, History, Subscription
@@ -20,7 +20,7 @@ def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
         return miss.reason, miss.cause
     if (message := history.ended.get(miss.first)) is None or message.subject.startswith(INTERNAL):
         return None
-    hops = [hop for hop in history.list_all(Hop) if hop.id == message.id]
+    hops = history.hops.get(message.id, [])
     if mapping := next((hop for hop in hops if hop.step == "map"), None):
         effect = f"changed its subject to {clip(mapping.to, 60)}" if mapping.to else "dropped it"
         return "mapped", f"A mapping {effect}."

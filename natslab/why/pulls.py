@@ -7,9 +7,8 @@ from collections.abc import Iterator
 
 import msgspec
 
-from natslab._util.subjects import matches
 from natslab._util.text import format_int, pluralize
-from natslab.tape.event import Snap, Store
+from natslab.tape.event import Store
 from natslab.tape.observations.observation import clip, is_user
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.history import Finding
@@ -109,19 +108,10 @@ def _describe(stream: StreamFates, group: list[Pulls]) -> Finding:
 
 def _list_undelivered(stream: StreamFates, pulls: Pulls) -> list[Store]:
     """Return the messages that the consumer has yet to deliver, in order; [] if that is unknown."""
-    history = stream.history
-    reports = [
-        event.data
-        for event in history.list_all(Snap)
-        if event.what == "consumer" and "delivered" in event.data
-        if (event.data.get("stream"), event.data.get("name")) == (stream.name, pulls.consumer)
-    ]
-    if not reports or pulls.n < history.recreated.get(stream.name, 0):
+    record = stream.records.get(pulls.consumer)
+    if record is None or pulls.n < stream.lives[pulls.consumer].n:
         return []
-    config, position = reports[-1]["config"], reports[-1]["delivered"]["stream_seq"]
-    position = max([position, *(e.seq for e in stream.deliveries if e.consumer == pulls.consumer)])
-    later = [stream.stored[seq] for seq in sorted(stream.kept) if seq > position]
-    if config.get("deliver_policy") == "last_per_subject" or any(e.count > 1 or not e.subject for e in later):
+    later = [stream.stored[seq] for seq in sorted(stream.kept) if seq > record.delivered]
+    if any(each.count > 1 or each.seq not in stream.ledger.streams[stream.name].subjects for each in later):
         return []
-    filters = config.get("filter_subjects") or [config.get("filter_subject") or ">"]
-    return [each for each in later if any(matches(pattern, each.subject) for pattern in filters)]
+    return [each for each in later if stream.ledger.status(record, each.seq) == "stored"]

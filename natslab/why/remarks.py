@@ -22,7 +22,8 @@ RISKS = ("blocked", "one at a time", "inactive")
 #: Usually intended, but they tell a program that has waited in vain why.
 WAITS = (
     "filter", "deliver policy", "unwanted", "position kept", "core reader", "paused", "at limit", "all held",
-    "slow reply", "no_ack", "bucket ttl",
+    "slow reply", "no_ack", "bucket ttl", "max_ack_pending", "unanswered pull", "pull too small",
+    "copy skipped", "copy missing",
 )  # fmt: skip
 
 _TIMEOUT = re.compile(r"(?i)timed? ?out|deadline exceeded")

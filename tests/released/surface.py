@@ -108,7 +108,8 @@ def _names(param: click.Parameter) -> list[str]:
 def _structs(module: Any) -> Iterator[type]:
     inner = [f"{module.__name__}.{m.name}" for m in pkgutil.iter_modules(getattr(module, "__path__", []))]
     for one in (module, *map(importlib.import_module, inner)):
-        own = (v for v in vars(one).values() if getattr(v, "__module__", "").startswith(module.__name__))
+        own = [v for v in vars(one).values() if getattr(v, "__module__", "").startswith(module.__name__)]
+        own += [getattr(one, name) for name in getattr(one, "__all__", ())]
         yield from (v for v in own if isinstance(v, type) and issubclass(v, msgspec.Struct))
 
 
