@@ -24,6 +24,7 @@ _TENTATIVE_REASONS = ("deleted", "acked", "terminated", "no interest", "consumer
 _LIMITS = ("max_msgs", "max_bytes", "max_msgs_per_subject")
 MAX_SPLIT = 200  # messages of one removal that are dated individually
 RECENT = 2.0  # seconds in which a request can explain a removal
+REPORT_WAIT = 3.0  # seconds that an unexplained removal waits for the next report
 
 
 class MessageInfo(NamedTuple):
@@ -34,6 +35,7 @@ class MessageInfo(NamedTuple):
     length: int = 0  # bytes on disk; 0: not known
     ttl: float = 0.0  # per-message TTL in seconds; 0: none, -1: never expires
     marker: bool = False  # it is a delete marker
+    schedule: bool = False  # it is a schedule, which the server deletes after its last run
 
 
 class Removal(NamedTuple):
@@ -82,6 +84,19 @@ class Interest:
     until: float = math.inf
 
 
+class Position(NamedTuple):
+    """A consumer's filters at unix time `at`, and the highest sequence that it had delivered by then."""
+
+    at: float
+    filters: list[str]
+    delivered: int
+    edited: float  # unix seconds by which it had these filters
+
+    def wants(self, subject: str) -> bool:
+        """Return whether one of the filters matches a subject."""
+        return any(matches(each, subject) for each in self.filters)
+
+
 class StreamLedger:
     """The messages that one stream holds, and the evidence for why messages are removed.
 
@@ -94,13 +109,14 @@ class StreamLedger:
     def __init__(self, config: dict[str, Any], *, counters_only: bool = False) -> None:
         self.config = config
         self.counters_only = counters_only
+        self.created = 0.0  # unix seconds; 0 if unknown
         self.tracked: dict[int, MessageInfo] = {}
         self.messages = 0  # tracked or only counted
         self.first = 0  # lowest sequence that may still exist
         self.last = 0  # highest sequence stored
         self.bytes = 0  # of the tracked messages
         self.acked: dict[int, AckInfo] = {}  # only with workqueue or interest retention
-        self.rollup: tuple[int, str] = (0, "")  # the newest one: its sequence, its subject ("": all)
+        self._rollups: dict[str, int] = {}  # subject ("": all) -> sequence of its newest rollup
         self._subjects: dict[str, deque[int]] = {}
         self._deleted: dict[int, float] = {}
         self._blind_deletes: deque[float] = deque(maxlen=100)  # times of deletions with an unknown sequence
@@ -120,12 +136,20 @@ class StreamLedger:
         self._updated_at = 0.0  # unix time of the latest update that the API has reported
         self._updates: deque[tuple[float, dict[str, Any]]] = deque(maxlen=20)  # those not applied yet
         self._interests: list[Interest] = []  # only with interest retention
+        self._positions: dict[str, Position] = {}  # by consumer; only if acks remove messages
+        self._deliveries: dict[int, None] = {}  # the latest sequences that were delivered; likewise
+        self._polled_at = math.inf  # unix time at which the latest report was requested
         self._causes: dict[int, Cause] = {}  # of the latest removals, by sequence
 
     @property
     def has_limit(self) -> bool:
         """Whether the stream limits its messages or bytes."""
         return any(int(self.config.get(name) or 0) > 0 for name in _LIMITS)
+
+    @property
+    def removes_acked(self) -> bool:
+        """Whether the stream has workqueue or interest retention."""
+        return self.config.get("retention") in ("workqueue", "interest")
 
     # --- evidence ----------------------------------------------------------------------------
 
@@ -144,6 +168,13 @@ class StreamLedger:
         if len(self._published) > MAX_TRACKED:
             self._published = dict(list(self._published.items())[-MAX_SPLIT:])
 
+    def note_rollup(self, seq: int, subject: str) -> None:
+        """Record that message `seq` replaces the earlier ones on a subject, or on all if that is ""."""
+        self._rollups.pop(subject, None)
+        self._rollups[subject] = seq
+        if len(self._rollups) > MAX_TRACKED:
+            del self._rollups[next(iter(self._rollups))]
+
     def note_purge(self, purge: Purge) -> None:
         """Record a purge request, as evidence for later removals."""
         self._purges.append(purge)
@@ -158,6 +189,7 @@ class StreamLedger:
 
     def note_reported_config(self, config: dict[str, Any], requested: float) -> None:
         """Apply the configuration of a poll from this unix time, unless the API's updates tell more."""
+        self._polled_at = requested
         if not self._updates and requested > self._updated_at:
             self.configure(config)
 
@@ -181,9 +213,27 @@ class StreamLedger:
             self._lowered |= dict.fromkeys(lowered, at)
         return merge_removals(sorted(removals))
 
-    def note_consumer(self, name: str, config: dict[str, Any], since: float) -> None:
-        """Record a consumer that has existed since this unix time; its earlier filters still count."""
+    def note_delivery(self, seq: int) -> None:
+        """Record that a consumer delivered message `seq`, as evidence of an ack that is not observed."""
+        if self.removes_acked:
+            self._deliveries[seq] = None
+            if len(self._deliveries) > 2 * MAX_TRACKED:
+                self._deliveries = dict.fromkeys(list(self._deliveries)[-MAX_TRACKED:])
+
+    def note_consumer(
+        self, name: str, config: dict[str, Any], since: float, *, at: float = 0.0, delivered: int = 0
+    ) -> None:
+        """Record a consumer that has existed since this unix time; its earlier filters still count.
+
+        A report from the unix time `at` also provides the highest sequence that it has `delivered`.
+        """
         filters = config.get("filter_subjects") or [config.get("filter_subject") or ">"]
+        if self.removes_acked:
+            at, old = max(at, since), self._positions.pop(name, None)
+            edited = min(at, old.edited) if old and old.filters == filters else at
+            self._positions[name] = old if old and old.at > at else Position(at, filters, delivered, edited)
+            if len(self._positions) > MAX_TRACKED:
+                del self._positions[next(iter(self._positions))]
         is_known = any((i.name, i.filters, i.until) == (name, filters, math.inf) for i in self._interests)
         if self.config.get("retention") == "interest" and not is_known:
             self._interests.append(Interest(name, filters, since))
@@ -209,7 +259,7 @@ class StreamLedger:
 
         Does nothing unless the stream has workqueue or interest retention.
         """
-        if self.config.get("retention") in ("workqueue", "interest"):
+        if self.removes_acked:
             for n in [*(n for n in self.tracked if below and n < seq), seq]:
                 by = self.acked.get(n, AckInfo()).by | {consumer}
                 self.acked[n] = AckInfo(at, "terminated" if term else "acked", by)
@@ -299,28 +349,40 @@ class StreamLedger:
     def settle(self, grace: float = 0.0) -> list[Removal]:
         """Remove the erased and missed messages from the ledger, and return them as merged removals.
 
-        One with only a tentative reason is held back for up to `grace` seconds.
+        One with only a tentative reason is held back for up to `grace` seconds, and one without any
+        until the next report.
         """
         removals = self._apply_updates(math.inf)
         now = time.time()
         for seq, at in tuple(self._erased.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why in _TENTATIVE_REASONS and now - at < grace:
+            if (
+                how == "inferred"
+                and (why in _TENTATIVE_REASONS or seq not in self.tracked)
+                and now - at < grace
+            ):
+                continue
+            if not why and self._awaits_report(at):
                 continue
             del self._erased[seq]
             self._remove(seq, why)
             removals.append(Removal(seq, seq, 1, why, how))
         for seq, at in tuple(self._unread.items()):
             why, how = self._reason(seq)
-            if how == "inferred" and why in ("deleted", "no interest") and now - at < grace:
+            if how == "inferred" and why in _TENTATIVE_REASONS and seq not in self.acked and now - at < grace:
                 continue
-            is_brief = 0 < _seconds(self.config.get("max_age")) <= RECENT  # it can expire between two reads
-            if how == "inferred" and why == "deleted" and is_brief and self._find_evidence(seq) is None:
-                why = "max_age"
+            if not why and 0 < _seconds(self.config.get("max_age")) <= RECENT:
+                why = "max_age"  # it can expire between two reads
+            if not why and self._awaits_report(at):
+                continue
             del self._unread[seq]
             self._causes[seq] = self._find_cause(seq, why)
             removals.append(Removal(seq, seq, 1, why, how))
         return merge_removals(sorted(removals))
+
+    def _awaits_report(self, noticed: float) -> bool:
+        """Return whether a report may still explain a removal that was noticed at this unix time."""
+        return self._polled_at < noticed and time.time() - noticed < REPORT_WAIT
 
     def reconcile(
         self, state: dict[str, Any], grace: float = 0.0, removed: Callable[[], list[range]] = list
@@ -334,6 +396,8 @@ class StreamLedger:
         self.first = self.first or first
         newer = max(0, self.last - last)  # the files are read after the counters
         unseen = max(0, last - self.last)
+        # While messages are leaving, every report lags behind the files.
+        is_steady, self._reported = self._reported == (first, state["messages"]), (first, state["messages"])
         removals: list[Removal] = []
         for seq in [seq for seq in self.tracked if seq < first and seq not in self._erased]:
             why, how = self._reason(seq, limits=True)
@@ -350,8 +414,6 @@ class StreamLedger:
         before, self._unexplained = self._unexplained, excess
         if excess != before:
             self._unexplained_since = time.time()
-        # While messages are leaving, every report lags behind the files.
-        is_steady, self._reported = self._reported == (first, state["messages"]), (first, state["messages"])
         if excess < 0 and before == excess and is_steady and not newer and not unseen:
             self.messages -= excess  # more messages than were tracked: trust the counters
             self._unexplained = 0
@@ -428,10 +490,12 @@ class StreamLedger:
         }
         at = times.get(why, 0.0)
         info = self.tracked.get(seq)
-        has_marker = (
-            why in ("ttl", "max_age") and info and seq < self.rollup[0] and info.subject == self.rollup[1]
-        )
-        by = self.rollup[0] if why == "rollup" or has_marker else seq if why == "no interest" else 0
+        rollup = self._find_rollup(seq, info) if info else 0
+        has_marker = why in ("ttl", "max_age") and info and rollup == self._rollups.get(info.subject)
+        stored = info or self._published.get(seq)
+        if why == "no interest" and stored and (edited := self._find_filter_edit(seq)) > stored.at:
+            return Cause(edited if time.time() - edited < RECENT else 0.0)
+        by = rollup if why == "rollup" or has_marker else seq if why == "no interest" else 0
         return Cause(at if time.time() - at < RECENT else 0.0, by)
 
     def split_by_cause(self, removals: Iterable[Removal]) -> Iterator[tuple[Removal, Cause]]:
@@ -538,29 +602,78 @@ class StreamLedger:
         return f"new {limit}" if new.at < at and time.time() - at < RECENT else limit
 
     def _reason(self, seq: int, limits: bool = False) -> tuple[str, How]:
-        """Return (why, "observed" or "inferred") for a removed message: its evidence, else a best guess.
+        """Return (why, "observed" or "inferred") for a removed message; `why` is "" without evidence.
 
-        `limits` allows a stream limit as the guess; `why` is "" if none fits.
+        `seq` is 0 for messages that are only counted. `limits` allows a stream limit as the reason.
         """
-        evidence = self._find_evidence(seq)
-        if evidence is not None:
+        if evidence := self._find_evidence(seq):
             return evidence
-        if self.config.get("retention") == "workqueue":
-            return "acked", "inferred"
-        if self.config.get("retention") == "interest":
-            if self._lost_its_consumer(seq):
-                return "consumer deleted", "inferred"
-            # A message that was kept had an interested consumer.
-            return ("no interest" if self.counters_only or seq not in self.tracked else "acked"), "inferred"
-        if limits:
-            if seq not in self.tracked and _seconds(self.config.get("max_age")):
-                return "max_age", "inferred"
-            stream_limits = ("max_msgs", "max_bytes") if self.config.get("discard") == "old" else ()
-            for why in (*stream_limits, "max_msgs_per_subject"):
-                if int(self.config.get(why) or 0) > 0:
-                    return why, "inferred"
-            return "", "inferred"
-        return "deleted", "inferred"
+        why = self._find_retention_reason(seq) if self.removes_acked else ""
+        is_schedule = seq in self.tracked and self.tracked[seq].schedule
+        is_mirror_gap = seq in self._unread and self.config.get("mirror")  # the server counts it as deleted
+        if not why and (is_schedule or is_mirror_gap):
+            why = "deleted"
+        if not why and (limits or not (seq in self.tracked or seq in self._unread or self.removes_acked)):
+            why = self._find_limit(seq)
+        return why, "inferred"
+
+    def _find_retention_reason(self, seq: int) -> str:
+        """Return why a workqueue or interest stream removed a message without an observed ack, or ""."""
+        info = self.tracked.get(seq) or self._published.get(seq)
+        if self.config.get("subject_transform") and (self.counters_only or seq not in self.tracked):
+            info = None  # the publisher's subject is not the stored one
+        if self._lost_its_consumer(seq):
+            return "consumer deleted"
+        if self._find_filter_edit(seq):
+            return "no interest"
+        if seq in self._deliveries:
+            return "acked"
+        passed = [
+            each for each in self._positions.values() if each.delivered >= (seq or max(1, self.first - 1))
+        ]
+        # A message that was read from a file was kept, so a consumer wanted it.
+        is_open = self.config.get("retention") == "interest" and (self.counters_only or seq in self._unread)
+        if is_open and not (self._find_interested(info, info.at) if info else self._wants_everything()):
+            return "" if passed and not seq else "no interest"  # a count may include both kinds
+        return "acked" if any(info is None or each.wants(info.subject) for each in passed) else ""
+
+    def _wants_everything(self) -> bool:
+        """Return whether an interest stream has had a consumer without a filter for some seconds."""
+        since = time.time() - REPORT_WAIT
+        return any(
+            each.since < since and each.until == math.inf and self._positions[each.name].filters == [">"]
+            for each in self._interests
+            if each.name in self._positions
+        )
+
+    def _find_filter_edit(self, seq: int) -> float:
+        """Return the unix time of the filter edit after which no consumer wanted a message; 0 if none."""
+        info = self.tracked.get(seq) or self._published.get(seq)
+        if info is None:
+            return 0.0
+        names = self._find_interested(info, time.time())  # by their earlier filters too
+        positions = [self._positions[name] for name in names if name in self._positions]
+        if any(each.wants(info.subject) for each in positions):
+            return 0.0
+        return max((each.edited for each in positions), default=0.0)
+
+    def _find_limit(self, seq: int) -> str:
+        """Return the limit that a report shows as reached, or the only one that can apply; otherwise ""."""
+        max_msgs, max_bytes, per_subject = (int(self.config.get(name) or 0) for name in _LIMITS)
+        discards = self.config.get("discard") == "old"
+        if discards and 0 < max_msgs <= self._reported[1]:
+            return "max_msgs"
+        # The limits were already enforced on messages whose subjects and sizes are known.
+        has_unknown = self.counters_only or len(self.tracked) < self.messages
+        age = _seconds(self.config.get("max_age"))
+        conditions = {
+            "max_age": seq not in self.tracked and 0 < age <= time.time() - self.created,
+            "max_msgs": discards and 0 < max_msgs < self.messages,
+            "max_bytes": discards and max_bytes > 0 and (has_unknown or max_bytes < self.bytes),
+            "max_msgs_per_subject": per_subject > 0 and has_unknown,
+        }
+        possible = [name for name, holds in conditions.items() if holds]
+        return possible[0] if len(possible) == 1 else ""
 
     def _lost_its_consumer(self, seq: int) -> bool:
         """Return whether an interest stream's message may have been removed with a deleted consumer."""
@@ -570,7 +683,9 @@ class StreamLedger:
         if info is None or self.config.get("retention") != "interest":
             return False
         return any(
-            at > max(info.at, ack.at) and name not in ack.by for name, at in self._deleted_consumers.items()
+            at > max(info.at, ack.at) and name not in ack.by
+            for name, at in self._deleted_consumers.items()
+            if name not in self._positions or self._positions[name].wants(info.subject)
         )
 
     def _lowered_limit_reason(self, info: MessageInfo) -> str:
@@ -622,6 +737,10 @@ class StreamLedger:
             return "deleted", "inferred"
         return None
 
+    def _find_rollup(self, seq: int, info: MessageInfo) -> int:
+        """Return the sequence of a rollup that replaces a message; 0 if there is none."""
+        return min((n for key in ("", info.subject) if (n := self._rollups.get(key, 0)) > seq), default=0)
+
     def _find_automatic_cause(self, seq: int, info: MessageInfo) -> tuple[str, How] | None:
         """Return (why, "inferred") if a marker, TTL, rollup, max_age or lowered limit applies; else None."""
         now = time.time()
@@ -629,8 +748,7 @@ class StreamLedger:
             return "marker", "inferred"
         if info.ttl > 0 and now >= info.at + info.ttl:
             return "ttl", "inferred"
-        rollup_seq, subject = self.rollup
-        if seq < rollup_seq and subject in ("", info.subject):
+        if self._find_rollup(seq, info):
             return "rollup", "inferred"
         age = _seconds(self.config.get("max_age"))
         if age and info.ttl >= 0 and now >= info.at + age:

@@ -264,9 +264,17 @@ class StreamSource:
         if tracked.blocks is not None and tracked.blocks.encrypted:
             tracked.stop_reading_files()
         tracked.ledger.note_reported_config(data["config"], self._tape.started + asset.requested)
-        for key, each in present.items() if data["config"].get("retention") == "interest" else ():
+        for key, each in present.items() if tracked.ledger.removes_acked else ():
             if key[0] == name and len(key) > 1:
-                tracked.ledger.note_consumer(key[1], each.info.get("config") or {}, unix_time(each.created))
+                delivered = each.info.get("delivered") or {}
+                tracked.ledger.note_consumer(
+                    key[1],
+                    each.info.get("config") or {},
+                    unix_time(each.created),
+                    at=self._tape.started + each.requested,
+                    # Before the first delivery, the sequence is only where it starts.
+                    delivered=delivered.get("stream_seq", 0) if delivered.get("consumer_seq") else 0,
+                )
         data["kept"] = "events" if tracked.blocks is None else "file"
         if "cluster" in asset.info:
             tracked.raft_group = str(asset.info["cluster"].get("raft_group", ""))
@@ -335,6 +343,7 @@ class StreamSource:
         tracked = self._streams[asset.key[0]] = TrackedStream(
             asset.leader, created, config, self._open_blocks(asset)
         )
+        tracked.ledger.created = unix_time(created)
         if self._tape_time(created) < 0:
             # The stream is older than the tape: do not emit its earlier removals.
             tracked.start_seq = int(state["first_seq"]) - 1
@@ -472,6 +481,8 @@ class StreamSource:
                     self._emit_gone(key, event.t)
                 self._emit_gone((name,), event.t)
             if isinstance(event, Deliver | Ack):
+                if isinstance(event, Deliver) and event.how == "observed" and event.stream in self._streams:
+                    self._streams[event.stream].ledger.note_delivery(event.seq)
                 key = event.stream, event.consumer
                 if key in self._emitted:
                     self._active_at[key] = max(self._active_at.get(key, 0.0), event.t)
@@ -720,10 +731,10 @@ class StreamSource:
         self._emit_drops(name, tracked, removals)
 
     def _note_rollup(self, tracked: TrackedStream, seq: int, subject: str, headers: dict[str, str]) -> None:
-        """Record the message as the stream's latest rollup, if it has a Nats-Rollup header."""
+        """Record the message as a rollup, if it has a Nats-Rollup header."""
         rollup = headers.get("Nats-Rollup")
         if rollup:
-            tracked.ledger.rollup = (seq, subject if rollup == "sub" else "")
+            tracked.ledger.note_rollup(seq, subject if rollup == "sub" else "")
 
     def _emit_drops(self, name: str, tracked: TrackedStream, removals: list[Removal]) -> None:
         """Append a Drop for each removal; above MAX_DROPS, one for each reason with only the count."""
@@ -766,6 +777,6 @@ def _find_reused_seq(ledger: StreamLedger, records: list[RawRecord]) -> int:
 
 
 def _message_info(subject: str, at: float, length: int, headers: dict[str, str]) -> MessageInfo:
-    """Return the ledger's MessageInfo for a message, with the TTL and marker flag from its headers."""
+    """Return the ledger's MessageInfo for a message, with the TTL and flags from its headers."""
     ttl = parse_ttl(headers.get("Nats-TTL", ""))
-    return MessageInfo(subject, at, length, ttl, "Nats-Marker-Reason" in headers)
+    return MessageInfo(subject, at, length, ttl, "Nats-Marker-Reason" in headers, "Nats-Schedule" in headers)

@@ -77,7 +77,7 @@ def test_new_message_evicts_according_to_the_limits(config, expected):
 def test_per_subject_limit_evicts_the_oldest_remaining():
     book = ledger("aaa", max_msgs_per_subject=3)
     for seq in (1, 3):
-        assert why_erased(book, seq) == {seq: "deleted"}
+        assert why_erased(book, seq) == {seq: ""}
         assert reasons(book.add_message(seq + 10, MessageInfo("a", time.time()))) == {}
     assert reasons(book.add_message(20, MessageInfo("a", time.time()))) == {2: "max_msgs_per_subject"}
 
@@ -101,9 +101,10 @@ def test_lowered_limit_has_its_own_removal_reason(limit):
         (MessageInfo("a", 0.0, marker=True), {}, "marker"),
         (MessageInfo("a", 0.0, ttl=1), {}, "ttl"),
         (MessageInfo("a", 0.0), {"max_age": NS}, "max_age"),
-        (MessageInfo("a", 0.0), {"retention": "workqueue"}, "acked"),
-        (MessageInfo("a", 0.0), {"retention": "interest"}, "acked"),
-        (MessageInfo("a", 0.0), {}, "deleted"),
+        (MessageInfo("a", 0.0), {"retention": "workqueue"}, ""),
+        (MessageInfo("a", 0.0), {"retention": "interest"}, ""),
+        (MessageInfo("a", 0.0), {}, ""),
+        (MessageInfo("a", 0.0, schedule=True), {}, "deleted"),
     ],
 )
 def test_removal_reason_of_an_erased_message(known, config, why):
@@ -114,8 +115,9 @@ def test_removal_reason_of_an_erased_message(known, config, why):
 
 def test_a_rollup_removes_its_subject():
     book = ledger("aba")
-    book.rollup = (3, "a")
-    assert why_erased(book, 1, 2) == {1: "rollup", 2: "deleted"}
+    book.note_rollup(3, "a")
+    book.note_rollup(4, "c")
+    assert why_erased(book, 1, 2) == {1: "rollup", 2: ""}
 
 
 def test_an_unexplained_removal_waits_for_its_request():
@@ -133,13 +135,13 @@ def test_an_unexplained_removal_waits_for_its_request():
 def test_a_purge_explains_no_more_than_it_removed():
     book = ledger("abab")
     book.note_purge(Purge(time.time(), "b", 0, 1))
-    assert why_erased(book, 1, 2, 4) == {1: "deleted", 2: "purged", 4: "deleted"}
+    assert why_erased(book, 1, 2, 4) == {1: "", 2: "purged", 4: ""}
 
 
 def test_requests_whose_body_was_not_seen_explain_removals():
     book = ledger(retention="workqueue")
     book.note_delete(0)
-    assert why_erased(book, 1, 2) == {1: "deleted", 2: "acked"}
+    assert why_erased(book, 1, 2) == {1: "deleted", 2: ""}
     book.note_purge(Purge(time.time(), "", 0, 1, unknown_scope=True))
     book.note_erased(3)
     assert book.settle() == [Removal(3, 3, 1, "purged", "inferred")]
@@ -161,14 +163,14 @@ def test_acks_and_deleted_consumers_explain_removals():
 def test_acks_remove_nothing_from_a_limits_stream():
     book = ledger()
     book.note_ack(1, "a", time.time())
-    assert why_erased(book, 1) == {1: "deleted"}
+    assert why_erased(book, 1) == {1: ""}
 
 
 def test_the_first_sequence_shows_what_a_limit_removed():
-    assert reasons(ledger(max_bytes=1000).reconcile(report(2, 2, 3))) == {1: "max_bytes"}
-    book = ledger()
+    assert reasons(ledger(blind=True, max_bytes=1000).reconcile(report(2, 2, 3))) == {1: "max_bytes"}
+    book = ledger(max_bytes=1000, max_msgs=10)
     assert book.reconcile(report(2, 2, 3)) == [], "a request may still explain it"
-    assert reasons(book.settle()) == {1: "deleted"}
+    assert reasons(book.settle()) == {1: ""}
 
 
 def test_without_files_the_counters_confirm_an_ack_at_once():
@@ -299,7 +301,55 @@ def test_no_limit_is_blamed_for_a_message_that_had_expired(ttl, after, why):
 def test_an_expired_message_leaves_together_with_its_marker(subject, by):
     book = StreamLedger({"discard": "old"})
     book.add_message(1, MessageInfo("key", 100, ttl=1))
-    book.rollup = 2, subject
+    book.note_rollup(2, subject)
     book.add_message(2, MessageInfo(subject, 101, marker=True))
     book.note_erased(1)
     assert [(removal.why, cause.by) for removal, cause in book.split_by_cause(book.settle())] == [("ttl", by)]
+
+
+def test_messages_that_a_filter_edit_removes_are_not_acked():
+    book, edited = ledger("aa", retention="interest"), time.time() - 1
+    book.note_consumer("c", {}, 0)
+    book.note_delivery(1)
+    book.note_consumer("c", {"filter_subject": "b"}, edited)
+    book.note_consumer("c", {}, 0, at=edited - 1, delivered=1)  # an outdated report
+    book.note_erased(1)
+    book.note_erased(2)
+    ((removal, cause),) = book.split_by_cause(book.settle())
+    assert (removal.number, removal.why, cause) == (2, "no interest", (edited, 0))
+
+
+@pytest.mark.parametrize("retention", ["workqueue", "interest"])
+def test_unobserved_ack_needs_a_delivery(retention, monkeypatch):
+    monkeypatch.setattr(stream_ledger, "REPORT_WAIT", HOUR)
+    book = ledger("abaaa", retention=retention)
+    book.note_reported_config(book.config, time.time() - 1)
+    book.note_delivery(1)
+    assert why_erased(book, 1, 2, 3, 4) == {1: "acked"}
+    book.note_reported_config(book.config, time.time() + 1)
+    book.note_consumer("c", {"filter_subject": "a"}, 0, delivered=3)
+    assert reasons(book.settle()) == {2: "", 3: "acked", 4: ""}
+
+
+def test_deleted_consumer_explains_only_its_own_subjects():
+    book = ledger("ab", retention="interest")
+    book.note_consumer("c", {"filter_subject": "a"}, 0)
+    book.note_consumer_deleted("c", time.time())
+    assert why_erased(book, 1, 2) == {1: "consumer deleted", 2: ""}
+
+
+@pytest.mark.parametrize(
+    ("limits", "why"),
+    [
+        ({"max_age": NS, "max_msgs": 60}, "max_msgs"),
+        ({"max_msgs": 500, "max_bytes": 600}, "max_bytes"),
+        ({"max_age": 9000 * NS, "max_bytes": 600}, "max_bytes"),
+        ({"max_age": NS, "max_bytes": 600}, ""),
+    ],
+)
+def test_counted_messages_are_attributed_only_to_a_limit_that_applies(limits, why):
+    book = ledger("", **limits)
+    book.created = time.time() - 10
+    book.add_count(100, 100)
+    book.reconcile(report(60, 41, 100))
+    assert book.reconcile(report(60, 41, 100)) == [Removal(0, 0, 40, why, "inferred")]
