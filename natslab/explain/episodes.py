@@ -6,7 +6,7 @@ import bisect
 import itertools
 import math
 import operator
-from collections import defaultdict
+from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from typing import Literal
@@ -21,6 +21,7 @@ from natslab.explain.log_times import Moment
 
 MAX_SUBJECTS = 5000  # of one entry
 _MAX_SPANS = 12  # of a timeline, after it has been compacted
+_MAX_REMOTES = 200  # failed addresses of leafnode remotes that are compared with each other
 _OTHERS = "…"  # the subject of all lines beyond MAX_SUBJECTS; nothing ends it
 _LAST = operator.attrgetter("last")
 
@@ -125,15 +126,33 @@ class History:
                     )
             # Only the new leader logs an election.
             for episode in _split(server, spans, sorted(own + elsewhere * (self.follows == "election"))):
-                last = episode.span.last
+                last, reached = episode.span.last, connected[server]
+                if episode.state == "open" and self.follows == "leafnode" and len(failures) <= _MAX_REMOTES:
+                    others = self._find_other_remotes(servers, server, last.seconds)
+                    reached = {address: at for address, at in reached.items() if address not in others}
                 if episode.state == "open" and (
                     (self.follows == "replica" and any(end > last for end in elsewhere))
                     or subjects.may_have_moved(
-                        self.follows, subject, last.seconds, connected[server], first_seen[server]
+                        self.follows, subject, last.seconds, reached, first_seen[server]
                     )
                 ):
                     episode.state = "unclear"
                 yield kind, episode
+
+    def _find_other_remotes(self, servers: Mapping[Process, Server], server: Server, at: float) -> set[str]:
+        """Return the addresses whose connections do not belong to the remote that failed `at` those seconds.
+
+        A remote pauses between attempts, so each simultaneous failure is another remote's, and accounts for
+        one later connection.
+        """
+        waiting: Counter[str] = Counter()
+        for (address, process, _), timeline in self._failures.items():
+            if servers[process] is server:
+                waiting[address] += sum(abs(s.last.seconds - at) < subjects.RETRY_DELAY for s in timeline)
+        for (address, process), timeline in self._ends.items():
+            if address in waiting and servers[process] is server:
+                waiting[address] -= sum(span.lines for span in timeline if span.last.seconds > at)
+        return {address for address, count in waiting.items() if count >= 0}
 
     def _list_addresses(
         self, servers: Mapping[Process, Server]

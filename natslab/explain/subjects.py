@@ -19,7 +19,7 @@ _PATTERNS: dict[Follows, re.Pattern[str]] = {
     "raft group": re.compile(r"RAFT \[\S+ - ([^\s\]]{1,255})\]"),
 }
 _FIRST_EPHEMERAL_PORT = 32768
-_RETRY_DELAY = 0.5  # seconds; a server waits for 1 s between attempts, so what comes sooner is no retry
+RETRY_DELAY = 0.5  # seconds; a server waits for 1 s between attempts, so what comes sooner is no retry
 
 
 def find_subject(follows: Follows, message: str) -> str:
@@ -41,12 +41,12 @@ def may_have_moved(
 
     `connected` has the last connection to each address, and `first_seen` the first line about each host.
     """
-    later = [address for address, seconds in connected.items() if seconds >= failed + _RETRY_DELAY]
+    later = [address for address, seconds in connected.items() if seconds >= failed + RETRY_DELAY]
     if follows == "leafnode":  # a remote tries its URLs in turn, and the log does not say which it has
         return any(0 < int(address.rpartition(":")[2]) < _FIRST_EPHEMERAL_PORT for address in later)
     # A pod returns with a new IP address, and a peer that connects to this server shows another port.
     return any(
-        first_seen[host] >= failed + _RETRY_DELAY or (host == find_host(peer) and not host.startswith("127."))
+        first_seen[host] >= failed + RETRY_DELAY or (host == find_host(peer) and not host.startswith("127."))
         for host in map(find_host, later)
     )
 
