@@ -70,6 +70,9 @@ def fold(state: State, event: Event) -> None:
     elif isinstance(event, Conn) and event.state == "closed":
         for inbox in [i for i, client in state.inboxes.items() if client == event.client]:
             _close_inbox(state, inbox, event.t)
+        for watcher in (w for bucket in state.buckets.values() for w in bucket.watchers.values()):
+            if watcher.client == event.client and not watcher.inbox:
+                watcher.is_connected, watcher.gone = False, min(watcher.gone, event.t)
 
 
 def _get_bucket(state: State, stream: str, *, existing: bool = False) -> Bucket | None:
@@ -359,8 +362,8 @@ def _apply_stream_report(state: State, data: dict[str, Any], t: float, place: st
 def _apply_consumer_report(state: State, data: dict[str, Any], t: float) -> None:
     """Create or update a bucket's watcher from a consumer report, or mark it as gone.
 
-    A push consumer without a subscriber counts as gone. Consumers of unknown buckets, mirrors and sources are
-    ignored.
+    A push consumer without a subscriber counts as gone, as does a pull consumer with neither a waiting pull
+    nor a connected client. Consumers of unknown buckets, mirrors and sources are ignored.
     """
     bucket = _get_bucket(state, str(data.get("stream", "")), existing=True)
     name, config = str(data.get("name", "")), data.get("config") or {}
@@ -376,7 +379,8 @@ def _apply_consumer_report(state: State, data: dict[str, Any], t: float) -> None
     watcher = _ensure_watcher(bucket, name, t)
     watcher.inbox = inbox or watcher.inbox
     # nats-py leaves the consumer of a stopped watcher to the server, which removes it minutes later.
-    watcher.gone = math.inf if data.get("push_bound", True) or not inbox else min(watcher.gone, t)
+    is_active = data.get("push_bound", True) if inbox else data.get("num_waiting") or watcher.is_connected
+    watcher.gone = math.inf if is_active else min(watcher.gone, t)
     patterns = [config.get("filter_subject") or "", *(config.get("filter_subjects") or [])]
     names = [key_of(p) for p in patterns if p]
     watcher.pattern = "" if ">" in names else ", ".join(names)
@@ -408,7 +412,9 @@ def _handle_delivery(state: State, bucket: Bucket, event: Deliver) -> None:
     """
     watcher = _ensure_watcher(bucket, event.consumer, event.t)
     watcher.client = event.client or watcher.client
-    if watcher.inbox in state.inboxes:  # a report from before the subscription made it look stopped
+    is_pulled = not watcher.inbox and bool(event.client) and event.how == "observed"
+    watcher.is_connected |= is_pulled
+    if is_pulled or watcher.inbox in state.inboxes:  # an earlier report made it look stopped
         watcher.gone = bucket.gone
     watcher.rev = max(watcher.rev, event.seq)
     watcher.told = max(watcher.told + 1, event.cseq)

@@ -6,9 +6,9 @@ from collections import Counter
 
 import msgspec
 
-from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Sub
+from natslab.tape.event import Conn, End, Event, Hop, Pub, Recv, Snap, Sub
 from natslab.tape.subject import matches
-from natslab.views._accounts import client_account, find_arrivals
+from natslab.views._accounts import client_account, find_arrivals, stream_account
 from natslab.views._contract import ViewState, fold_common
 from natslab.views._traffic.state import Traffic
 from natslab.views._unobserved import Unobserved
@@ -39,6 +39,7 @@ class Reply(msgspec.Struct, omit_defaults=True):
     sent: float = 0.0
     server: float = 0.0  # when it reached the server
     came: float = 0.0  # when the requester received it
+    stream: str = ""  # the stream that sent it, if no client did
 
 
 class Request(msgspec.Struct, omit_defaults=True):
@@ -64,6 +65,8 @@ class Request(msgspec.Struct, omit_defaults=True):
     took: float = 0.0
     count: int = 0  # replies that the requester reported as accepted
     others: list[str] = []  # subjects of other messages that its receivers sent with its trace header
+    stream: str = ""  # the stream that listens on its subject and sends PubAcks
+    has_untraced_reply: bool = False  # a client has sent a reply that its receipt cannot identify
 
     @property
     def responders(self) -> list[str]:
@@ -99,6 +102,12 @@ class Request(msgspec.Struct, omit_defaults=True):
         taken = [(r.came, r.by) for r, fate in zip(self.replies, self.fates, strict=True) if fate == "answer"]
         return min(taken)[1] if taken else ""
 
+    @property
+    def is_answered_by_stream(self) -> bool:
+        """Whether the first reply that the requester accepted came from `stream`."""
+        first = min((r for r in self.replies if r.came), key=lambda r: r.came, default=None)
+        return bool(self.answers and first and first.stream)
+
 
 class State(ViewState, kw_only=True):
     """The state of the requests view: the lab's requests, or those whose subject or sender `of` names."""
@@ -107,6 +116,7 @@ class State(ViewState, kw_only=True):
     asked: dict[str, Request] = {}  # the newest, by id
     of_inbox: dict[str, str] = {}  # inbox, or id of a reply -> id of the request
     subs: dict[str, tuple[str, str, str]] = {}  # "client/sid" -> client, pattern, queue
+    streams: dict[str, list[str]] = {}  # the subjects of those that send PubAcks
     total: int = 0
     past: dict[str, int] = {}  # outcome and subject, joined by a newline -> number of evicted requests
     strangers: bool = False  # external clients have connected; their requests are not seen
@@ -171,6 +181,11 @@ def fold(state: State, event: Event) -> None:
         _on_end(state, event)
     elif isinstance(event, Sub):
         _on_sub(state, event)
+    elif isinstance(event, Snap) and event.what == "stream":
+        name, config = str(event.data.get("name", "")), event.data.get("config") or {}
+        state.streams.pop(name, None)
+        if config.get("subjects") and not config.get("no_ack"):
+            state.streams[name] = list(config["subjects"])
     elif isinstance(event, Conn) and event.state == "closed":
         for key in [k for k, sub in state.subs.items() if sub[0] == event.client]:
             del state.subs[key]
@@ -206,6 +221,7 @@ def _on_pub(state: State, event: Pub) -> None:
     """
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is not None:
+        request.has_untraced_reply |= not event.traced
         if len(request.replies) < MAX_REPLIES:
             request.replies.append(Reply(id=event.id, by=event.client, sent=event.t))
             state.of_inbox[event.id] = request.id
@@ -220,6 +236,12 @@ def _on_pub(state: State, event: Pub) -> None:
         for client, pattern, queue in state.subs.values()
         if matches(pattern, subject) and client_account(state, client) == account
     }
+    streams = (
+        name
+        for account, subject in find_arrivals(state, event.client, event.subject)
+        for name, patterns in state.streams.items()
+        if stream_account(state, name) == account and any(matches(p, subject) for p in patterns)
+    )
     state.total += 1
     state.has_program |= event.timeout < 0
     state.asked[event.id] = Request(
@@ -231,6 +253,7 @@ def _on_pub(state: State, event: Pub) -> None:
         t=event.t,
         deadline=max(0.0, event.timeout),
         among=among,
+        stream=next(streams, ""),
     )
     state.of_inbox[event.reply] = event.id
     if len(state.asked) > MAX_REQUESTS:
@@ -258,8 +281,9 @@ def _on_recv(state: State, event: Recv) -> None:
     """
     request = state.asked.get(state.of_inbox.get(event.subject, ""))
     if request is None:
-        request = state.asked.get(event.id)
-        if request is not None and event.subject not in request.others:
+        # A request that a stream stores is not traced, so only its inbox identifies it.
+        request = state.asked.get(event.id or state.of_inbox.get(event.reply, ""))
+        if request is not None and (event.id or request.stream) and event.subject not in request.others:
             leg = request.legs.setdefault(event.client, Leg(who=event.client, queue=event.queue))
             leg.got = leg.got or event.t
             leg.queue = leg.queue or event.queue
@@ -275,7 +299,9 @@ def _on_recv(state: State, event: Recv) -> None:
     if reply is None and len(request.replies) < MAX_REPLIES:
         # An external reply: if exactly one receiver has not replied yet, attribute it to that one.
         silent = [leg.who for leg in request.legs.values() if leg.who not in {r.by for r in request.replies}]
-        reply = Reply(id=id, by=silent[0] if len(silent) == 1 else "")
+        reply = Reply(id=id, by=silent[0] if len(silent) == 1 and not request.stream else "")
+        if not (event.id or state.strangers or request.has_untraced_reply):  # no client can have sent it
+            reply.stream = request.stream
         request.replies.append(reply)
     if reply is not None:
         reply.came = reply.came or event.t

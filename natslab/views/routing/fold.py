@@ -31,6 +31,7 @@ from natslab.views._contract import fold_common
 from natslab.views.routing.readers import fold_readers
 from natslab.views.routing.state import (
     GAP,
+    GENERATED_INBOX,
     MAX_MESSAGES,
     MAX_NAMED,
     MAX_QUOTED,
@@ -492,6 +493,8 @@ def _on_recv(state: State, event: Recv) -> None:
     An untraced message that no lab client has published also becomes the `arrival`.
     """
     sub = state.subs.get(f"sub/{event.client}/{event.sid}")
+    if sub and (event.status in ("404", "408", "409") or event.reply.startswith("$JS.ACK.")):
+        _note_inbox_prefix(state, sub)
     if event.status or state.hides(sub.subject if sub else event.pattern or event.subject):
         return
     if sub is not None:
@@ -508,6 +511,15 @@ def _on_recv(state: State, event: Recv) -> None:
             if (arrival.subject, arrival.account) != (event.subject, account) or event.t - arrival.t > GAP:
                 state.arrival = Arrival(subject=event.subject, account=account)
             _add_to_arrival(state.arrival, sub, event, 1)
+
+
+def _note_inbox_prefix(state: State, sub: Subscription) -> None:
+    """Hide the inboxes that share the prefix of one to which a consumer has sent a message or status."""
+    inbox = None if state.hides(sub.subject) else GENERATED_INBOX.match(sub.subject)
+    if inbox and inbox[1] not in state.inbox_prefixes:
+        state.inbox_prefixes = [*state.inbox_prefixes[-MAX_PENDING:], inbox[1]]
+        if state.changed in state.subs and state.hides(state.subs[state.changed].subject):
+            state.changed = ""
 
 
 def _is_unreported(state: State, sub: Subscription, event: Recv) -> bool:

@@ -28,6 +28,8 @@ GAP = 1.0  # seconds of silence that end a burst of counted messages
 LINKS = ("route", "gateway", "leafnode")
 #: Prefixes of internal subjects, shown only if the view's filters name them.
 INTERNAL_PREFIXES = ("_INBOX.", "_R_.", "_NATSLAB.", "$JS.", "$SYS.", "$SRV.", "$NRG.")
+#: An inbox as client libraries generate it: a prefix, then a NUID.
+GENERATED_INBOX = re.compile(r"(.+?\.)[0-9A-Za-z]{22}(?:\.|$)")
 
 
 class Subscription(msgspec.Struct, omit_defaults=True):
@@ -308,6 +310,7 @@ class State(ViewState, kw_only=True):
     mqtt: list[str] = []  # external MQTT clients, which traces omit
     websockets: list[str] = []  # external WebSocket clients
     sent: dict[str, int] = {}  # external client -> messages that it sent, as counted by its server
+    inbox_prefixes: list[str] = []  # clients' own, on which a consumer has replied
     changed: str = ""  # key of the shown subscription that last opened or closed
 
     @property
@@ -362,6 +365,8 @@ class State(ViewState, kw_only=True):
     def hides(self, subject: str) -> bool:
         """Return whether `subject` has an internal prefix (`_INBOX.`, `$JS.`) that no filter starts with."""
         head = next((p for p in INTERNAL_PREFIXES if subject.startswith(p)), "")
+        if not head and self.inbox_prefixes and (inbox := GENERATED_INBOX.match(subject)):
+            head = inbox[1] if inbox[1] in self.inbox_prefixes else ""
         return bool(head) and not any(o.startswith(head) for o in self.of)
 
     def concerns(self, pattern: str) -> bool:

@@ -1,0 +1,53 @@
+"""How the kv, requests and routing views show clients that pull, or that get a PubAck."""
+
+import math
+
+import pytest
+
+from natslab.tape.event import Conn, Deliver, End, Pub, Recv, Sub
+from natslab.views import kv, requests, routing
+from tests.views.replay import Replay
+
+
+def test_pull_consumer_watches_only_while_it_has_a_client():
+    report = {"stream": "KV_cfg", "name": "r", "config": {}}
+    replay = Replay(kv).snap("stream", {"name": "KV_cfg"}).snap("consumer", report)
+    watcher = replay.state.buckets["cfg"].watchers["r"]
+    assert watcher.gone < math.inf
+    replay.add(Deliver(stream="KV_cfg", consumer="r", seq=1, client="app")).snap("consumer", report)
+    assert watcher.gone == math.inf
+    replay.add(Conn(client="app", state="closed")).snap("consumer", report)
+    assert watcher.gone < math.inf
+    replay.snap("consumer", report | {"num_waiting": 1})
+    assert watcher.gone == math.inf
+
+
+@pytest.mark.parametrize(
+    ("no_ack", "has_replied", "by_stream"), [(False, False, True), (True, False, False), (False, True, False)]
+)
+def test_pub_ack_is_attributed_to_its_stream(no_ack, has_replied, by_stream):
+    replay = Replay(requests)
+    replay.snap("stream", {"name": "AUDIT", "config": {"subjects": ["price.>"], "no_ack": no_ack}})
+    replay.add(
+        Pub(id="1", client="web", subject="price.get", reply="_INBOX.a", timeout=5),
+        Recv(id="", client="pricing", sid=1, subject="price.get", reply="_INBOX.a"),
+    )
+    if has_replied:
+        replay.add(Pub(id="2", client="pricing", subject="_INBOX.a"))
+    replay.add(
+        Recv(id="", client="web", sid=1, subject="_INBOX.a"),
+        End(of="request", id="1", client="web", outcome="answered", count=1),
+    )
+    (request,) = replay.state.requests
+    assert request.is_answered_by_stream == by_stream
+    if by_stream:
+        assert (request.by, request.responders) == ("", ["pricing"])
+        replay.check("AUDIT", timed=True)
+
+
+@pytest.mark.parametrize("fields", [{"reply": "$JS.ACK.S.c.1.1.1.1.0"}, {"status": "404"}])
+def test_inboxes_with_a_custom_prefix_are_not_listed(fields):
+    subjects = [f"app.{'a' * 22}", f"app.{'b' * 22}.*", "app.events", f"orders.{'c' * 22}"]
+    replay = Replay(routing).add(*(Sub(client="app", sid=n, subject=s) for n, s in enumerate(subjects, 1)))
+    replay.add(Recv(id="", client="app", sid=1, subject="orders.new", **fields))
+    assert [sub.subject for sub in replay.state.subscriptions] == subjects[2:]
