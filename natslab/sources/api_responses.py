@@ -12,10 +12,10 @@ from natslab._util.times import unix_time
 from natslab.sources.asset_data import consumer_data, stream_data
 from natslab.sources.leader_reports import Key, MergedReport
 from natslab.sources.monitor import Monitor
+from natslab.tape.causes import AUDIT_LAG
 from natslab.tape.event import Snap
 from natslab.tape.tape import Tape
 
-AUDIT_LAG = 0.05  # seconds by which the audit of a deletion may follow its advisory
 MAX_AGE = 2.0  # seconds after which a response is outdated, and a poll must have listed what it describes
 
 _CHANGE = re.compile(r"\.API\.(?:STREAM\.(?:CREATE|UPDATE)|CONSUMER\.(?:DURABLE\.)?CREATE)\.")

@@ -37,6 +37,7 @@ from natslab.tape.reports import Advisory, ConsumerReport, Reset, StateFile, Str
 
 MAX_DELAY = 10.0  # seconds by which an event can move back; beyond that, the clock may have been set
 REPORT_LAG = 0.5  # seconds by which a report or a state file may be outdated
+AUDIT_LAG = 0.05  # seconds by which the audit of a deletion may follow its advisory
 EXIT_LAG = 0.25  # seconds by which peers may notice a server's death before the lab does
 MAX_RANGE = 200  # messages of one removal whose deliveries are looked up
 

@@ -167,7 +167,8 @@ class StreamFates:
         if (drop := drops.get("purged")) and (later := [s for s in new if self.stored[s].n > drop.n]):
             sentence = f"After the purge, {name} went on at sequence {min(later)}."
             yield self.describe("deleted", sentence, "A stream never reuses a sequence.", ROUTINE, later)
-        if (drop := drops.get("no interest")) and ("republish" in config or "allow_msg_schedules" in config):
+        drop = drops.get("no interest")  # without `by`, it was kept until a filter changed
+        if drop and drop.by and ("republish" in config or "allow_msg_schedules" in config):
             effect = "republished" if "republish" in config else "scheduled"
             cause = f"A message that no consumer wants is not kept, so it is not {effect} either."
             yield self.describe(

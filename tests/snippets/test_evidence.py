@@ -3,7 +3,7 @@
 import pytest
 
 from natslab.tape.event import End, Hop, Pub, Recv, Snap, Sub
-from natslab.tape.observations import Observation
+from natslab.tape.observations import Observation, Story, observe
 from natslab.tape.observations.story import apply_actor
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
@@ -110,3 +110,12 @@ def test_the_tapes_cause_of_a_missing_key_replaces_the_usual_ones():
     answers = Answers([Answer("key missing", "", "xyz", None, 1, ROUTINE)], [])
     items = add_errors(answers, "nats.js.errors.KeyNotFoundError: nats: key not found").items
     assert [answer.cause for answer in select_remarks(items, [], "")] == ["xyz"]
+
+
+@pytest.mark.parametrize(("age", "kinds"), [(0.3, ["deleted", "actor"]), (0.001, ["actor"])])
+def test_an_audit_stands_in_for_a_deletions_advisory_unless_the_stream_is_newer(age, kinds):
+    context = Story().context
+    report = {"name": "S", "config": {}, "state": {"last_seq": 0, "messages": 0}}
+    observe(context, Snap(t=1, source="advisories", what="stream", data=report))
+    audit = {"type": "api_audit", "subject": "$JS.API.STREAM.DELETE.S", "client": "app"}
+    assert [each.kind for each in observe(context, Snap(t=1 + age, what="advisory", data=audit))] == kinds

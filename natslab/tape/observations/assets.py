@@ -7,6 +7,7 @@ import re
 from collections.abc import Iterator
 
 from natslab._util.text import pluralize
+from natslab.tape.causes import AUDIT_LAG
 from natslab.tape.event import Snap
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
@@ -170,6 +171,9 @@ def on_advisory(context: Context, event: Snap) -> Iterator[Observation]:
         elif request := _AUDITED.search(data["subject"]):
             name = request[2] + account
             kinds = "deleted" if request[1] == "DELETE" else "created,settings changed"
+            known = context.streams.get(name)
+            if kinds == "deleted" and not request[3] and known and event.t - known.changed > AUDIT_LAG:
+                yield from _end_stream(context, name, "deleted", event.t)  # the server can drop its advisory
             yield Observation("actor", name, request[3], credit(str(data["client"]) or "?"), detail=kinds)
         return
     name = str(data["stream"])
