@@ -120,6 +120,8 @@ def test_a_wider_filter_does_not_bring_skipped_messages_back():
     story.report(2, 2, dseq=1, num_pending=1)
     assert story.statuses(1, 2, 3, 4) == ["", "acked", "", "stored"]
     assert (story.totals.acked, story.totals.stored) == (1, 1)
+    story.report(2, 2, dseq=1, num_pending=2)  # the server's count has the last word
+    assert story.totals.stored == 2
     story.reset(1)
     assert story.totals.stored == 4
 
