@@ -23,7 +23,7 @@ class Reader(msgspec.Struct):
     """A consumer, shown as a cursor over the stream."""
 
     _ledger: Ledger
-    _consumer: Consumer
+    _record: Consumer
     name: str
     delivered: int  # sequence in the stream
     floor: int  # everything up to here is settled
@@ -43,20 +43,20 @@ class Reader(msgspec.Struct):
     @property
     def due(self) -> int:
         """Its num_pending."""
-        return self._ledger.count_undelivered(self._consumer)
+        return self._ledger.count_undelivered(self._record)
 
     @property
     def hands(self) -> dict[int, Hand]:
         """Its deliveries by sequence, as far as they are tracked singly."""
-        return {seq: _to_hand(cell) for seq, cell in self._consumer.cells.items()}
+        return {seq: _to_hand(cell) for seq, cell in self._record.cells.items()}
 
     def wants(self, subject: str) -> bool:
         """Return whether `subject` matches the consumer's filters; True if it has none."""
-        return self._consumer.wants(subject)
+        return self._record.wants(subject)
 
     def settled(self, seq: int) -> bool:
         """Return whether the consumer is known to be done with a message; False if it is exhausted."""
-        return self._consumer.has_settled(seq)
+        return self._record.has_settled(seq)
 
 
 def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
@@ -80,7 +80,7 @@ def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
 
 def find_hand(reader: Reader, seq: int) -> Hand | None:
     """Return `reader.hands.get(seq)` without building the others."""
-    cell = reader._consumer.cells.get(seq)
+    cell = reader._record.cells.get(seq)
     return _to_hand(cell) if cell else None
 
 
