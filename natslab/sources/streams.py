@@ -217,6 +217,8 @@ class StreamSource:
                 continue  # its stream was deleted while this report was made
             if asset.requested < self._reset_at.get(key, -math.inf):
                 continue  # it may show the deliveries that were discarded
+            if key in self._emitted and asset.requested < self._started_at.get(asset.leader, -math.inf):
+                continue  # after a restart, what this older report lacks would look lost
             data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
             outdated = self._active_at.get(key, 0.0) > self._emitted_at.get(key, 0.0)
             if self._emitted.get(key) != data or self._leaders.get(key) != asset.leader or outdated:

@@ -11,7 +11,7 @@ import pytest
 from natslab.lab import Lab
 from natslab.loop import loop, run
 from tests.kit.agreeing import agree, call
-from tests.kit.waiting import TIMEOUT
+from tests.kit.waiting import TIMEOUT, wait_until
 
 
 @pytest.mark.slow
@@ -80,3 +80,24 @@ def test_acknowledged_messages_survive_sigkill(lab: Lab, wait_for: Callable[...,
     stream = lab.view("stream", "ORDERS").state.streams["ORDERS"]
     assert stream.messages == info["state"]["messages"]
     assert stream.last == info["state"]["last_seq"]
+
+
+@pytest.mark.slow
+def test_a_report_from_before_a_restart_loses_no_messages():
+    with Lab.start() as lab:
+        reports = []
+        lab._monitor.add_listener(reports.append)
+        lab.run("stream add S --subjects s --defaults")
+        outdated = wait_until(lambda: next((report for report in reports if report.present), None))
+        lab.run("pub s x -J --count 2")
+        lab.settle(TIMEOUT)
+        lab.server("n1").kill()
+        lab.server("n1").start()
+
+        async def deliver_late():
+            head = lab.tape.head
+            lab._streams._on_report(outdated)
+            return lab.tape.between(head, lab.tape.head)
+
+        assert not [event for event in run(deliver_late()) if getattr(event, "what", "") == "stream"]
+        assert lab.view("stream", "S").state.streams["S"].kept == [1, 2]
