@@ -21,7 +21,7 @@ class StreamConfig(msgspec.Struct):
 
 
 class StreamCounters(msgspec.Struct):
-    """What a stream holds."""
+    """The message counts and sequence range of a stream."""
 
     messages: int = 0
     first_seq: Seq = 0

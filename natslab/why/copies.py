@@ -32,7 +32,7 @@ _OUTCOMES = {
 
 
 class Copy(NamedTuple):
-    """What became of the origin's message `seq`; it is "unobserved" if it or its copy was only counted."""
+    """The outcome of copying the origin's message `seq`: "unobserved" if either side was only counted."""
 
     seq: int
     outcome: str

@@ -1,4 +1,4 @@
-"""What the ledger has recorded about each consumer since its creation or its latest reset."""
+"""Collect the ledger entries of each consumer since its creation, or its latest reset or rollback."""
 
 from __future__ import annotations
 
