@@ -73,12 +73,12 @@ def _check_rush(book: OrderBook, change: Change) -> str:
     if not run or any("lost" in order.totals or len(order.targets) > 1 for order in run):
         return ""
     interval = (run[-1].t - run[0].t) / (len(run) - 1)
-    packed = [p for order in book.orders.values() for p in order.packings[:1] if p.t + p.seconds > run[0].t]
+    packed = [p for order in book.orders.values() for p in order.packings[:1] if p.job.t > run[0].t]
     if interval > 1.1 / RUSH_RATE or len(packed) < len(run) - 1:
         return ""
-    packings = [*packed, *(each.packing for each in book.receivers.values() if each.packing)]
-    packers = len({each.client for each in packings if book.receivers[each.client].is_alive})
-    if max(each.seconds for each in packings) > packers * interval:
+    packings = [*packed, *((each.name, job) for each in book.receivers.values() for job in each.work.working)]
+    packers = len({client for client, _ in packings if book.receivers[client].is_alive})
+    if max(job.seconds for _, job in packings) > packers * interval:
         return ""  # it was luck: each gets an equal share in the long run, so the slowest will fall behind
     return (
         f"With {pluralize(packers, 'packer')} at this speed, the packing kept pace while orders "
@@ -88,10 +88,10 @@ def _check_rush(book: OrderBook, change: Change) -> str:
 
 def _check_idle_packer(book: OrderBook, change: Change) -> str:
     busy = book.receivers[change.client]
-    if not (busy.queue and busy.packing and len(busy.buffer) >= 3):
+    if not (busy.queue and busy.work.working and len(busy.work.buffer) >= 3):
         return ""
     for other in book.receivers.values():
-        if other.is_alive and other.is_packer and other.queue == busy.queue and not other.list_held():
+        if other.is_alive and other.queue == busy.queue and not other.work.list_held():
             return (
                 f"The server picks a member at random, so order {change.order.number} went to the busy "
                 f"{busy.name} while {other.name} was idle."
@@ -118,7 +118,7 @@ def _check_backlog(book: OrderBook, change: Change) -> str:
 def _check_rescue(_: OrderBook, change: Change) -> str:
     order = change.order
     for delivery, client in order.failures.items():
-        if delivery.attempt < order.packings[0].delivery.attempt:
+        if delivery.attempt < order.packings[0].job.attempt:
             return (
                 f"{client} died without acking order {order.number}, so the server delivered it again after "
                 "the ack wait."

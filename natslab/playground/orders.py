@@ -9,9 +9,10 @@ from typing import Literal, NamedTuple, TypeAlias
 
 from natslab.playground.outages import Outages
 from natslab.tape.client_reports import WorkReport, decode_work
-from natslab.tape.event import Ack, Conn, Deliver, Drop, End, Event, Hop, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import Ack, Conn, Drop, End, Event, Hop, Pub, Recv, Snap, Store, Sub
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger
+from natslab.tape.work import Job, Worker, find_client, fold_work
 
 SHOP, STREAM, GROUP = "shop", "ORDERS", "packers"  # GROUP names both the queue group and the consumer
 MAX_ORDERS = 500  # remembered singly; more than the stream holds
@@ -29,12 +30,14 @@ class Delivery(NamedTuple):
 
 
 class Packing(NamedTuple):
-    """A packer's work on a delivery, which began at the tape time `t` and takes `seconds`."""
+    """A packer's work on a delivery."""
 
     client: str
-    delivery: Delivery
-    t: float
-    seconds: float
+    job: Job
+
+
+def _get_key(job: Job) -> Key:
+    return job.seq or job.message
 
 
 @dataclass(eq=False)
@@ -45,20 +48,10 @@ class Receiver:
     cid: int = 0
     server: str = ""
     is_alive: bool = True
-    is_packer: bool = False
     subject: str = ""  # of its latest subscription
     queue: str = ""
-    buffer: list[Delivery] = field(default_factory=list)
-    packing: Packing | None = None
+    work: Worker[Job] = field(default_factory=Worker)
     died_with: int = 0  # the number of deliveries that it held then
-
-    def list_held(self) -> list[Delivery]:
-        """Return the deliveries that wait in its buffer, or that it is packing."""
-        return [*self.buffer, self.packing.delivery] if self.packing else [*self.buffer]
-
-    def describe_death(self) -> str:
-        """Return a predicate on its death, with a place for the number of an order that it held."""
-        return "died while it held order {}" + f" and {self.died_with - 1} more" * (self.died_with > 1)
 
 
 @dataclass(eq=False)
@@ -114,7 +107,7 @@ class OrderBook:
         """Apply an event, and return the steps that it shows."""
         self.now = max(self.now, event.t)
         apply_event(self.ledger, event)
-        changes = [*self._dispatch(event), *self._confirm_removals()]
+        changes = [*self._follow_work(event), *self._dispatch(event), *self._confirm_removals()]
         if self.outages.apply(event) and self.orders:
             changes.append(Change("elected", next(reversed(self.orders.values()))))
         return changes
@@ -139,18 +132,15 @@ class OrderBook:
                 self._on_publish(self._sending[1], event)
             case Hop() | End(of="trace") | Recv() if order := self._messages.get(event.id):
                 yield from self._on_routing(order, event)
-            case Store() | Deliver() | Ack() | Drop() if event.stream == STREAM:
+            case Store() | Ack() | Drop() if event.stream == STREAM:
                 yield from self._on_stream(event)
             case Snap(what="stream", data={"name": name, "gone": True}) if name == STREAM:
                 for order in self.orders.values():
                     order.mishap = f"The stream was deleted before anyone had packed order {order.number}."
                     order.removed |= order.keys
                     yield from self._check_loss(order)
-            case _ if report := decode_work(event):
-                if report.client == SHOP:
-                    yield from self._on_sending(report, event.t)
-                elif receiver := self.receivers.get(report.client):
-                    yield from self._on_work(receiver, report, event.t)
+            case _ if (report := decode_work(event)) and report.client == SHOP:
+                yield from self._on_sending(report, event.t)
 
     def _on_connection(self, event: Conn) -> Iterator[Change]:
         receiver = self.receivers.get(event.client)
@@ -159,10 +149,7 @@ class OrderBook:
                 receiver = self.receivers[event.client] = Receiver(event.client)
             receiver.cid, receiver.server = event.cid, event.place
         elif event.state == "closed" and receiver:
-            receiver.is_alive, receiver.died_with = False, len(receiver.list_held())
-            buffered, receiver.buffer = receiver.buffer, []
-            for delivery in buffered:
-                yield from self._fail(receiver, delivery, receiver.describe_death())
+            receiver.is_alive = False
             for order in self.orders.values():
                 if receiver in order.targets and receiver not in order.receipts:
                     yield from self._check_loss(order)
@@ -192,7 +179,7 @@ class OrderBook:
                 return
 
     def _find_held(self) -> set[Key]:
-        return {delivery.key for each in self.receivers.values() for delivery in each.list_held()}
+        return {_get_key(job) for each in self.receivers.values() for job in each.work.list_held()}
 
     def _on_publish(self, order: Order, event: Pub) -> None:
         order.subject, self._messages[event.id] = event.subject, order
@@ -218,24 +205,15 @@ class OrderBook:
                 order.targets.append(receiver)
         elif receiver:
             order.receipts[receiver] = event.pattern
-            if receiver.is_packer:
-                receiver.buffer.append(Delivery(event.id))
             yield Change("received", order, receiver.name)
             yield from self._check_loss(order) if self._needs_packing else self._count(order, "done")
 
-    def _on_stream(self, event: Store | Deliver | Ack | Drop) -> Iterator[Change]:
+    def _on_stream(self, event: Store | Ack | Drop) -> Iterator[Change]:
         if isinstance(event, Store):
             yield from self._on_store(event)
         elif isinstance(event, Drop):
             for seq in range(event.seq, min(max(event.seq, event.last), event.seq + MAX_ORDERS) + 1):
                 self._removals[seq] = event
-        elif isinstance(event, Deliver):
-            if (
-                event.source == "clients"
-                and (packer := self.receivers.get(event.client))
-                and packer.is_packer
-            ):
-                packer.buffer.append(Delivery(event.seq, event.attempt))
         elif (event.consumer, event.verb, event.how) == (GROUP, "ack", "observed") and (
             order := self._messages.get(event.seq)
         ):
@@ -257,35 +235,33 @@ class OrderBook:
         elif event.duplicate:
             yield Change("deduplicated", order)
 
-    def _on_work(self, packer: Receiver, report: WorkReport, t: float) -> Iterator[Change]:
-        packer.is_packer, key = True, report.seq or report.id
-        if report.state in ("started", "dropped"):
-            delivery = next((each for each in packer.buffer if each.key == key), Delivery(key, 0))
-            packer.buffer = [each for each in packer.buffer if each is not delivery]
-            if report.state == "started":
-                packer.packing = Packing(packer.name, delivery, t, report.seconds)
-            else:
-                yield from self._fail(packer, delivery, "had no room for order {} in its buffer")
-        elif report.state in ("finished", "failed") and (packing := packer.packing):
-            packer.packing = None
-            if report.state == "failed":
-                yield from self._fail(packer, packing.delivery, packer.describe_death())
-            elif order := self._messages.get(key):
-                yield from self._finish(order, packing)
+    def _follow_work(self, event: Event) -> Iterator[Change]:
+        """Apply an event to its client's work, and count the orders whose packing it ends."""
+        if (packer := self.receivers.get(find_client(event))) is None:
+            return
+        jobs = fold_work(packer.work, event)
+        if isinstance(event, Conn):
+            packer.died_with = len(jobs)
+        for job in jobs:
+            if not job.is_running and (order := self._messages.get(_get_key(job))):
+                yield from (self._finish if job.state == "finished" else self._fail)(order, packer, job)
 
-    def _finish(self, order: Order, packing: Packing) -> Iterator[Change]:
-        order.packings.append(packing)
+    def _finish(self, order: Order, packer: Receiver, job: Job) -> Iterator[Change]:
+        order.packings.append(Packing(packer.name, job))
         yield from self._count(order, "done")
         if len(order.packings) == 2:
             yield from self._count(order, "packed twice", _explain_repeat(order))
 
-    def _fail(self, packer: Receiver, delivery: Delivery, what: str) -> Iterator[Change]:
-        """Record that a packer will not finish a delivery. `what` has a place for the order's number."""
-        if order := self._messages.get(delivery.key):
-            order.failures[delivery] = packer.name
-            if isinstance(delivery.key, str):
-                order.mishap = f"{packer.name} {what.format(order.number)}, and core NATS keeps no copy."
-            yield from self._check_loss(order)
+    def _fail(self, order: Order, packer: Receiver, job: Job) -> Iterator[Change]:
+        """Record that a packer will not finish a delivery."""
+        order.failures[Delivery(_get_key(job), job.attempt)] = packer.name
+        if not job.seq:
+            others = f" and {packer.died_with - 1} more" * (packer.died_with > 1)
+            cause = f"died while it held order {order.number}{others}"
+            if job.state == "dropped":
+                cause = f"had no room for order {order.number} in its buffer"
+            order.mishap = f"{packer.name} {cause}, and core NATS keeps no copy."
+        yield from self._check_loss(order)
 
     def _confirm_removals(self) -> Iterator[Change]:
         for seq in [seq for seq, drop in self._removals.items() if self.now - drop.t > REMOVAL_LAG]:
@@ -342,8 +318,8 @@ def _explain_repeat(order: Order) -> str:
     who = f"{first.client} and {second.client} both packed order {order.number}"
     if first.client == second.client:
         who = f"{first.client} packed order {order.number} twice"
-    if isinstance(first.delivery.key, str):
+    if not first.job.seq:
         return f"{who}, because a subscriber outside the queue group gets its own copy."
-    if first.delivery.key != second.delivery.key:
+    if first.job.seq != second.job.seq:
         return f"{who}, because the stream had stored it more than once."
     return f"{who}, because the server had no ack when the ack wait ended, and delivered it again."

@@ -4,14 +4,13 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Iterator
-from typing import NamedTuple
 
 from natslab._util.text import pluralize
-from natslab.tape.client_reports import decode_work
-from natslab.tape.event import Ack, Conn, Deliver, Recv
+from natslab.tape.event import Ack, Snap
 from natslab.tape.observations.observation import clip, format_seqs, merge_ranges
 from natslab.tape.observations.texts.kinds import SURPRISE
-from natslab.why.history import INTERNAL, Finding, History
+from natslab.tape.work import MAX_HELD, Job, Worker, find_client, fold_work
+from natslab.why.history import Finding, History
 
 _SENTENCES = {
     "failed": "{client} began to work on {messages}, but did not finish.",
@@ -20,65 +19,44 @@ _SENTENCES = {
 }
 
 
-class _Unfinished(NamedTuple):
-    """A receipt whose work ended at position `n`, in one of the ways of _SENTENCES."""
+class _Worker(Worker[Job]):
+    """A worker that remembers a whole buffer, which may fill before the client's first report."""
 
-    receipt: Recv | Deliver
-    how: str
-    n: int
+    MAX_RECENT = MAX_HELD
 
 
 def find_all(history: History) -> Iterator[Finding]:
     """Yield the unfinished messages that will not come again. Other findings explain the redeliveries."""
     acks = {(e.stream, e.consumer, e.seq, e.attempt) for e in history.list_all(Ack) if e.verb == "ack"}
-    groups: dict[tuple[str, str, str, int], list[_Unfinished]] = defaultdict(list)
-    for each in _list_unfinished(history):
-        e = each.receipt
-        if each.n > history.since and (
-            isinstance(e, Recv) or (e.stream, e.consumer, e.seq, e.attempt) in acks
-        ):
+    groups: dict[tuple[str, str, str, int], list[tuple[Job, int]]] = defaultdict(list)
+    for client, job, n in _list_unfinished(history):
+        if n > history.since and (not job.seq or (job.stream, job.consumer, job.seq, job.attempt) in acks):
+            how = "dropped" if job.state == "dropped" else "buffered" if job.started < 0 else "failed"
             # A full buffer drops many messages, one at a time.
-            groups[e.client, each.how, getattr(e, "stream", ""), each.n * (each.how != "dropped")].append(
-                each
-            )
+            groups[client, how, job.stream, n * (how != "dropped")].append((job, n))
     for (client, how, stream, _), group in groups.items():
-        receipts = [each.receipt for each in group]
-        seqs = merge_ranges([(e.seq, e.seq) for e in receipts if isinstance(e, Deliver)])
+        jobs, positions = zip(*group, strict=True)
+        seqs = merge_ranges([(job.seq, job.seq) for job in jobs if job.seq])
         messages = format_seqs(seqs) or pluralize(len(group), "message")
         topic, cause = "unfinished", "Core NATS keeps no copy, and does not send a message again."
         if stream:
             topic, cause = "acked early", "It had acked, and the server does not redeliver an acked message."
         yield Finding(
-            topic, _SENTENCES[how].format(client=clip(client), messages=messages), cause, group[-1].n,
-            SURPRISE, tuple({e.subject for e in receipts}), (client,), stream, tuple(seqs),
-            frozenset(e.id for e in receipts if isinstance(e, Recv)),
+            topic, _SENTENCES[how].format(client=clip(client), messages=messages), cause, positions[-1],
+            SURPRISE, tuple({job.subject for job in jobs}), (client,), stream, tuple(seqs),
+            frozenset(job.message for job in jobs if not job.seq),
         )  # fmt: skip
 
 
-def _list_unfinished(history: History) -> list[_Unfinished]:
-    """Return each receipt that last failed or was dropped, or that was buffered when its client closed."""
-    receipts: dict[str, dict[object, Recv | Deliver]] = defaultdict(dict)
-    # By client and subscription, the newest receipt that was started. Earlier ones have left the buffer too.
-    started: dict[str, dict[int, int]] = defaultdict(dict)
-    working: dict[object, Recv | Deliver] = {}  # its end may be reported after the close
-    unfinished: dict[int, _Unfinished] = {}  # by the receipt's position
-    for event in history.events:
-        if isinstance(event, Deliver) and event.source == "clients":
-            receipts[event.client][event.stream, event.seq] = event
-        elif isinstance(event, Recv) and event.id and not event.subject.startswith(INTERNAL):
-            receipts[event.client][event.id] = event
-        elif isinstance(event, Conn) and event.state == "closed":
-            newest = started.pop(event.client, {})
-            for each in receipts.pop(event.client, {}).values():
-                if each.n > newest.get(each.sid, each.n):
-                    unfinished.setdefault(each.n, _Unfinished(each, "buffered", event.n))
-        elif report := decode_work(event):
-            client, key = report.client, (report.stream, report.seq) if report.seq else report.id
-            receipt = working.pop((client, key), None) or receipts[client].get(key)
-            if receipt and report.state == "started":
-                working[client, key] = receipt
-                started[client][receipt.sid] = max(receipt.n, started[client].get(receipt.sid, 0))
-                unfinished.pop(receipt.n, None)
-            elif receipt and report.state in _SENTENCES:
-                unfinished[receipt.n] = _Unfinished(receipt, report.state, event.n)
+def _list_unfinished(history: History) -> list[tuple[str, Job, int]]:
+    """Return each job that has ended unfinished, with its client and the position of that end."""
+    workers = {client: _Worker() for client in set(map(find_client, history.list_all(Snap))) if client}
+    unfinished: dict[int, tuple[str, Job, int]] = {}  # by the job's identity
+    for event in history.events if workers else ():
+        client = find_client(event)
+        for job in fold_work(workers[client], event) if client in workers else ():
+            if job.state in ("started", "finished"):
+                unfinished.pop(id(job), None)
+            elif not job.is_running:
+                unfinished.setdefault(id(job), (client, job, event.n))
     return list(unfinished.values())

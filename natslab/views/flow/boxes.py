@@ -10,10 +10,11 @@ from natslab.drawing.pen import Pen, label, rect
 from natslab.drawing.scene import Group, Mark
 from natslab.drawing.shapes import cross, px
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.tape.work import MAX_HELD
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.plan import HEAD, LINE, Box, Part, Plan
-from natslab.views.flow.state import MAX_HELD, Client, Item, Options, State
+from natslab.views.flow.state import Client, Item, Options, State
 
 _IDLE_TIME = 0.3  # seconds; the word would flash in shorter pauses
 _NAME_WIDTH = 92  # of a worker's name and progress bar

@@ -4,24 +4,15 @@ from __future__ import annotations
 
 import msgspec
 
-from natslab.tape.client_reports import ProgramChange, WorkReport, decode_work
+from natslab.tape.client_reports import ProgramChange, decode_work
 from natslab.tape.event import HUNG_UP, Conn, Drop, Snap, Sub
 from natslab.tape.observations.context import remember
 from natslab.tape.observations.faults import SEVERED
+from natslab.tape.work import CANCEL_TIME, MAX_HELD
 from natslab.views.flow.channels import is_plumbing
-from natslab.views.flow.state import (
-    MAX_HELD,
-    MAX_INTERESTS,
-    MAX_MESSAGES,
-    Client,
-    Interest,
-    Item,
-    News,
-    State,
-)
+from natslab.views.flow.state import MAX_INTERESTS, MAX_MESSAGES, Client, Interest, Item, News, State
 
 PILE = 3  # messages in one client's buffer that are notable
-_CANCEL_TIME = 0.5  # seconds by which a client's work and subscriptions may end before its connection
 _MAX_AWAY = 8
 _ORDERLY_CODES = (0, -2, -15)  # success, SIGINT and SIGTERM
 
@@ -34,15 +25,13 @@ def on_connection(state: State, event: Conn) -> None:
         if state.notice.kind == "crashed" and state.notice.client == client.name and not state.notice.count:
             state.notice = News()
         state.away.pop(client.name, None)
-        if client.last and client.last.state == "abandoned":
-            client.last = None
-        client.buffer = [item for item in client.buffer if item.state != "abandoned"]
+        client.reopen()
     elif event.state == "lost":
         client.status = "disconnected"
     else:
         for key in list(client.interests):
             _close_interest(client, key, event.t)
-        ended = (i for i in client.interests.values() if i.since and event.t - i.since < _CANCEL_TIME)
+        ended = (i for i in client.interests.values() if i.since and event.t - i.since < CANCEL_TIME)
         if patterns := [interest.text for interest in ended if not interest.queue]:
             remember(state.away, client.name, patterns, _MAX_AWAY)
         if event.why == HUNG_UP:
@@ -64,22 +53,16 @@ def on_program(state: State, event: Snap) -> None:
 
 def _leave(state: State, client: Client, status: str, t: float) -> None:
     """End a client's work, and report a crash with what it held."""
-    client.status, client.left, last = status, t, client.last
-    held = [*client.working, *client.buffer]
-    if last and not client.working:
-        was_cancelled = last.state == "failed" and t - last.t < _CANCEL_TIME
-        if was_cancelled or last.state == "abandoned":
-            held.insert(0, last)
+    client.status, client.left, held = status, t, client.abandon(t)
     for item in held:
-        item.state, item.is_kept = "abandoned", _is_kept(state, item)
-    client.working, client.buffer, client.last = [], held[1:], held[0] if held else last
+        item.is_kept = _is_kept(state, item)
     client.retrying.clear()
     client.unsent.clear()
     if status != "crashed" or not (client.sender_rank or client.receiver_rank):
         return
     if not client.reports_work:
         held = [
-            Item(0, "", "", stream=consumer.stream, consumer=consumer.name, seq=seq, attempt=attempt.n)
+            Item(stream=consumer.stream, consumer=consumer.name, seq=seq, attempt=attempt.n)
             for consumer in state._ledger.consumers.values()
             for seq, attempt in consumer.find_held().items()
             if attempt.client == client.name and not attempt.end
@@ -116,6 +99,7 @@ def on_subscription(state: State, event: Sub) -> None:
         _close_interest(state.ensure_client(event.client), key, event.t)
         return
     client = state.ensure_receiver(event.client)
+    client.add_source(event.subject)
     if key not in client.interests:
         earlier = client.interests.pop(f"{event.subject} {event.queue}", None)
         interest = Interest(event.subject, event.queue, True, earlier.count if earlier else 0, event.t)
@@ -148,18 +132,15 @@ def on_drop(state: State, event: Drop) -> None:
         client = state.ensure_client(event.client)
         client.discarded += event.count
         if not client.reports_work:
-            client.last = None  # it may be among them
+            client.recent.clear()  # its latest message may be among them
 
 
-def accept_item(state: State, client: Client, item: Item) -> None:
-    """Put a received message into the client's buffer or, if no work on it is reported, end it there."""
-    is_only_source = len({interest.text for interest in client.interests.values()}) == 1
-    if not (client.reports_work and item.message and (is_only_source or item.source in client.work_sources)):
-        client.last = item
-    elif len(client.buffer) < MAX_HELD:
-        if trip := state.trips.get(item.trip):
-            trip.is_queued = bool(client.working or client.buffer)
-        client.buffer.append(item)
+def accept_item(state: State, client: Client, item: Item, trip_key: str) -> None:
+    """Give a client the message that a trip has brought, and report what is notable about its buffer."""
+    item.serial, item.trip = client.received, trip_key
+    if client.receive(item):
+        if trip := state.trips.get(trip_key):
+            trip.is_queued = len(client.working) + len(client.buffer) > 1
         _report_pile(state, client, item.t)
         groups = () if find_queue(client) else map(find_queue, state.clients.values())
         if any(group and group[1] == item.source for group in groups):
@@ -189,8 +170,10 @@ def on_work(state: State, event: Snap) -> None:
     if (report := decode_work(event)) is None:
         return
     client = state.ensure_client(report.client)
-    if report.state == "ready":
-        state.ensure_receiver(client.name).reports_work = True
+    if item := client.apply_report(report, event.t):
+        item.is_kept = _is_kept(state, item)
+    elif report.state == "ready":
+        state.ensure_receiver(client.name)
     elif report.state == "sending":
         first = client.unsent.get(report.number) or remember(
             client.unsent, report.number, report.id, MAX_HELD
@@ -203,29 +186,3 @@ def on_work(state: State, event: Snap) -> None:
     elif report.state in ("sent", "abandoned"):
         client.retrying.pop(report.number, None)
         client.unsent.pop(report.number, None)
-    else:
-        _advance_item(state, client, report, event.t)
-
-
-def _advance_item(state: State, client: Client, report: WorkReport, t: float) -> None:
-    """Move a message from the buffer into work, or end its work."""
-    name = f"{report.stream} {report.seq}" if report.stream else report.id
-    source = client.buffer if report.state in ("started", "dropped") else client.working
-    item = next((each for each in source if each.message == name and each.state != "abandoned"), None)
-    if item is not None:
-        source.remove(item)
-    elif client.last and client.last.message == name and client.last.state in ("received", "failed"):
-        item, client.last = client.last, None
-    else:
-        return
-    item.state, item.t, item.is_kept = report.state, t, _is_kept(state, item)
-    if report.state == "started":
-        item.seconds = report.seconds
-        remember(client.work_sources, item.source, True, MAX_INTERESTS)
-        # A subscription's messages are handled in order, so earlier ones needed no work.
-        client.buffer = [
-            each for each in client.buffer if each.sid != item.sid or each.serial > item.serial or each.stream
-        ]
-        client.working = [*client.working[1 - MAX_HELD :], item]
-    else:
-        client.last = item

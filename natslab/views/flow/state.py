@@ -11,6 +11,7 @@ from natslab._util.subjects import matches
 from natslab.drawing.scene import RECENTLY
 from natslab.tape.ledger.records import Ledger
 from natslab.tape.observations.context import remember
+from natslab.tape.work import Job, Worker
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState
 from natslab.views._unobserved import Unobserved
@@ -20,7 +21,6 @@ MAX_CLIENTS = 200
 MAX_MESSAGES = 200  # that later events can refer to
 MAX_BURST = 4_000
 MAX_TRIPS = 80
-MAX_HELD = 1_000  # messages that wait at one client, or that have an application's number in one stream
 MAX_INTERESTS = 30  # of one client
 BLUR_RATE = 12  # messages a second on one line, above which it shows a rate instead of dots
 NEW_SCENE = 4  # new parts after which a notice is about an earlier experiment
@@ -135,23 +135,13 @@ class Message(msgspec.Struct, omit_defaults=True):
     answers: str = ""  # the id of the request to which it replies
 
 
-class Item(msgspec.Struct, omit_defaults=True):
+class Item(Job):
     """One message at a receiver."""
 
-    serial: int
-    message: str  # its id, or "STREAM SEQUENCE"
-    trip: str
+    serial: int = 0
+    trip: str = ""
     number: int = 0  # unless it is from a stream
-    stream: str = ""
-    consumer: str = ""
-    seq: int = 0
-    attempt: int = 1
-    state: str = "received"  # or started, finished, failed, dropped, abandoned (by a client that has gone)
-    t: float = 0.0  # tape seconds of the latest change of state
-    source: str = ""  # its subscription's pattern, or its consumer
-    sid: int = 0
     is_kept: bool = False  # its consumer could deliver it again when its work ended
-    seconds: float = 0.0  # that the work is expected to take
 
 
 class Interest(msgspec.Struct, omit_defaults=True):
@@ -165,7 +155,7 @@ class Interest(msgspec.Struct, omit_defaults=True):
     backlog: int = 0  # as its library reports it
 
 
-class Client(msgspec.Struct, omit_defaults=True):
+class Client(Worker[Item]):
     """All connections that have had one label."""
 
     name: str
@@ -184,11 +174,6 @@ class Client(msgspec.Struct, omit_defaults=True):
     interests: dict[str, Interest] = {}
     retrying: dict[int, str] = {}  # the application's number -> the id of its latest attempt
     unsent: dict[int, str] = {}  # the same -> the id of its first attempt
-    reports_work: bool = False
-    work_sources: dict[str, bool] = {}  # those for whose messages it has reported work
-    buffer: list[Item] = []
-    working: list[Item] = []
-    last: Item | None = None  # the latest message that is in neither list
     sender_rank: int = 0  # its place among the senders; 0 if it is none
     receiver_rank: int = 0
     era: int = 0  # of its latest activity

@@ -11,6 +11,7 @@ from natslab.drawing.text import preview_payload
 from natslab.tape.event import Ack, Deliver, End, Event, Hop, Many, Pub, Recv, Snap, Store
 from natslab.tape.observations.context import remember
 from natslab.tape.reports import StreamReport, decode_report
+from natslab.tape.work import MAX_HELD
 from natslab.views._accounts import client_account, has_interest
 from natslab.views._consumers import Receipt
 from natslab.views.flow.channels import (
@@ -26,7 +27,6 @@ from natslab.views.flow.channels import (
 from natslab.views.flow.clients import accept_item
 from natslab.views.flow.plan import choose_consumer
 from natslab.views.flow.state import (
-    MAX_HELD,
     MAX_INTERESTS,
     MAX_MESSAGES,
     MAX_TRIPS,
@@ -201,11 +201,9 @@ def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> Non
     state.add_trip(name, trip, edge)
     kind = "requested" if message.is_request else "received"
     state.report(News(kind, event.t, client.name, message.number, message.subject, message.client))
-    item = Item(client.received, event.id, name, message.number, t=event.t)
-    if isinstance(event, Recv):
-        interest = client.interests.get(str(event.sid))
-        item.source, item.sid = interest.text if interest else event.pattern, event.sid
-    accept_item(state, client, item)
+    item = Item.from_receipt(event) if isinstance(event, Recv) else Item(message=event.id, t=event.t)
+    item.number = message.number
+    accept_item(state, client, item, name)
 
 
 def on_hop(state: State, event: Hop) -> None:
@@ -241,7 +239,7 @@ def on_many(state: State, event: Many) -> None:
         ]
         key = ensure_subject(state, event.client, known[0] if len(known) == 1 else event.subject)
         edges = state.channels[key].receivers
-        state.clients[event.client].last = None
+        state.clients[event.client].recent.clear()
     else:
         return
     edges.setdefault(event.client, Edge()).add(event.t, event.count)
@@ -284,8 +282,8 @@ def on_stream_report(state: State, event: Snap) -> None:
     channel = ensure_stream(state, report.name)
     if report.gone:
         for client in state.clients.values():  # a new stream of this name reuses the sequences
-            for item in (*client.buffer, *client.working, client.last):
-                if item and item.stream == report.name:
+            for item in (*client.buffer, *client.working, *client.recent):
+                if item.stream == report.name:
                     item.number, item.stream = state.find_number(item), ""
         channel.numbers, channel.copies, channel.markers, channel.arrivals = {}, {}, {}, {}
         if not (channel.senders or channel.receivers):
@@ -376,9 +374,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         trip.is_retry = event.attempt > 1
         state.add_trip(name, trip, edge)
         _report_delivery(state, channel, event)
-        item = Item(client.received, message, name, 0, event.stream, event.consumer, event.seq, event.attempt)
-        item.source = consumer.key
-        accept_item(state, client, item)
+        accept_item(state, client, Item.from_receipt(event), name)
 
 
 def _name_delivery(event: Deliver | Ack) -> str:
@@ -432,5 +428,5 @@ def on_read(state: State, event: Snap) -> None:
     edge.add(event.t)
     name, message = f"read/{client.name}/{client.received}", f"{channel.name} {seq}"
     state.add_trip(name, Trip("deliver", client.name, key, event.t, message, seq=seq), edge)
-    client.last = Item(client.received, message, name, stream=channel.name, seq=seq)
+    client.set_aside(Item(client.received, name, message=message, stream=channel.name, seq=seq))
     state.report(News("delivered", event.t, client.name, seq, channel.name))
