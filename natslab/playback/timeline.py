@@ -77,13 +77,7 @@ class Timeline:
             elif isinstance(event, Link):
                 self._add_link_change(event)
             elif isinstance(event, Server) and event.state in ("down", "frozen", "up"):
-                glyph = {"down": "✕", "frozen": "‖", "up": "↑"}[event.state]
-                if event.state == "up" and self._states.get(event.name) == "frozen":
-                    glyph = "▶"
-                self._states[event.name] = event.state
-                if event.state == "down":
-                    self._end_leadership(event)
-                self._add_sign(event.n, event.t, glyph, f"{event.name} is {event.state}", event.name)
+                self._add_server_change(event)
             elif isinstance(event, Conn) and event.why == SEVERED:
                 self._add_sign(event.n, event.t, "✕", f"{event.client} is killed", event.client)
             elif isinstance(event, Mark) and event.what in ("check", "bet"):
@@ -137,6 +131,16 @@ class Timeline:
                 "text": f"{event.leader[:20]} is the leader{term}",
             })  # fmt: skip
             del bands[:-MAX_TERMS]
+
+    def _add_server_change(self, event: Server) -> None:
+        """Add a sign for a server's new state, except for the start of a lab."""
+        before, self._states[event.name] = self._states.get(event.name), event.state
+        if event.state == "up" and not (before or self.first or self._bars):
+            return
+        if event.state == "down":
+            self._end_leadership(event)
+        glyph = {"down": "✕", "frozen": "‖", "up": "▶" if before == "frozen" else "↑"}[event.state]
+        self._add_sign(event.n, event.t, glyph, f"{event.name} is {event.state}", event.name)
 
     def _end_leadership(self, event: Server) -> None:
         """End the leader bands of a server that went down, which is seconds before its peers notice."""

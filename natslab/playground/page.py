@@ -20,7 +20,7 @@ from natslab.loop import loop
 from natslab.playback.player import Player
 from natslab.playback.presence import PRESENCE
 from natslab.playback.stage_protocol import FrameSender
-from natslab.playground.view import create_player
+from natslab.playground.view import create_player, find_travel_time
 
 if TYPE_CHECKING:
     from natslab.playground.playground import Playground
@@ -165,6 +165,7 @@ class Page:
             self._open_picture()
             panel = msgspec.to_builtins(self._playground.build_panel())
             message = {"op": "panel", "panel": panel, "picture": self._picture, "part": self._part}
+            message["travel"] = find_travel_time(panel["level"])
         if message != self._sent:
             self._sent = message
             self._send(message)
@@ -184,6 +185,9 @@ class Page:
             self._picture += 1
 
     def _send_frame(self, frame: dict[str, Any]) -> None:
+        if frame["op"] == "track":
+            own = [sign._asdict() for sign in self._playground.list_signs() if sign.n > frame["n0"]]
+            frame["signs"] = sorted([*frame["signs"], *own], key=lambda sign: round(sign["t"], 2))
         self._send(frame)
         if frame["op"] == "scene" and not self._is_level_shown:
             self._is_level_shown = True

@@ -18,7 +18,7 @@ from natslab.playground.crew import Crew
 from natslab.playground.levels import LEVELS, Level, get_level
 from natslab.playground.orders import GROUP, REMOVAL_LAG, STREAM
 from natslab.playground.panel import Goal, Panel
-from natslab.playground.score import Score
+from natslab.playground.score import Score, Sign
 
 UNATTENDED_AFTER = 120.0  # seconds without a page or a call, after which the shop takes no orders
 SETUP_TIME = 20.0  # seconds for which a set-up command is retried
@@ -205,6 +205,10 @@ class Playground:
             counts=game.score.list_counts() if game.level.has_packers else [],  # the picture has them
             commands=list(game.score.commands),
         )
+
+    def list_signs(self) -> list[Sign]:
+        """Return the current level's changes of settings and its losses, for the timeline."""
+        return list(self._game.score.signs)
 
     def build_notebook(self) -> dict[str, Any]:
         """Return a notebook that rebuilds the present set-up, as nbformat's JSON."""

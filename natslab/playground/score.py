@@ -1,15 +1,28 @@
-"""A level's goals, counts and latest commands: a pure fold of the tape."""
+"""A level's goals, counts, latest commands and timeline signs: a pure fold of the tape."""
 
 from __future__ import annotations
 
 from collections import deque
+from typing import NamedTuple
 
 from natslab.playground.levels import ACK_WAIT, Level
-from natslab.playground.orders import GROUP, STREAM, Change, OrderBook, Total
+from natslab.playground.orders import GROUP, STREAM, Change, Order, OrderBook, Total
 from natslab.playground.panel import Count, Goal
 from natslab.tape.event import Event, Mark
 
 MAX_COMMANDS = 5
+MAX_SIGNS = 40
+LOSS_GAP = 3.0  # seconds without a loss, after which the next one gets a sign
+
+
+class Sign(NamedTuple):
+    """A sign on the timeline at the event `n` and the tape time `t`, with a label and a tooltip."""
+
+    n: int
+    t: float
+    glyph: str
+    name: str
+    text: str
 
 
 class Score:
@@ -20,22 +33,45 @@ class Score:
         self.book = OrderBook(needs_packing=level.has_packers)
         self.reasons = dict(reasons or {})
         self.commands: deque[str] = deque(maxlen=MAX_COMMANDS)
+        self.signs: deque[Sign] = deque(maxlen=MAX_SIGNS)  # settings and losses; any timeline has the faults
+        self._position = 0
+        self._lost_at = -LOSS_GAP
 
     def apply(self, event: Event) -> None:
         """Apply the tape's next event."""
+        self._position = event.n
         if isinstance(event, Mark) and event.text.startswith(("nats ", "natslab ")):
-            if event.ok:
-                self.commands.append(f"%{event.text}")
-            elif self.commands and self.commands[-1] == f"%{event.text}":
-                self.commands.pop()
-        self._check_goals(self.book.apply(event))
+            self._on_command(event)
+        self._on_changes(self.book.apply(event))
 
     def advance(self, now: float) -> None:
         """Move to the tape time `now` without an event."""
-        self._check_goals(self.book.advance(now))
+        self._on_changes(self.book.advance(now))
 
-    def _check_goals(self, changes: list[Change]) -> None:
+    def _on_command(self, event: Mark) -> None:
+        """Record a command, or withdraw it: one that fails is marked a second time."""
+        command = f"%{event.text}"
+        if not event.ok:
+            if self.commands and self.commands[-1] == command:
+                self.commands.pop()
+            if self.signs and self.signs[-1].text == command:
+                self.signs.pop()
+            return
+        self.commands.append(command)
+        if event.text.startswith(("natslab shop ", "nats consumer edit ")):
+            name = event.text.split(" ", 2)[2].rpartition(" --")[2]
+            self.signs.append(Sign(event.n, event.t, "•", name, command))
+
+    def _on_loss(self, order: Order) -> None:
+        if self.book.now - self._lost_at >= LOSS_GAP:
+            name = f"order {order.number} lost"
+            self.signs.append(Sign(self._position, self.book.now, "!", name, order.totals["lost"]))
+        self._lost_at = self.book.now
+
+    def _on_changes(self, changes: list[Change]) -> None:
         for change in changes:
+            if change.kind == "lost" and self.level.has_packers:
+                self._on_loss(change.order)
             for rule in self.level.rules:
                 is_due = rule.on == change.kind and rule.text not in self.reasons
                 if is_due and (reason := rule.check(self.book, change)):

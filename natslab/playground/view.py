@@ -7,10 +7,17 @@ from types import SimpleNamespace
 
 from natslab._util.plugins import BUILTIN_PREFIX
 from natslab.playback.player import Player
+from natslab.playground.levels import get_level
 from natslab.tape.tape import Tape
 from natslab.views import flow
+from natslab.views.flow.dots import CORE_LEG_TIME, STREAM_LEG_TIME
 
 _HEIGHT = 448  # with the page around it, this fits a window of 768 pixels
+
+
+def find_travel_time(level: int) -> float:
+    """Return the seconds that a level's dots take from the shop to a receiver."""
+    return 2 * (STREAM_LEG_TIME if get_level(level).has_stream else CORE_LEG_TIME)
 
 
 def create_player(tape: Tape, *, is_cluster: bool) -> Player:

@@ -42,7 +42,7 @@ def test_early_picture_is_unaffected_by_later_events(
     monkeypatch.setattr(html_page, "MAX_SAMPLES", 60)
     tape = Tape()
     view = Recording(tape).view("routing")
-    tape.append(Server(name="n1", state="up"))
+    tape.append(Server(name="n1", state="frozen"))
     for i in range(12):
         tape.append(Sub(client=f"w{i}", sid=1, subject="jobs", t=1.0 + i))
     early = view.picture()._repr_mimebundle_()[html_page.PLACE_MIME]

@@ -86,6 +86,17 @@ def test_publishes_and_deliveries_close_in_time_share_a_bar() -> None:
     assert (track["pubs"], track["beats"]) == ([[2, 1.0, 41]], [[5, 3.0]])
 
 
+def test_a_labs_start_has_no_sign_but_a_restart_and_a_late_server_do() -> None:
+    track = painted(
+        (1, Server(name="n1", state="up")),
+        (2, Server(name="n1", state="down")),
+        (3, Server(name="n1", state="up")),
+        (4, Pub(id="", client="a", subject="x")),
+        (5, Server(name="n2", state="up")),
+    )
+    assert [sign["t"] for sign in track["signs"]] == [2, 3, 5]
+
+
 def test_thaws_checks_and_bets_have_their_own_markers() -> None:
     track = painted(
         (1, Server(name="n1", state="frozen")),

@@ -74,6 +74,9 @@ export class Goals {
   }
 
   clearNotes(): void {
+    if (this.note.matches(':focus-within')) {
+      this.rows[0].focus({ preventScroll: true });
+    }
     this.note.replaceChildren();
     this.answer.replaceChildren();
   }

@@ -1,6 +1,7 @@
 // Assembles the playground: its levels, the board, the goals, and the commands that the controls have run.
 
 import { h, printable, setAttr, setText } from '../stage/dom';
+import { Preferences } from '../stage/preferences';
 import { followTheme } from '../stage/theme';
 import type { TextRun } from '../stage/wire';
 import { followAttention } from './attention';
@@ -32,9 +33,13 @@ export class Page {
   private level = 0;
   private opening: number[] = []; // the levels that were requested and have not started yet
   private latest: Update | null = null;
+  private preferences: Preferences;
+  private scored: Panel | null = null; // the panel whose goals and counts are shown; null while a level opens
+  private scoreTimers = new Set<number>();
 
   constructor(model: PlaygroundModel, host: HTMLElement, signal: AbortSignal) {
     const isTab = model.get('tab') === true;
+    this.preferences = new Preferences(() => undefined, signal);
     this.connection = new Connection(model, signal);
     this.board = new Board(
       model,
@@ -108,21 +113,44 @@ export class Page {
       return;
     }
     const { panel } = update;
-    this.showLevels(panel);
     setText(this.veil, this.opening.length ? 'Starting…' : '');
     if (this.opening.length) {
+      this.showLevels(panel);
+      this.scored = null;
       this.board.freeze(); // or it would show the old lab's shutdown
       return;
     }
     this.level = panel.level;
     setAttr(this.el, 'data-level', String(panel.level));
     this.board.show(update);
-    this.goals.show(panel);
+    this.showScore(update);
     ['Each click runs a command.', ...(panel.commands.length ? panel.commands : [''])]
       .slice(-2)
       .forEach((command, i) => {
         setText(this.commands[i], printable(command));
       });
+  }
+
+  /** Show the goals and counts when the dots have caught up with them; those of a new level, at once. */
+  private showScore({ panel, travel }: Update): void {
+    const show = (): void => {
+      this.scored = panel;
+      this.showLevels(panel);
+      this.goals.show(panel);
+    };
+    if (panel.level !== this.scored?.level || this.preferences.reducedMotion) {
+      this.scoreTimers.forEach(timer => clearTimeout(timer));
+      this.scoreTimers.clear();
+      show();
+      return;
+    }
+    const timer = window.setTimeout(() => {
+      this.scoreTimers.delete(timer);
+      if (this.scored) {
+        show();
+      }
+    }, 1000 * travel);
+    this.scoreTimers.add(timer);
   }
 
   private showLevels({ level, levels }: Panel): void {

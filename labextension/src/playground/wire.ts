@@ -45,6 +45,8 @@ export interface Update {
   picture: number;
   /** The name and filters of a view that is shown in place of the shop. */
   part: string[];
+  /** The seconds that a dot takes from the shop to a receiver. */
+  travel: number;
 }
 
 export interface Reply {

@@ -327,6 +327,7 @@ export class MarkItem {
     setAttr(el, 'role', interactive ? 'button' : mark.title ? 'img' : '');
     setAttr(el, 'tabindex', interactive ? el.getAttribute('tabindex') ?? '-1' : '');
     el.classList.toggle('nl-open', interactive);
+    el.toggleAttribute('data-runs', isButton(mark));
   }
 
   private dimmed = false;

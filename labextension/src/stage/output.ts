@@ -21,6 +21,12 @@ export class OutputPopover {
     const close = h('button', { type: 'button', class: 'nl-key', 'aria-label': 'Esc: close the output' }, 'Esc');
     this.el = h('div', { class: 'nl-output', role: 'dialog', 'aria-label': 'Output', hidden: true }, h('div', {}, this.code, close), this.text, this.fate);
     close.addEventListener('click', () => this.close(), { signal });
+    const dismissFate = (event: Event): void => {
+      if (this.command === WHY && !event.composedPath().includes(this.el)) {
+        this.el.hidden = true;
+      }
+    };
+    document.addEventListener('pointerdown', dismissFate, { signal });
     // Here the arrow keys scroll the text, instead of stepping through the tape.
     this.el.addEventListener('keydown', event => event.key === 'Escape' || event.stopPropagation(), { signal });
   }

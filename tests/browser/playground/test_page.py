@@ -5,6 +5,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
+from natslab.playground.view import find_travel_time
 from tests.browser.playground.tab import SLOW
 from tests.kit.waiting import wait_until
 
@@ -18,6 +19,16 @@ WORDS = """root => {
     if (parent.checkVisibility({ visibilityProperty: true }) && !parent.closest('.nl-sr')) texts.push(data);
   }
   return texts.join(' ').split(/\\s+/).filter(word => /[a-z]/i.test(word));
+}"""
+HOLD_TIMERS = """delay => {
+  const [set, clear] = [setTimeout, clearTimeout];
+  window.held = new Map();
+  window.clearTimeout = id => held.delete(id) || clear(id);
+  window.setTimeout = (action, ms, ...rest) => {
+    const id = set(ms === delay ? () => {} : action, ms, ...rest);
+    if (ms === delay) held.set(id, action);
+    return id;
+  };
 }"""
 SCROLLS = (
     "all => all.filter(el => el.scrollHeight > el.clientHeight || el.scrollWidth > el.clientWidth).length"
@@ -62,6 +73,7 @@ def test_first_screen_is_small_and_level_1_takes_a_few_clicks(playground):
     control(tab, "disconnect/billing").click()
     wait_for_goals(tab, 3)
     expect(root.locator(".pg-commands")).to_contain_text("disconnect billing")
+    expect(root.locator(".nl-sign")).not_to_have_count(0)
     root.locator(".pg-next").click()
     control(tab, "kill/packer-1")
     wait_for_goals(tab, 0)
@@ -115,6 +127,36 @@ def test_past_a_parts_view_and_the_code_all_lead_back(playground):
     tab.page.keyboard.press("Escape")
     kill.click()
     control(tab, "restart/packer-1")
+
+
+def test_goal_waits_for_the_dots_and_a_reset_cancels_it(playground):
+    tab = playground()
+    page, disconnect = tab.page, control(tab, "disconnect/billing")
+    page.evaluate(HOLD_TIMERS, 1000 * find_travel_time(1))
+    disconnect.click()
+    expect(tab.root.locator(".nl-world")).to_contain_text(re.compile("missed: [2-9]"), timeout=SLOW)
+    wait_for_goals(tab, 0)
+    page.evaluate("held.forEach(action => action())")
+    wait_for_goals(tab, 1)
+    tab.root.get_by_role("button", name="Reset").click()
+    control(tab, "disconnect/billing")
+    page.evaluate("held.forEach(action => action())")
+    wait_for_goals(tab, 0)
+
+
+def test_paused_order_stays_legible_and_its_story_covers_no_control(playground):
+    tab = playground(3)
+    dot = tab.root.locator('.nl-world .button[aria-label^="Order"]:visible').first
+    dot.wait_for(timeout=SLOW)
+    tab.root.locator(".nl-play").click()
+    expect(tab.root.locator(".pg-past")).to_be_visible()
+    expect(dot).to_have_css("opacity", "1")
+    dot.click()
+    story, board = tab.root.locator(".nl-fate"), tab.root.locator(".pg-board").bounding_box()
+    story.wait_for()
+    assert story.bounding_box()["x"] > board["x"] + board["width"]
+    tab.root.locator(".pg-past .pg-strong").click()
+    expect(story).to_be_hidden()
 
 
 def test_page_pauses_without_input_and_resumes_with_it(playground):

@@ -1,0 +1,21 @@
+"""The playground's own signs on the timeline."""
+
+from natslab.playground.score import LOSS_GAP
+from natslab.tape.event import Mark
+from tests.playground.test_score import Game
+
+
+def test_only_a_setting_that_was_accepted_has_a_sign():
+    game = Game(2)
+    for text in ("natslab shop set --rate 3", "natslab kill packer-1", "natslab shop set --rate x"):
+        game.feed(Mark(what="run", text=text))
+    game.feed(Mark(what="run", text="natslab shop set --rate x", ok=False))
+    assert [sign.name for sign in game.score.signs] == ["rate 3"]
+
+
+def test_a_run_of_losses_has_one_sign():
+    game = Game(2)
+    for number, gap in enumerate((0, 0.6, 0.6, 1.1), 1):
+        game.t += gap * LOSS_GAP
+        game.publish(number)
+    assert [sign.name.split()[1] for sign in game.score.signs] == ["1", "4"]
