@@ -30,6 +30,7 @@ HOLD_TIMERS = """delay => {
     return id;
   };
 }"""
+RELEASE_TIMERS = "() => { held.forEach(action => action()); held.clear(); }"
 SCROLLS = (
     "all => all.filter(el => el.scrollHeight > el.clientHeight || el.scrollWidth > el.clientWidth).length"
 )
@@ -136,11 +137,12 @@ def test_goal_waits_for_the_dots_and_a_reset_cancels_it(playground):
     disconnect.click()
     expect(tab.root.locator(".nl-world")).to_contain_text(re.compile("missed: [2-9]"), timeout=SLOW)
     wait_for_goals(tab, 0)
-    page.evaluate("held.forEach(action => action())")
+    page.evaluate(RELEASE_TIMERS)
     wait_for_goals(tab, 1)
+    page.wait_for_function("held.size")
     tab.root.get_by_role("button", name="Reset").click()
     control(tab, "disconnect/billing")
-    page.evaluate("held.forEach(action => action())")
+    page.evaluate(RELEASE_TIMERS)
     wait_for_goals(tab, 0)
 
 
