@@ -382,10 +382,12 @@ class Lab(metaclass=_LabType):
         try:
             # Start the sources concurrently, so that the tape shows the servers getting ready.
             ready = asyncio.ensure_future(fleet.wait_ready(on_progress))
+            fleet.connections.is_starting = True
             try:
                 await lab._start_sources()
                 await ready
             finally:
+                fleet.connections.is_starting = False
                 ready.cancel()
         except BaseException as error:
             lockout = readiness.explain_lockout(fleet, error)  # reads the logs, which closing removes

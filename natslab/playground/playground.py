@@ -51,7 +51,7 @@ class _Game:
     def _set_up(self, command: str) -> None:
         """Run a command, with retries: on a busy machine, a new cluster's leader learns of a server late."""
         deadline = time.monotonic() + SETUP_TIME * (self.level.servers > 1)
-        while time.monotonic() < deadline:
+        while time.monotonic() < deadline and all(s.state == "up" for s in self.lab.fleet.servers.values()):
             with contextlib.suppress(LabError, ClientError):
                 self.lab.run(command)
                 return

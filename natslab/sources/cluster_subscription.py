@@ -20,6 +20,7 @@ from nats.aio.subscription import Subscription
 from natslab._util.recent import RecentDict
 from natslab.errors import NatslabError
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.cluster.system_connections import STARTUP_TIMEOUT
 from natslab.servers.process.server import StateChange
 
 MAX_TRACKED = 50_000  # messages remembered for deduplication
@@ -173,7 +174,7 @@ class ClusterSubscription:
         """
         client = await self._connect(server)
         if len(self._fleet.servers) > 1:
-            async with asyncio.timeout(TIMEOUT):
+            async with asyncio.timeout(STARTUP_TIMEOUT if self._fleet.connections.is_starting else TIMEOUT):
                 for _ in range(FLUSH_COUNT):
                     await client.flush()
             return

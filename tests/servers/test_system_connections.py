@@ -5,8 +5,11 @@ import gc
 
 import pytest
 
+from natslab.lab import Lab
 from natslab.loop import run
+from natslab.servers.cluster import system_connections
 from natslab.servers.cluster.system_connections import STARTUP_TIMEOUT, SystemConnections
+from natslab.sources import cluster_subscription
 
 
 @pytest.mark.slow
@@ -26,3 +29,13 @@ def test_refused_connect_can_be_cancelled_at_any_moment(lab):
     for iterations in range(40):
         assert run(is_cancellable_after(iterations)), iterations
     gc.collect()  # nats-py leaves the socket of a cancelled connect open
+
+
+@pytest.mark.slow
+def test_a_cluster_starts_although_its_short_timeouts_expire(monkeypatch):
+    """As they do on a busy machine."""
+    monkeypatch.setattr(system_connections, "REQUEST_TIMEOUT", 0)
+    monkeypatch.setattr(cluster_subscription, "TIMEOUT", 0)
+    with Lab.start(3) as lab:
+        monkeypatch.undo()
+        assert lab.running and not lab.fleet.connections.is_starting

@@ -67,7 +67,8 @@ class _SystemClient(GuardedClient):
 class SystemConnections:
     """A cache of connections that are opened on first use, independently, and reconnect forever.
 
-    `login(role, servers)` returns the `nats.connect` options.
+    `login(role, servers)` returns the `nats.connect` options. While `is_starting` is set, a timeout would
+    end the whole lab, so every connection gets STARTUP_TIMEOUT.
     """
 
     def __init__(self, login: Callable[[str, Iterable[Server]], dict[str, Any]]) -> None:
@@ -76,6 +77,7 @@ class SystemConnections:
         self._locks: dict[tuple[str, str], asyncio.Lock] = {}
         self._reload_lock = asyncio.Lock()
         self._closed = False
+        self.is_starting = False
 
     @property
     def clients(self) -> list[Client]:
@@ -112,7 +114,7 @@ class SystemConnections:
         client.subscribe_lock = self._reload_lock if role == "watcher" else None
         starting = not pinned and ordered[0].state == "up"  # such a connection is opened once per lab
         try:
-            async with asyncio.timeout(STARTUP_TIMEOUT if starting else REQUEST_TIMEOUT):
+            async with asyncio.timeout(STARTUP_TIMEOUT if starting or self.is_starting else REQUEST_TIMEOUT):
                 await client.connect(
                     **self._login(role, ordered),
                     name=f"natslab {role}",
