@@ -11,6 +11,7 @@ from natslab.playground.orders import GROUP, SHOP, STREAM, Change, Order, OrderB
 
 RUSH_RATE = 3  # orders a second
 RUSH_ORDERS = 12  # in a row
+USUAL_PACKING = 0.9  # seconds, at the start of level 2
 BACKLOG = 8  # orders; more than the shop can send at once after a stall
 UNNOTICED_ORDERS = 3
 
@@ -80,8 +81,9 @@ def _check_rush(book: OrderBook, change: Change) -> str:
     packers = len({client for client, _ in packings if book.receivers[client].is_alive})
     if max(job.seconds for _, job in packings) > packers * interval:
         return ""  # it was luck: each gets an equal share in the long run, so the slowest will fall behind
+    running = sum(each.is_alive and each.work.reports_work for each in book.receivers.values())
     return (
-        f"With {pluralize(packers, 'packer')} at this speed, the packing kept pace while orders "
+        f"With {pluralize(running, 'packer')} at this speed, the packing kept pace while orders "
         f"{run[0].number} to {run[-1].number} came in."
     )
 
@@ -90,13 +92,25 @@ def _check_idle_packer(book: OrderBook, change: Change) -> str:
     busy = book.receivers[change.client]
     if not (busy.queue and busy.work.working and len(busy.work.buffer) >= 3):
         return ""
+    if busy.work.working[0].seconds <= USUAL_PACKING:
+        return ""  # in a rush, this also happens by chance
     for other in book.receivers.values():
         if other.is_alive and other.queue == busy.queue and not other.work.list_held():
             return (
-                f"The server picks a member at random, so order {change.order.number} went to the busy "
+                f"The server picks a member at random, so order {change.order.number} went to the slow "
                 f"{busy.name} while {other.name} was idle."
             )
     return ""
+
+
+def _check_crash_loss(book: OrderBook, change: Change) -> str:
+    """Check that a crash has lost the order, and not a buffer that a rush has filled."""
+    return _get_reason(book, change) if change.order.is_abandoned else ""
+
+
+def _check_early_ack(book: OrderBook, change: Change) -> str:
+    """Check that an early ack has lost the order, and not a stream that a backlog has filled."""
+    return _get_reason(book, change) if change.order.acked & change.order.failures.keys() else ""
 
 
 def _check_backlog(book: OrderBook, change: Change) -> str:
@@ -183,19 +197,25 @@ DELIVER = (
 SHARE = (
     Rule(
         f"Keep up with the rush: {RUSH_RATE} orders a second",
-        f"Add three packers, then raise the orders to {RUSH_RATE} a second.",
+        f"Add three packers, raise the orders to {RUSH_RATE} a second, and give it a few seconds.",
         "04#Sharing the work",
         "sent",
         _check_rush,
     ),
     Rule(
-        "Make orders wait while a packer is idle",
+        "Make orders wait at a slow packer while another is idle",
         "With four packers and 3 orders a second, let one take 6 s.",
         "04#Sharing the work",
         "received",
         _check_idle_packer,
     ),
-    Rule("Lose an order", "Kill a packer while it is busy.", "04#When a member fails", "lost", _get_reason),
+    Rule(
+        "Lose an order in a crash",
+        "Kill a packer while it is busy.",
+        "04#When a member fails",
+        "lost",
+        _check_crash_loss,
+    ),
 )
 ACKNOWLEDGE = (
     Rule(
@@ -206,11 +226,11 @@ ACKNOWLEDGE = (
         _check_backlog,
     ),
     Rule(
-        "Lose an order",
+        "See an early ack lose an order",
         "Let packers ack on receipt, and kill a busy one.",
         "17#At-least-once and at-most-once processing",
         "lost",
-        _get_reason,
+        _check_early_ack,
     ),
     Rule(
         "Kill a packer without losing its order",

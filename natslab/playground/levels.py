@@ -89,8 +89,8 @@ LEVELS = (
         shop=Shop(["orders.new"]),
         send=apps.publish_order,
         receive=apps.join_group,
-        receivers=dict.fromkeys(_PACKERS, Packer(0.9, queue=GROUP)),
-        initial=1,  # two busy ones would make orders wait by chance
+        receivers=dict.fromkeys(_PACKERS, Packer(goals.USUAL_PACKING, queue=GROUP)),
+        initial=1,
         flags=("rate", "time", "group"),
         rules=goals.SHARE,
         totals=("done", "lost", "packed twice"),

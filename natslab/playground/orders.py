@@ -69,6 +69,7 @@ class Order:
     receipts: dict[Receiver, str] = field(default_factory=dict)  # each with the subscription's subject
     packings: list[Packing] = field(default_factory=list)  # the finished ones
     failures: dict[Delivery, str] = field(default_factory=dict)  # each with its client
+    is_abandoned: bool = False  # a packer has died with it
     acked: set[Delivery] = field(default_factory=set)
     removed: set[Key] = field(default_factory=set)
     mishap: str = ""  # a sentence on the latest event that may have lost it
@@ -255,6 +256,7 @@ class OrderBook:
     def _fail(self, order: Order, packer: Receiver, job: Job) -> Iterator[Change]:
         """Record that a packer will not finish a delivery."""
         order.failures[Delivery(_get_key(job), job.attempt)] = packer.name
+        order.is_abandoned |= job.state != "dropped"
         if not job.seq:
             others = f" and {packer.died_with - 1} more" * (packer.died_with > 1)
             cause = f"died while it held order {order.number}{others}"

@@ -66,12 +66,14 @@ class Witness:
     def __init__(self):
         self.taken, self.unconfirmed, self.retried, self.interrupted = set(), set(), set(), set()
         self.handled = Counter()
+        self.acked_first = set()
+        self.longest = 0.0  # packing time
         self.in_hand = []  # (client, number)
 
 
 def install_witnesses(monkeypatch):
     """Wrap the shop's code, and return a function that gives the witness of a playground's present lab."""
-    witnesses, sending, pack = defaultdict(Witness), natslab.sending, apps.pack
+    witnesses, sending, working, pack = defaultdict(Witness), natslab.sending, natslab.working, apps.pack
 
     @contextlib.contextmanager
     def witness_sending(client, number):
@@ -82,9 +84,16 @@ def install_witnesses(monkeypatch):
             yield lambda: (witness.retried.add(number), report_retry())
         witness.unconfirmed.remove(number)
 
+    def witness_working(order, seconds):
+        witness = witnesses[order._client.hub]
+        witness.longest = max(witness.longest, seconds)
+        return working(order, seconds)
+
     async def witness_pack(order, packer):
         witness, number = witnesses[order._client.hub], int(order.data)
         witness.in_hand.append(entry := (order._client.label, number))
+        if order.is_acked:
+            witness.acked_first.add(number)
         try:
             await pack(order, packer)
             witness.handled[number] += 1
@@ -98,6 +107,7 @@ def install_witnesses(monkeypatch):
         witnesses[order._client.hub].handled[int(order.data)] += 1
 
     monkeypatch.setattr(natslab, "sending", witness_sending)
+    monkeypatch.setattr(natslab, "working", witness_working)
     monkeypatch.setattr(apps, "pack", witness_pack)
     monkeypatch.setattr(apps, "read_order", witness_read)
     return lambda playground: witnesses.setdefault(playground.lab.hub, Witness())

@@ -144,18 +144,35 @@ def test_the_rush_needs_the_rate_the_capacity_and_the_output(rate, packers, ever
     assert game.met == met
 
 
-def test_an_idle_packer_must_be_a_live_member_of_the_group():
+@pytest.mark.parametrize(("seconds", "met"), [(1.8, [1]), (0.9, [])])
+def test_orders_must_wait_at_a_slowed_packer_beside_a_live_member_of_the_group(seconds, met):
     game = Game(2, "busy", "dead")
     game.close("dead")
     game.connect("outsider", queue="")
     game.publish(1, "busy")
-    game.work("busy", "started", id="m1")
+    game.work("busy", "started", id="m1", seconds=seconds)
     for n in (2, 3, 4):
         game.publish(n, "busy")
     game.connect("idle")
     assert game.met == []
     game.publish(5, "busy")
-    assert game.met == [1]
+    assert game.met == met
+
+
+def test_a_full_buffer_is_no_crash():
+    game = Game(2, "a")
+    game.publish(1, "a")
+    game.work("a", "dropped", id="m1")
+    assert (game.met, game.counts) == ([], {"lost": 1})
+
+
+def test_work_that_finishes_after_the_close_was_never_lost():
+    game = Game(2, "a")
+    game.publish(1, "a")
+    game.work("a", "started", id="m1")
+    game.close("a")
+    game.work("a", "finished", id="m1")
+    assert (game.met, game.counts) == ([], {"packed": 1})
 
 
 def test_an_ack_that_overtakes_its_redelivery_is_no_loss():
@@ -193,7 +210,7 @@ def test_a_discarded_order_is_lost_unless_a_packer_got_it_in_time():
     assert game.counts == {"lost": 1}
     assert "2" in game.score.list_counts()[1].question
     game.feed(Snap(what="stream", data={"name": "ORDERS", "gone": True}))
-    assert game.counts == {"lost": 2}
+    assert (game.met, game.counts) == ([], {"lost": 2})
 
 
 def test_old_orders_are_forgotten_unless_a_packer_holds_them():

@@ -3,6 +3,7 @@
 import gc
 import logging
 import random
+import re
 import time
 from collections import Counter
 
@@ -106,16 +107,50 @@ def play(seed, steps, find_witness):
             error.add_note(f"The witness has {expect()}.")
             raise
         assert not declared_lost & witness.handled.keys()
-        met = [goal.met for goal in playground.goals]
-        _, lost, twice, stored_twice = expect().values()
-        fault = used & {"kill", "cut"}
-        evidence = [
-            [any(n + 1 in witness.handled for n in list(witness.handled)), twice, "disconnect" in used],
-            [len(witness.taken) >= 12 and used & {"add", "time"}, "add" in used, lost],
-            [len(witness.taken) >= 8, lost, "kill" in used, twice],
-            [fault, fault, fault and witness.retried, stored_twice, "ids" in used and witness.retried],
-        ][level - 1]
-        assert [n for n, is_met in enumerate(met) if is_met and not evidence[n]] == []
+        check_goals(playground, witness, used, stored)
+
+
+def check_goals(playground, witness, used, stored):
+    """Check that the witness agrees with the order that each met goal names, and proves no other goal."""
+    handled, interrupted, fault = witness.handled, witness.interrupted, used & {"kill", "cut"}
+    lost, twice = witness.taken - handled.keys(), {n for n in handled if handled[n] > 1}
+    stored_twice = {n for n in stored if stored[n] > 1}
+    wasted = lost & interrupted & witness.acked_first
+
+    def require(condition, orders=witness.taken):
+        return orders if condition else set()
+
+    # For each goal: the orders that it may name, and those that must have met it.
+    evidence = [
+        [
+            (require("filter" in used, {n for n in handled if n + 1 in handled}), ()),
+            (twice, twice),
+            (require("disconnect" in used), ()),
+        ],
+        [
+            (require(used & {"add", "time"}, {n - 11 for n in witness.taken}), ()),
+            (require("add" in used and witness.longest > 1), ()),
+            (require("kill" in used, lost), lost & interrupted),
+        ],
+        [
+            ({n for n in stored if n >= 8}, ()),
+            (require("kill" in used, lost), wasted),
+            (require("kill" in used, handled), ()),
+            (twice, twice),
+        ],
+        [
+            (require(fault, witness.taken - witness.retried), ()),
+            (require(fault), ()),
+            (require(fault, witness.retried), ()),
+            (stored_twice, stored_twice),
+            (require("ids" in used, witness.retried - stored_twice), ()),
+        ],
+    ][playground.level - 1]
+    for index, (possible, certain) in enumerate(evidence):
+        if certain:
+            wait(playground, lambda index=index: playground.goals[index].met)
+        if (goal := playground.goals[index]).met:
+            assert int(re.search(r"[Oo]rders? (\d+)", goal.reason)[1]) in possible, goal.reason
 
 
 def check(seeds, steps, monkeypatch, caplog):
