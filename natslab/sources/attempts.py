@@ -129,10 +129,11 @@ class AttemptTracker:
     def reschedule_after_restart(self, now: float, stored: dict[int, float]) -> None:
         """Recompute deadlines from the `stored` times (by sequence), as a restarted server does.
 
-        No deadline is set earlier than `now`. Attempts without a deadline or a stored time are unchanged.
+        No deadline is set earlier than `now`. Attempts made since then, and those without a deadline or a
+        stored time, are unchanged.
         """
         for seq, attempt in self.open.items():
-            if attempt.due < math.inf and seq in stored:
+            if attempt.due < math.inf and seq in stored and attempt.at < now:
                 self._set_deadline(attempt, stored[seq], now)
 
     def pop_due(self, now: float) -> list[PendingAttempt]:

@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterator
 
 from natslab._util.text import pluralize
-from natslab.tape.event import Ack, Snap
+from natslab.tape.event import Ack, Deliver, Snap
 from natslab.tape.observations.observation import clip, format_seqs, merge_ranges
 from natslab.tape.observations.texts.kinds import SURPRISE
 from natslab.tape.work import MAX_HELD, Job, Worker, find_client, fold_work
@@ -28,6 +28,10 @@ class _Worker(Worker[Job]):
 def find_all(history: History) -> Iterator[Finding]:
     """Yield the unfinished messages that will not come again. Other findings explain the redeliveries."""
     acks = {(e.stream, e.consumer, e.seq, e.attempt) for e in history.list_all(Ack) if e.verb == "ack"}
+    # An ack that was lost leaves its message pending, and then leads to a redelivery.
+    acks -= {(e.stream, e.consumer, e.seq, e.attempt - 1) for e in history.list_all(Deliver)}
+    for each in history.context.ledger.consumers.values():
+        acks -= {(each.stream, each.name, c.seq, c.attempt) for c in each.cells.values() if c.waits}
     groups: dict[tuple[str, str, str, int], list[tuple[Job, int]]] = defaultdict(list)
     for client, job, n in _list_unfinished(history):
         if n > history.since and (not job.seq or (job.stream, job.consumer, job.seq, job.attempt) in acks):

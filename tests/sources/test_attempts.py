@@ -103,3 +103,11 @@ def test_ack_before_the_first_consumer_report_is_applied(policy, expired) -> Non
     attempts.apply_ack(3, "ack", 0.1)
     attempts.configure({"ack_policy": policy, "ack_wait": 10**9})
     assert [attempt.seq for attempt in attempts.pop_due(2.0)] == expired
+
+
+def test_a_new_leaders_redelivery_keeps_its_deadline():
+    attempts = AttemptTracker()
+    attempts.configure({"ack_wait": 5e9})
+    attempts.add_delivery(1, 2, 2, 10.1, "w")
+    attempts.reschedule_after_restart(10.0, {1: 0.0})
+    assert not attempts.pop_due(15) and attempts.pop_due(16)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Any
 
-from natslab.tape.event import LOST, Ack, Deliver, Drop, Event, Server, Snap, Store
+from natslab.tape.event import LOST, Ack, Conn, Deliver, Drop, Event, Leader, Link, Server, Snap, Store
 from natslab.tape.ledger.records import MIN_TRACKED, NEW_LIFE, REMOVAL_LAG, Entry, Ledger, Stream
 from natslab.tape.ledger.report import apply_report, expect_rollback, remove_purged
 from natslab.tape.ledger.settle import (
@@ -19,6 +19,7 @@ from natslab.tape.ledger.settle import (
 
 #: Removal reasons that imply consumers are done with the message; "" means unknown.
 _SETTLED_REASONS = ("acked", "terminated", "no interest", "filter changed", "consumer deleted", "")
+_REACH_EVENTS = frozenset((Conn, Link, Leader))
 
 
 def apply_event(ledger: Ledger, event: Event) -> Sequence[Entry]:
@@ -31,6 +32,8 @@ def apply_event(ledger: Ledger, event: Event) -> Sequence[Entry]:
         for entry in ledger.entries:
             if entry.kind in NEW_LIFE:
                 ledger.consumers[f"{entry.stream}/{entry.consumer}"]._life = entry.kind, event.n
+    elif type(event) in _REACH_EVENTS:
+        ledger._reach.apply(event)
     return ledger.entries
 
 
@@ -39,7 +42,15 @@ def _is_late(ledger: Ledger, event: Deliver | Ack) -> bool:
     return event.source == "acks" and ledger.is_gone(event.stream, event.consumer)
 
 
+def _on_snap(ledger: Ledger, event: Snap) -> None:
+    if event.what == "group":
+        ledger._reach.apply(event)
+    else:
+        apply_report(ledger, event)
+
+
 def _on_server(ledger: Ledger, event: Server) -> None:
+    ledger._reach.apply(event)
     for consumer in ledger.consumers.values() if event.state in ("down", "up") else ():
         if consumer.place in ("", event.name):
             expect_rollback(consumer)
@@ -126,13 +137,17 @@ def _on_deliver(ledger: Ledger, event: Deliver) -> None:
     elif event.client not in ("", known.client):
         kind = "shared" if known.client else "attributed"
         ledger.entries.append(Entry(kind, event.stream, event.consumer, event.seq))
+    is_new_attempt = cell and event.attempt > cell.attempt and event.cseq > consumer.file_dseq
+    if cell and is_new_attempt and cell.t < ledger._reach.find_leader(consumer.key)[1]:
+        consumer.floor = min(consumer.floor, event.seq - 1)  # an ack may be lost with the previous leader
     record_delivery(ledger, consumer, event)
 
 
 def _on_ack(ledger: Ledger, event: Ack) -> None:
     """Apply an ack event to its consumer, which is created if it is new, and update its `changed` time.
 
-    With ack policy "all", an ack or term also settles the earlier messages.
+    With ack policy "all", an ack or term also settles the earlier messages. An ack that may not have
+    reached the leader settles nothing; the leader's reports show whether it has.
     """
     if event.ignored:
         return
@@ -142,12 +157,24 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         return
     consumer, verb = ensure_consumer(ledger, event.stream, event.consumer), event.verb
     consumer.changed = max(consumer.changed, event.t)
+    cell, reach = consumer.cells.get(event.seq), ledger._reach
+    if (
+        reach.has_links
+        and verb == "ack"
+        and cell
+        and cell.waits
+        and reach.is_obstructed(event, consumer.says_t)
+    ):
+        cell._acked, cell._acked_by = event.attempt, event.client
+        if cell.last is not None:
+            cell.last.by, cell.last.wire = event.client, event.wire
+        ledger.entries.append(Entry(verb, event.stream, event.consumer, event.seq))
+        return
     if consumer.ack == "all" and verb in ("ack", "term") and not event.removed:
         if event.seq <= consumer.floor and consumer.awaits_ack(event.seq):  # the server ignores it
             ledger.entries.append(Entry("needless", event.stream, event.consumer, event.seq))
             return
         ack_preceding(ledger, consumer, event)
-    cell = consumer.cells.get(event.seq)
     before = cell and (cell.state, cell.guessed)
     record_ack(ledger, consumer, event)
     if event.removed:
@@ -173,6 +200,6 @@ _HANDLERS: dict[type, Callable[[Ledger, Any], None]] = {
     Ack: _on_ack,
     Store: _on_store,
     Drop: _on_drop,
-    Snap: apply_report,
+    Snap: _on_snap,
     Server: _on_server,
 }

@@ -12,6 +12,7 @@ import msgspec
 
 from natslab._util.subjects import matches
 from natslab.tape.ledger.cache import per_render
+from natslab.tape.ledger.reach import Reach
 
 MAX_TRACKED = 5_000  # sequences tracked individually, across all consumers
 MIN_TRACKED = 50  # each consumer may track at least this many
@@ -285,6 +286,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     busy: dict[str, bool] = {}  # those that need a share of the capacity -> whether `of` covers them
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer that `of` covers
     gone: list[str] = []  # the keys of recently deleted consumers
+    _reach: Reach = msgspec.field(default_factory=Reach)
 
     @cached_property
     def entries(self) -> list[Entry]:

@@ -1,0 +1,49 @@
+"""An observed ack counts only if it can have reached its consumer's leader."""
+
+import pytest
+from msgspec.structs import replace
+
+from natslab.tape.event import Ack, Conn, Deliver, Leader, Link, Server, Snap
+from natslab.tape.ledger.fold import apply_event
+from natslab.tape.ledger.records import Ledger
+
+NAMES = {"stream": "S", "consumer": "c"}
+DELIVERY = Deliver(**NAMES, seq=1, cseq=1, client="w")
+ACK = Ack(**NAMES, seq=1, cseq=1, verb="ack", client="w", place="n2")
+DOWN, UP, FROZEN = (Server(name="n2", state=state) for state in ("down", "up", "frozen"))
+CUT, ELECTED = Link(a="n1", b="n2", state="cut"), Leader(group="C", leader="n3")
+SETTLED = Snap(what="pending", data={**NAMES, "floor": [1, 1], "delivered": [1, 1]})
+REPORT = Snap(
+    what="consumer",
+    data={
+        "stream": "S",
+        "name": "c",
+        "num_ack_pending": 1,
+        "delivered": {"consumer_seq": 1, "stream_seq": 1},
+    },
+)
+CASES = {
+    "leader down": ([DOWN, ACK], "flight"),
+    "leader back, but not elected": ([DOWN, UP, ACK], "flight"),
+    "leader back and reporting": ([DOWN, UP, REPORT, ACK], "acked"),
+    "election": ([Leader(group="C"), ACK], "flight"),
+    "new leader": ([DOWN, ELECTED, ACK], "acked"),
+    "follower down": ([replace(DOWN, name="n3"), ACK], "acked"),
+    "sent before the crash": ([DOWN, replace(ACK, t=0.5)], "acked"),
+    "cut": ([CUT, ACK], "flight"),
+    "healed": ([CUT, replace(CUT, state="open"), ACK], "acked"),
+    "another link cut": ([replace(CUT, a="n3"), ACK], "acked"),
+    "frozen": ([FROZEN, ACK], "flight"),
+    "arrived after a thaw": ([FROZEN, ACK, UP, SETTLED], "acked"),
+    "lost with the leader": ([ACK, DOWN, ELECTED, replace(DELIVERY, cseq=2, attempt=2)], "flight"),
+}
+
+
+@pytest.mark.parametrize(("events", "state"), CASES.values(), ids=CASES)
+def test_ack_from_n1_to_a_leader_on_n2(events, state):
+    ledger, group = Ledger(), Snap(what="group", data={**NAMES, "group": "C"})
+    for event in Link(a="n1", b="n2"), Leader(group="C", leader="n2"), group, Conn(client="w", place="n1"):
+        apply_event(ledger, event)
+    for t, event in enumerate([DELIVERY, *events]):
+        apply_event(ledger, replace(event, t=event.t or t))
+    assert ledger.status(ledger.find("S", "c"), 1) == state
