@@ -44,7 +44,7 @@ def test_headline_holds_a_drop_and_then_stays_steady():
         assert len(" ".join(texts).split()) <= 30
     assert len(set(headlines)) == 2
     assert mentions(headlines[20], "orders.us") and mentions(headlines[-1], "billing")
-    assert system.dots("msg/dropped") == [(2, "dead")]
+    assert system.dots("msg/dropped", EMBEDDED) == [(2, "dead")]
 
 
 def test_absent_subscriber_misses_messages_and_leaves_the_headline():
@@ -53,7 +53,7 @@ def test_absent_subscriber_misses_messages_and_leaves_the_headline():
     system.add(Conn(client="billing", state="closed"))
     system.publish("a", "audit")
     system.publish("b", "audit")
-    assert "billing" not in flow.describe(system.state)[0]
+    assert "billing" not in flow.describe(system.state, EMBEDDED)[0]
     system.connect("billing", "a").publish("a", "billing", "audit")
     assert system.state.clients["billing"].missed == 1
 
@@ -189,7 +189,7 @@ def test_buffer_has_only_messages_that_await_work():
 def test_received_message_keeps_its_number_when_the_stream_is_recreated():
     system = System().create().store(number=5).deliver("w", 1)
     system.snap("stream", {"name": "S", "gone": True}).create().store(number=77)
-    assert system.dots("msg/client/w") == [(5, "flight")]
+    assert system.dots("msg/client/w", EMBEDDED) == [(5, "flight")]
 
 
 def test_filter_selects_channels_and_their_clients():

@@ -13,10 +13,12 @@ from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.work import MAX_HELD
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_dot, format_more, name_message
-from natslab.views.flow.plan import HEAD, LINE, Box, Part, Plan
+from natslab.views.flow.lanes import COMPACT_LINE
+from natslab.views.flow.plan import HEAD, LINE, Box, Part, Plan, format_total
 from natslab.views.flow.state import Client, Item, Options, State
 
 _IDLE_TIME = 0.3  # seconds; the word would flash in shorter pauses
+_NAMES = {"hold": "you --hold"}  # the connection that commands use for that flag
 _NAME_WIDTH = 92  # of a worker's name and progress bar
 #: A cell's state in the ledger -> the colour and the words of its dot at the receiver.
 _OUTCOMES = {
@@ -48,7 +50,7 @@ def fit_subject(text: str, room: float, font: str) -> str:
 
 def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
     """Yield the marks of all senders and receivers, and their slots."""
-    for queue, members in groupby(plan.receivers, lambda p: None if p.is_group else find_queue(p.clients[0])):
+    for (queue, _), members in groupby(plan.receivers, _find_outline):
         first, *_ = run = list(members)
         if queue and (len(run) > 1 or plan.options.height):
             box, height = first.box, run[-1].box.bottom - first.box.y + 8
@@ -63,7 +65,7 @@ def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
                     f"queue/{first.name}/name", box.x - 10, box.bottom - 6, "queue group", "t11 ink2 end halo"
                 )
     for part in plan.senders:
-        yield from _draw_sender(plan.options, part)
+        yield from _draw_sender(state, plan.options, part)
     for part in plan.receivers:
         yield from _draw_receiver(state, plan.options, part)
         box, (width, height) = part.box, plan.options.client_slot
@@ -75,14 +77,41 @@ def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
         yield rect("slot/add", plan.add.x, plan.add.y, plan.add.w, plan.add.h, "none")
 
 
+def _find_outline(part: Part) -> tuple[tuple[str, str] | None, list[str]]:
+    """Return the queue group whose outline includes a part, if any, and the part's lanes."""
+    return None if part.is_group or part.is_compact else find_queue(part.clients[0]), list(part.ports)
+
+
+def _describe_part(state: State, options: Options, part: Part, verb: str) -> str:
+    """Return a box's tooltip."""
+    total = "at least " * state.is_partial + pluralize(part.count, options.noun)
+    status = part.status and f" ({part.status})"
+    return f"{short_name(part.name, 60)}{status} {verb} {total}{' here' * bool(part.ports)}."
+
+
+def _draw_compact(state: State, part: Part) -> Pen:
+    """Return a pen with a box that has no dots. Its status or server follows its name if there is room."""
+    pen, box, client = _start_box(part, 32), part.box, part.clients[0]
+    pad = 12 if box.w > 126 else 8
+    _draw_name(pen, part.name, box.x + pad, box.y + 18, box.w - 2 * pad)
+    is_placed = len(state.servers) > 1 and client.server and not part.is_group
+    aside = part.status or (f"on {client.server}" if is_placed else "")
+    room = box.w - 2 * pad - text_width(_NAMES.get(part.name, part.name), "t14 w6") - 6
+    if aside and text_width(aside, "t11") <= room and all(text != aside for text, _, _ in part.lines):
+        pen.label("status", box.right - pad, box.y + 18, aside, "t11 ink3 end", max_width=room)
+    return pen
+
+
 def _start_box(part: Part, top: float, after: str = "") -> Pen:
     """Return a pen with a part's frame, and its lines from `top` on. Counts wait for the trip `after`."""
     pen, box, status = Pen(part.key), part.box, part.status
     colour = "dead" if status == "crashed" else "ink3" if status else "ink2"
     draw_frame(pen, box, colour, status not in ("", "exited"))
-    pad = 12 if box.w > 126 else 8
+    pad, pitch = 12 if box.w > 126 else 8, COMPACT_LINE if part.is_compact else LINE
     for i, (text, classes, count) in enumerate(part.lines):
-        y, room = box.y + top + LINE * i, box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
+        y, room = box.y + top + pitch * i, box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
+        if " " in text:  # words, whose beginning matters
+            text = fit(text, room, "t11")
         font = f"t11 ink2 {classes}" if classes and text_width(text, f"t11 {classes}") <= room else "t11 ink2"
         pen.label(f"line/{i}", box.x + pad, y, fit_subject(text, room, font), font)
         if count:
@@ -91,15 +120,19 @@ def _start_box(part: Part, top: float, after: str = "") -> Pen:
 
 
 def _draw_name(pen: Pen, name: str, x: float, y: float, room: float) -> None:
+    name = _NAMES.get(name, name)
     font = next((f for f in ("t14 w6", "t12 w6") if text_width(name, f) <= room), "t11 w6")
     pen.label("name", x, y, fit(name, room, font, 2), font)
 
 
-def _draw_sender(options: Options, part: Part) -> Iterator[Mark]:
+def _draw_sender(state: State, options: Options, part: Part) -> Iterator[Mark]:
     """Yield a sender's box, and the messages that it is retrying."""
+    title = _describe_part(state, options, part, "sent")
+    if part.is_compact:
+        yield _draw_compact(state, part).group(title, opens=["sequence"])
+        return
     pen, box, client = _start_box(part, 43), part.box, part.clients[0]
     _draw_name(pen, part.name, box.x + (12 if box.w > 126 else 8), box.y + 25, box.w - 18)
-    title = f"{short_name(part.name, 60)} sent {pluralize(sum(c.sent for c in part.clients), options.noun)}."
     yield pen.group(title, opens=["sequence"])
     waiting = [] if part.is_group else sorted(client.retrying.items())[: int((box.w - 12) // PITCH)]
     if 0 < len(waiting) < len(client.retrying):
@@ -116,7 +149,10 @@ def _draw_sender(options: Options, part: Part) -> Iterator[Mark]:
 
 def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]:
     """Yield a receiver's box, and the messages in it."""
-    box, client = part.box, part.clients[0]
+    box, client, title = part.box, part.clients[0], _describe_part(state, options, part, "received")
+    if part.is_compact:
+        yield _draw_compact(state, part).group(title, opens=_choose_view(client))
+        return
     if part.is_group:
         client = max(part.clients, key=lambda c: (bool(c.working), c.last.t if c.last else 0))
     item = client.working[0] if client.working else client.last
@@ -132,7 +168,9 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
                 box.y + (19 + 14 * i if client.missed else 25),
                 client.miss if i else item.trip if item else "",
             )
-            pen.label(word, box.right - 12, y, f"{word}: {format_int(count)}", "t12 ink2 end", after=after)
+            pen.label(
+                word, box.right - 12, y, f"{word}: {format_total(state, count)}", "t12 ink2 end", after=after
+            )
         room -= 116
     status = part.status
     if is_worker and not status:
@@ -149,8 +187,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
     pen.circle("seat", x, box.y + 20, 12, "edge line dots", 1.5)
     if status == "crashed" and item is None:
         pen.path("cross", cross(x, box.y + 20, 5), "edge dead round", 2)
-    total = pluralize(sum(c.received for c in part.clients), options.noun)
-    yield pen.group(f"{short_name(part.name, 60)} received {total}.", opens=_choose_view(client))
+    yield pen.group(title, opens=_choose_view(client))
     contents = _draw_contents(state, options, part, item, has_bar=is_worker and not status)
     yield Group(key=f"in/{part.key}", marks=[contents], x=box.x, y=box.y)
 

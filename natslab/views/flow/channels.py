@@ -7,7 +7,7 @@ import re
 from natslab._util.subjects import covers
 from natslab.tape.observations.context import remember
 from natslab.views._accounts import client_account, reaches, stream_account
-from natslab.views.flow.state import Channel, Edge, State
+from natslab.views.flow.state import MAX_INTERESTS, Channel, Edge, State
 from natslab.views.routing.state import GENERATED_INBOX
 
 MAX_SUBJECTS = 10
@@ -60,11 +60,15 @@ def find_stream(state: State, client: str, subject: str) -> str:
 
 
 def ensure_stream(state: State, name: str) -> Channel:
-    """Return a stream's channel, which is added if it is new."""
+    """Return a stream's channel, which is added if it is new or has been created again."""
     key = f"stream/{name}"
+    if key in state.channels and state.channels[key].is_deleted and name in state._ledger.streams:
+        del state.channels[key]
     if key not in state.channels:
         state.era += 1
-        remember(state.channels, key, Channel("stream", name, era=state.era), MAX_CHANNELS)
+        remember(
+            state.channels, key, Channel("stream", name, era=state.era, first_era=state.era), MAX_CHANNELS
+        )
     return state.channels[key]
 
 
@@ -105,9 +109,14 @@ def merge_channels(target: Channel, channels: list[Channel]) -> Channel:
     for channel in channels:
         target.era = max(target.era, channel.era)
         target.dropped += channel.dropped
+        target.last_dropped = channel.last_dropped or target.last_dropped
+        target.is_sampled |= channel.is_sampled
+        target.requests += channel.requests
         for totals, edges in ((target.senders, channel.senders), (target.receivers, channel.receivers)):
             for name, edge in edges.items():
                 total = totals.setdefault(name, Edge())
                 total.count += edge.count
                 total.replies += edge.replies
+                total.origins = dict([*(total.origins | edge.origins).items()][-MAX_INTERESTS:])
+                total.t = max(total.t, edge.t)
     return target

@@ -39,12 +39,13 @@ def draw_dot(
     message: str,
     after: str = "",
     colour_after: str = "",
+    sign: str = "",
 ) -> Group:
-    """Return a dot that asks Why? about `message` on a click.
+    """Return a dot that asks Why? about `message` on a click. A `sign` replaces its number.
 
     It appears when the trip `after` has arrived, and changes its colour when `colour_after` has.
     """
-    face, pen, sign = Pen(f"{key}/face"), Pen(key), format_sign(number)
+    face, pen, sign = Pen(f"{key}/face"), Pen(key), sign or format_sign(number)
     font, is_framed = "t12 w6" if len(sign) < 3 else "t11 w5", colour == "stored"
     face.circle("o", 0, 0, RADIUS, "edge stored base-panel2" if is_framed else f"fill {colour}")
     face.label("n", 0, 4, sign, f"{font} middle" if is_framed else f"{font} on {colour} middle")

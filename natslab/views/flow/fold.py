@@ -14,6 +14,8 @@ from natslab.views.raft.fold import fold as fold_raft
 
 def fold(state: State, event: events.Event) -> None:
     """Update `state` in place with one event."""
+    if not state.first_era and 0 < state.since <= event.t:
+        traffic.reset_counts(state)
     _report_cluster_change(state, event)
     fold_common(state, event)
     if state.foreign:

@@ -16,21 +16,26 @@ from natslab.views.flow.belt import draw_belt
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
-from natslab.views.flow.plan import LINE, MORE_STREAMS, Plan, Row, list_faults, list_remarks
-from natslab.views.flow.state import Channel, Options, State
+from natslab.views.flow.plan import LINE, Plan, Row, format_total, list_faults, list_remarks
+from natslab.views.flow.state import Channel, Message, Options, State
 
 
-def locate_drop(plan: Plan) -> Point:
-    """Return where a dropped message comes to rest."""
+def locate_drop(plan: Plan, row: Row) -> Point:
+    """Return where a row's dropped messages come to rest."""
+    if plan.has_lanes:
+        return plan.hub.right + (98 if plan.hub.w > 200 else 50), row.drop_y
     return plan.hub.right - 30, plan.hub.bottom + 28
 
 
 def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
-    """Yield the servers' box, its rows, and below it the latest dropped message."""
+    """Yield the servers' box, its rows, and the latest dropped messages."""
     pen, hub, is_down = Pen("servers"), plan.hub, bool(describe_outage(state))
     draw_frame(pen, hub, "dead" if is_down else "flight", is_down)
     name = pluralize(len(state.servers), "server") if len(state.servers) > 1 else "nats-server"
     pen.label("name", hub.x + 12, hub.y + 20, name, "t12 ink2")
+    if plan.omitted:
+        text, title = f"{plan.omitted} older not shown", "To see a stream or subject: %natslab view flow NAME"
+        pen.label("omitted", hub.x + 12, hub.y + 36, text, "t11 ink2", title=title)
     for i, fault in enumerate(reversed(list_faults(state))):
         y = hub.bottom - 10 - LINE * i
         pen.circle(f"fault/{i}/sign", hub.x + 16, y - 4, 4, "fill dead")
@@ -40,33 +45,57 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
         if row.channel.kind == "subject":
             yield _draw_subject(state, plan.options, row)
         else:
-            yield from _draw_stream(state, plan.options, row)
-    dropped, message = sum(row.channel.dropped for row in plan.rows), state.last_dropped
-    if dropped and message:
-        (x, y), trip = locate_drop(plan), f"drop/{message.id}"
+            yield from _draw_stream(state, plan, row)
+        if plan.has_lanes:
+            yield from _draw_unknowns(state, plan, row)
+    drops = [(row, row.channel.last_dropped) for row in plan.rows if row.channel.last_dropped]
+    if plan.has_lanes:
+        for row, message in drops:
+            yield label(
+                f"dropped/{row.key}",
+                locate_drop(plan, row)[0] + 18,
+                row.drop_y + 4,
+                "reached nobody",
+                "t11",
+                after=f"drop/{message.id}",
+            )
+            yield _draw_dropped(plan, f"msg/dropped/{row.key}", row, message)
+    elif drops:
+        row, message = max(drops, key=lambda drop: drop[1].t)
+        (x, y), total = locate_drop(plan, row), format_total(state, sum(r.channel.dropped for r in plan.rows))
         yield label(
-            "dropped",
-            x - 22,
-            y + 4,
-            f"{format_int(dropped)} dropped{'' if state.of else ', last:'}",
-            "t12 end",
-            after=trip,
+            "dropped", x - 22, y + 4, f"{total} dropped, last:", "t12 end", after=f"drop/{message.id}"
         )
-        if not state.of:  # otherwise it may be from a subject that is not shown
-            name = name_message(plan.options, message.number)
-            title = f"{name} on {short_name(message.subject, 60)} reached nobody."
-            yield draw_dot("msg/dropped", (x, y), message.number, "dead", title, message.id, trip)
+        yield _draw_dropped(plan, "msg/dropped", row, message)
+
+
+def _draw_unknowns(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
+    """Yield a label for each empty side of a lane on which a client may have gone unobserved."""
+    channel, box, stream = row.channel, row.box, state._ledger.streams.get(row.channel.name)
+    is_subject = channel.kind == "subject"
+    if not (channel.senders or channel.origin) and (
+        is_subject or (stream and stream.messages and not state.since)
+    ):
+        yield label(f"unknown/sender/{row.key}", box.x - 10, box.y + 20, "sender unknown", "t11 ink3 end")
+    if is_subject and not (
+        channel.dropped or channel.receivers or any(row.key in part.ports for part in plan.receivers)
+    ):
+        yield label(f"unknown/client/{row.key}", box.right + 10, box.y + 20, "no receiver seen", "t11 ink3")
+
+
+def _draw_dropped(plan: Plan, key: str, row: Row, message: Message) -> Mark:
+    title = (
+        f"{name_message(plan.options, message.number)} on {short_name(message.subject, 60)} reached nobody."
+    )
+    at, sign = locate_drop(plan, row), "×" * plan.has_lanes  # beside its label, a number looks like a count
+    return draw_dot(key, at, message.number, "dead", title, message.id, f"drop/{message.id}", sign=sign)
 
 
 def _draw_subject(state: State, options: Options, row: Row) -> Mark:
-    """Return a subject's row. With a constant height, it has only its name and a lane."""
+    """Return a subject's row. With a constant height, it has only its name and a track."""
     pen, box, channel = Pen(row.key), row.box, row.channel
     name = "other subjects" if row.key == OTHERS else format_sent(channel.name)
-    if channel.account not in ("", state.default_account):
-        name += f" in {channel.account}"
-    sent = sum(edge.count for edge in channel.senders.values())
-    count = format_int(sent) if sent and not options.height else ""
-    room = box.w - 28 - (text_width(count, "t11") + 5 if count else 0)
+    room = box.w - 28
     font = "t13 mono" if text_width(name, "t13 mono") <= room and box.w > 200 else "t11 mono"
     if options.height:
         pen.path(
@@ -75,8 +104,6 @@ def _draw_subject(state: State, options: Options, row: Row) -> Mark:
     else:
         pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
     pen.label("name", box.x + 15, box.y + 20, fit_subject(name, room, font), font)
-    if count:
-        pen.label("count", box.right - 14, box.y + 20, count, "t11 ink2 num end")
     for i, line in enumerate([] if options.height else list_remarks(state, channel)):
         pen.label(f"line/{i}", box.x + 15, box.y + 35 + 14 * i, line, "t11 ink2", max_width=box.w - 28)
     has_replies = any(edge.replies for edge in channel.senders.values())
@@ -94,35 +121,36 @@ def _list_keys(channel: Channel, stream: Stream) -> str:
     """Return the number of a bucket's revisions, and its most recently written keys."""
     latest = {subject: seq for seq, subject in sorted(stream.subjects.items()) if stream.holds(seq)}
     newest = sorted(latest, key=latest.__getitem__, reverse=True)[:20]
-    keys = ", ".join(s.split(".", 2)[-1] + " deleted" * (latest[s] in channel.markers) for s in newest)
+    keys = ", ".join("deleted " * (latest[s] in channel.markers) + s.split(".", 2)[-1] for s in newest)
     return pluralize(stream.messages, "revision") + (keys and f": {keys[:80]}")
 
 
-def _draw_stream(state: State, options: Options, row: Row) -> Iterator[Mark]:
+def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
     """Yield the row of a stream or bucket, and a stream's messages."""
     pen, box, channel = Pen(row.key), row.box, row.channel
-    if row.key == MORE_STREAMS:
-        pen.label("name", box.x + 14, box.y + 20, channel.name, "t12 ink2")
-        yield pen.group("To see one of them: %natslab view flow NAME", opens=["stream"])
-        return
     stream = state._ledger.streams.get(channel.name)
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
     name = f"{'bucket' if channel.is_bucket else 'stream'} {channel.label}"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"
     has_belt, room = row.has_belt, box.w - 26
-    if has_belt:
+    if has_belt and not plan.has_lanes:
         pen.rect("pill", box.x + 6, box.y + box.port - 21, box.w - 12, 42, "edge line base-ground", 21)
+    else:
+        pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
+    if has_belt:
         text = count if box.w > 200 else count.removesuffix(" stored")
         pen.label("count", box.right - 12, box.y + 18, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
         for i, line in enumerate(list_remarks(state, channel)):
             pen.label(f"line/{i}", box.x + 14, box.y + 33 + 14 * i, line, "t11 ink2", max_width=box.w - 26)
     else:
-        pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
         text = "object store" if stream and view == "objects" else count
         if stream and view == "kv":
             text = _list_keys(channel, stream)
-        text = ", ".join(filter(None, (text, channel.origin)))
+        elif stream and not stream.messages and channel.removal:
+            text = f"removed: {channel.removal}"
+        if channel.origin:
+            pen.label("line/0", box.x + 14, box.y + 49, channel.origin, "t11 ink2", max_width=room)
         pen.label("count", box.x + 14, box.y + 35, text, "t11 ink2", max_width=room)
     font = "t13 w6" if text_width(name, "t13 w6") <= room else "t11 w6"
     pen.label(
@@ -135,4 +163,4 @@ def _draw_stream(state: State, options: Options, row: Row) -> Iterator[Mark]:
     )
     yield pen.group(f"The {short_name(name, 80)}: {count}.", opens=[view, channel.label])
     if stream and has_belt:
-        yield from draw_belt(state, options, row, stream)
+        yield from draw_belt(state, plan.options, row, stream)

@@ -7,10 +7,10 @@ from natslab.views._contract import blank_scene
 from natslab.views.flow.boxes import draw_clients
 from natslab.views.flow.cluster import draw_cluster, draw_raft_flights
 from natslab.views.flow.hub import draw_hub
+from natslab.views.flow.lanes import make_plan
 from natslab.views.flow.lines import draw_flights, draw_lines
-from natslab.views.flow.plan import make_plan
 from natslab.views.flow.state import DEFAULTS, Options, State
-from natslab.views.flow.summary import describe
+from natslab.views.flow.summary import describe, find_featured
 
 TITLE = "Flow"
 SOURCES = "reported by the clients and servers"
@@ -25,7 +25,8 @@ def draw(state: State, options: Options = DEFAULTS) -> Scene:
         return scene
     plan = make_plan(state, options)
     servers = draw_cluster(state, plan) if plan.replicas else draw_hub(state, plan)
-    scene.marks = [*draw_lines(state, plan), *servers, *draw_clients(state, plan)]
+    featured = find_featured(state) if plan.has_lanes and len(plan.rows) > 2 else []
+    scene.marks = [*draw_lines(state, plan, featured), *servers, *draw_clients(state, plan)]
     if len(plan.rows) > 2 and not options.height:  # fewer lines are easy to follow
         _link_highlights(scene.marks)
     scene.flights = list(draw_flights(state, plan))

@@ -1,4 +1,4 @@
-"""Choose the parts that the flow view shows, and place them."""
+"""The parts that the flow view shows, and their layout in columns, with one box for each client."""
 
 from __future__ import annotations
 
@@ -12,15 +12,23 @@ from natslab.drawing.scene import WIDTH
 from natslab.drawing.text import short_name
 from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer
-from natslab.views.flow.channels import format_sent, merge_channels
+from natslab.views.flow.labels import (
+    TextLine,
+    list_backlog,
+    list_discarded,
+    list_only_subject,
+    list_received,
+    list_retries,
+    list_sent,
+)
 from natslab.views.flow.state import Channel, Client, Options, State
 
-MAX_CLIENTS, MAX_BELTS, MAX_STREAMS, MAX_REPLICAS = 12, 4, 9, 3
+MAX_CLIENTS, MAX_BELTS, MAX_REPLICAS = 12, 4, 3
+MAX_ROWS, MAX_SIMPLE_ROWS = 12, 8
 TOP = 116.0
 HEAD = 40.0  # height of a client's first row
 LINE = 16.0  # of each further line
 GAP = 8.0
-MORE_STREAMS = "streams"
 
 Column = tuple[float, float]  # x and width
 
@@ -52,9 +60,12 @@ class Part(msgspec.Struct):
     name: str
     clients: list[Client]
     box: Box
-    lines: list[tuple[str, str, str]] = []  # text, its classes, and a count
+    lines: list[TextLine] = []
     is_group: bool = False
     shows_buffer: bool = False
+    is_compact: bool = False  # it has no room for dots
+    ports: dict[str, float] = {}  # in lanes: a row's key -> the y of its line
+    count: int = 0  # of its messages on the rows that it is connected to
 
     @property
     def status(self) -> str:
@@ -69,6 +80,7 @@ class Row(msgspec.Struct):
     channel: Channel
     box: Box
     has_belt: bool = False  # it shows its messages as dots
+    drop_y: float = 0  # in lanes: where its dropped messages end
 
 
 class Plan(msgspec.Struct):
@@ -78,7 +90,8 @@ class Plan(msgspec.Struct):
     is_stacked: bool  # the columns lie below each other
     hub: Box  # around the servers
     rows: list[Row] = []
-    row_of: dict[str, Row] = {}  # by channel
+    has_lanes: bool = False  # each row has its own boxes of clients
+    omitted: int = 0  # channels without a row
     replicas: dict[str, Box] = {}  # by server, if each has a box of its own
     senders: list[Part] = []
     receivers: list[Part] = []
@@ -96,14 +109,17 @@ def select_channels(state: State) -> dict[str, Channel]:
         names = (channel.name, channel.label, *channel.senders, *channel.receivers)
         return name in names or any(overlaps(name, subject) for subject in subjects)
 
-    return {k: c for k, c in state.channels.items() if not state.of or any(is_named(c, n) for n in state.of)}
+    if state.since and not state.first_era:
+        return {}
+    recent = {key: channel for key, channel in state.channels.items() if channel.era >= state.first_era}
+    return {k: c for k, c in recent.items() if not state.of or any(is_named(c, n) for n in state.of)}
 
 
-def make_plan(state: State, options: Options) -> Plan:
-    """Return the layout. Parts are stacked as they appear, so that they keep their places."""
-    channels, is_wide = select_channels(state), state.width == WIDTH
+def plan_columns(state: State, options: Options, channels: dict[str, Channel]) -> Plan:
+    """Return the layout in columns. Parts are stacked as they appear, so that they keep their places."""
+    is_wide = state.width == WIDTH
     is_stacked = not is_wide and bool(options.client_slot[0] or options.server_slot[0])
-    has_replicas = _has_replicas(state, options, channels)
+    has_replicas = shows_replicas(state, options, channels)
     left, middle, right = _choose_columns(state, options, is_stacked, has_replicas)
     plan = Plan(options, is_stacked, Box(middle[0], TOP, middle[1], 0, 16))
     plan.senders, plan.receivers = _build_parts(state, options, channels, left, right)
@@ -133,7 +149,7 @@ def make_plan(state: State, options: Options) -> Plan:
     return plan
 
 
-def _has_replicas(state: State, options: Options, channels: dict[str, Channel]) -> bool:
+def shows_replicas(state: State, options: Options, channels: dict[str, Channel]) -> bool:
     """Return whether each server gets a box: if it needs a slot, or the lab is one replicated stream."""
     if not 0 < len(state.servers) <= MAX_REPLICAS:
         return False
@@ -167,41 +183,40 @@ def _stack(parts: list[Part], y: float) -> float:
     return y
 
 
-def _place_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool) -> None:
-    """Give each channel a row, with one row for all streams beyond MAX_STREAMS, and set the hub's height."""
-    hub, live = plan.hub, state._ledger.streams
-    streams = [key for key, channel in channels.items() if channel.kind == "stream"]
-    streams.sort(key=lambda key: (channels[key].name not in live, -channels[key].era))
-    belts = [
-        key for key in streams[:MAX_STREAMS] if channels[key].name in live and not channels[key].is_bucket
-    ]
-    del belts[MAX_BELTS if state.detail or len(belts) <= MAX_BELTS else 2 :]
-    rest = {key: channels[key] for key in streams[MAX_STREAMS:] if len(streams) > MAX_STREAMS + 1}
-    shown = {key: channel for key, channel in channels.items() if key not in rest}
-    if rest:
-        shown[MORE_STREAMS] = merge_channels(
-            Channel("stream", pluralize(len(rest), "more stream")), [*rest.values()]
-        )
-    y = hub.y + 30
-    for key, channel in shown.items():
-        if key == MORE_STREAMS:
-            height, port = 32, 16
-        elif channel.kind == "stream" and key not in belts:
-            height, port = 46, 16
-        elif channel.kind == "stream":
+def build_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool = False) -> None:
+    """Give the most recently active channels a row each, without its y."""
+    live = state._ledger.streams
+    ranked = sorted(channels, key=lambda key: channels[key].era)[::-1]
+    del ranked[MAX_ROWS if state.detail else MAX_SIMPLE_ROWS :]
+    streams = {key: c for key in ranked if (c := channels[key]).kind == "stream" and not c.is_bucket}
+    belts = [key for key, c in streams.items() if c.name in live]
+    belts.sort(key=lambda key: (not streams[key].receivers, not streams[key].senders))
+    del belts[MAX_BELTS if state.detail or len(ranked) <= MAX_BELTS else 1 :]
+    plan.omitted = len(channels) - len(ranked)
+    for key, channel in channels.items():
+        if key not in ranked:
+            continue
+        if key in belts:
             port = (53 if is_roomy else 47) + 14 * len(list_remarks(state, channel))
-            height = port + 61
+            height = port + (65 if plan.has_lanes else 61)
+        elif channel.kind == "stream":
+            height, port = 46 + 14 * bool(channel.origin), 16
+        elif plan.options.height:  # its name is above a track for the dots
+            height, port = 56, 38
         else:
             height, port = 32 + 14 * len(list_remarks(state, channel)), 16
-            if plan.options.height:  # its name is above a lane for the dots
-                height, port = 56, 38
-                y += 15 if len(shown) == 1 else 0
-        plan.row_of[key] = Row(key, channel, Box(hub.x, y, hub.w, height, port), key in belts)
-        plan.rows.append(plan.row_of[key])
-        y += height
-    for key in rest:
-        plan.row_of[key] = plan.rows[-1]
-    hub.h = max(y + 6 - hub.y, 166 if is_roomy else 72) + LINE * len(list_faults(state))
+        plan.rows.append(Row(key, channel, Box(plan.hub.x, 0, plan.hub.w, height, port), key in belts))
+
+
+def _place_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool) -> None:
+    """Stack the rows, and set the hub's height."""
+    build_rows(state, plan, channels, is_roomy)
+    is_centred = plan.options.height and [row.channel.kind for row in plan.rows] == ["subject"]
+    y = plan.hub.y + (45 if is_centred else 30) + LINE * bool(plan.omitted)
+    for row in plan.rows:
+        row.box.y = y
+        y += row.box.h
+    plan.hub.h = max(y + 6 - plan.hub.y, 166 if is_roomy else 72) + LINE * len(list_faults(state))
 
 
 def list_consumers(state: State, stream: str) -> list[Consumer]:
@@ -221,12 +236,12 @@ def list_remarks(state: State, channel: Channel) -> list[str]:
         lines = [channel.origin, f"as {short_name(shown.name, 14)} sees it" if shown and count > 1 else ""]
     else:
         replies = sum(edge.replies for edge in channel.senders.values())
-        counts = [pluralize(replies, "reply", "replies")] * bool(replies)
-        counts += [f"{format_int(channel.dropped)} dropped"] * bool(channel.dropped)
-        is_shared = channel.queue and (len(channel.receivers) > 1 or not replies)
         lines = [
-            f"queue {channel.queue}" if is_shared else "",
-            ", ".join(counts) if channel.senders else "sender not seen",
+            f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
+            f"see also {channel.stream}" if channel.stream else "",
+            "at least " * (channel.is_sampled or state.is_partial) + pluralize(replies, "reply", "replies")
+            if replies or channel.requests
+            else "",
         ]
     return list(filter(None, lines))
 
@@ -234,7 +249,10 @@ def list_remarks(state: State, channel: Channel) -> list[str]:
 def list_faults(state: State) -> list[str]:
     """Return at most four lines about the servers and links that do not work normally."""
     faults = [f"{name} is {status}" for name, status in state.servers.items() if status != "up"]
-    faults += [f"link {w.a}–{w.b} is {w.state}" for w in state.raft.wires.values() if w.state != "open"]
+    wires = [wire for wire in state.raft.wires.values() if wire.state != "open"]
+    for status in dict.fromkeys(wire.state for wire in wires):
+        links = [f"link {wire.a}–{wire.b} is {status}" for wire in wires if wire.state == status]
+        faults += links if len(links) < 3 else [f"{len(links)} links are {status}"]
     return faults if len(faults) <= 4 else [*faults[:3], f"{len(faults) - 3} more faults"]
 
 
@@ -244,7 +262,8 @@ def _build_parts(
     """Return the boxes of the senders and of the receivers, without their y."""
     senders = sorted((c for c in state.clients.values() if c.sender_rank), key=lambda c: c.sender_rank)
     receivers = sorted((c for c in state.clients.values() if c.receiver_rank), key=lambda c: c.receiver_rank)
-    if state.of:
+    shown = list(channels.values())
+    if state.of or state.since:
         senders = [c for c in senders if any(c.name in each.senders for each in channels.values())]
         receivers = [c for c in receivers if any(c.name in each.receivers for each in channels.values())]
     sides = []
@@ -260,18 +279,20 @@ def _build_parts(
         for client in (c for c in clients if c.name not in grouped):
             box = Box(x, 0, width, HEAD)
             if side == "sender":
-                lines = _list_sent(state, options, client, limit)
+                lines = (
+                    list_only_subject(client, shown) if options.height else list_sent(client, shown, limit)
+                )
+                lines += [(client.status, "w6", "")] * bool(client.status) + list_retries(client)
                 box.h += LINE * len(lines) + 32 * bool(client.retrying)
             elif options.client_slot[0]:
                 lines, box.h = [], HEAD + options.client_slot[1] + 6
             else:
-                lines = _list_received(state, client, limit)
+                lines = (
+                    list_received(client, shown, limit) + list_backlog(client, shown) + list_discarded(client)
+                )
                 box.h += LINE * len(lines) + 4
             box.port = 28 if side == "sender" and options.height and lines else box.port
-            # What a consumer has not delivered waits in its stream, so those workers need no room for it.
-            shows_buffer = (
-                client.reports_work and width > 200 and any(each.since for each in client.interests.values())
-            )
+            shows_buffer = has_buffer(client, width)
             parts.append(
                 Part(f"{side}/{client.name}", client.name, [client], box, lines, False, shows_buffer)
             )
@@ -281,9 +302,16 @@ def _build_parts(
                 if is_merged
                 else f"{len(rest)}{'+' * state.has_forgotten} more"
             )
-            total = sum(c.sent if side == "sender" else c.received for c in rest)
-            lines = [("sent" if side == "sender" else "received", "", format_int(total))]
+            total = count_messages(rest, shown, side == "sender")
+            lines = [("sent" if side == "sender" else "received", "", format_total(state, total))]
             parts.append(Part(f"{side}s", name, rest, Box(x, 0, width, HEAD + LINE + 4), lines, True))
+        for part in parts:
+            part.count = count_messages(part.clients, shown, side == "sender")
+            if not (options.height or options.client_slot[0] or part.is_group):
+                part.lines.insert(
+                    0, ("sent" if side == "sender" else "received", "", format_total(state, part.count))
+                )
+                part.box.h += LINE
         sides.append(parts)
     return sides[0], sides[1]
 
@@ -295,44 +323,17 @@ def name_clients(names: list[str]) -> str:
     return pluralize(len(names), stem if re.fullmatch(r"[a-z]{2,12}[eo]r", stem) else "client")
 
 
-def _cut(lines: list[tuple[str, str, str]], limit: int) -> list[tuple[str, str, str]]:
-    """Return the last `limit` lines and one that counts the rest, if that is shorter."""
-    return lines if len(lines) <= limit + 1 else [*lines[-limit:], (f"and {len(lines) - limit} more", "", "")]
+def has_buffer(client: Client, width: float) -> bool:
+    """Return whether a box of this width shows a client's buffer. A consumer's backlog is in its stream."""
+    return client.reports_work and width > 200 and any(each.since for each in client.interests.values())
 
 
-def _list_sent(state: State, options: Options, client: Client, limit: int) -> list[tuple[str, str, str]]:
-    """Return the lines below a sender's name. A constant height leaves room for a single subject only."""
-    if options.height:
-        lines = [(subject, "mono", "") for subject in client.subjects if len(client.subjects) == 1]
-    else:
-        counts = [*client.subjects.items(), *client.buckets.items()]
-        lines = _cut([(format_sent(text), "mono", format_int(count)) for text, count in counts], limit)
-        if client.rejected:
-            lines.append(("not stored", "", format_int(client.rejected)))
-    edges = (channel.senders.get(client.name) for channel in state.channels.values())
-    if replies := sum(edge.replies for edge in edges if edge):
-        lines.append(("got replies", "", format_int(replies)))
-    if client.receiver_rank:
-        lines.append(("also receives", "", ""))
-    elif client.status:
-        lines.append((client.status, "w6", ""))
-    if client.retrying:
-        lines.append(("retrying", "w6", format_int(len(client.retrying))))
-    return lines
+def count_messages(clients: list[Client], channels: list[Channel], is_sender: bool) -> int:
+    """Return how many messages these clients have sent to these channels, or received from them."""
+    sides = (channel.senders if is_sender else channel.receivers for channel in channels)
+    return sum(edges[client.name].count for edges in sides for client in clients if client.name in edges)
 
 
-def _list_received(state: State, client: Client, limit: int) -> list[tuple[str, str, str]]:
-    """Return the lines below a receiver's name."""
-    interests = list(client.interests.values())
-    if len(interests) > limit + 1:
-        interests.sort(key=lambda each: bool(each.count))
-    lines = _cut(
-        [(i.text, "mono", "" if client.is_external else format_int(i.count)) for i in interests], limit
-    )
-    edges = (channel.receivers.get(client.name) for channel in state.channels.values())
-    counts = {
-        "replied": sum(edge.replies for edge in edges if edge),
-        "waiting": 0 if client.reports_work else sum(each.backlog for each in interests),
-        "dropped": client.discarded,
-    }
-    return lines + [(text, "", format_int(count)) for text, count in counts.items() if count]
+def format_total(state: State, count: int) -> str:
+    """Return a count, with "+" if the tape has discarded events that may belong to it."""
+    return format_int(count) + "+" * state.is_partial

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from itertools import islice
 from typing import Literal
 
@@ -66,13 +67,28 @@ class Edge(msgspec.Struct, omit_defaults=True):
     since: float = 0.0  # tape seconds at which the present window began
     recent: int = 0  # messages in that window
     rate: float = 0.0  # messages a second in the window before
+    t: float = 0.0  # tape seconds of its latest message
+    labels: dict[str, int] = {}  # the count by subscription or consumer
+    subjects: dict[str, int] = {}  # the count by subject or key, for a stream
+    origins: dict[str, bool] = {}  # the known senders of a receiver's core messages
+    problems: dict[str, int] = {}  # the count of those that were, e.g., "not stored" or "redelivered"
+    reply: str = ""  # the beginning of a receiver's latest reply
+    account: str = ""  # the client's, if the channel is in another one
+    trip: str = ""  # of its latest message
 
-    def add(self, t: float, count: int = 1) -> None:
-        """Count messages at tape time `t`."""
+    def add(self, t: float, count: int = 1, label: str = "") -> None:
+        """Count messages at tape time `t`, also under `label`."""
+        if label:
+            remember(self.labels, label, self.labels.get(label, 0) + count, MAX_INTERESTS)
+        self.t = t
         if t - self.since >= 1:
             self.rate, self.since, self.recent = self.recent / (t - self.since), t, 0
         self.count += count
         self.recent += count
+
+    def add_problem(self, words: str) -> None:
+        """Count a message that has not simply arrived."""
+        self.problems[words] = self.problems.get(words, 0) + 1
 
     def find_rate(self, now: float) -> float:
         """Return the messages a second, or 0 if the latest measurement is outdated."""
@@ -88,7 +104,13 @@ class Channel(msgspec.Struct, omit_defaults=True):
     senders: dict[str, Edge] = {}
     receivers: dict[str, Edge] = {}
     dropped: int = 0
+    last_dropped: Message | None = None
+    stream: str = ""  # that listens to this subject too
+    requests: int = 0  # its messages that had a reply subject
+    is_deleted: bool = False
+    is_sampled: bool = False  # some messages were only counted, so their replies and drops are unknown
     era: int = 0  # of its latest activity
+    first_era: int = 0  # of a stream's creation
     queue: str = ""  # the latest queue group that received from it
     origin: str = ""  # such as "mirror of ORDERS"
     numbers: dict[int, int] = {}  # stream sequence -> the application's number
@@ -107,6 +129,11 @@ class Channel(msgspec.Struct, omit_defaults=True):
     def label(self) -> str:
         """Its name, or that of its bucket."""
         return self.name.partition("_")[2] if self.is_bucket else self.name
+
+    @property
+    def last_used(self) -> float:
+        """The tape seconds of its latest message; 0 if it has had none."""
+        return max((e.t for e in (*self.senders.values(), *self.receivers.values()) if e.count), default=0.0)
 
     def find_number(self, seq: int) -> int:
         """Return the number on a stored message's dot; 0 if the application's number for it is unknown."""
@@ -165,12 +192,9 @@ class Client(Worker[Item]):
     is_external: bool = False
     sent: int = 0
     received: int = 0
-    rejected: int = 0  # by a stream, also as duplicates
     missed: int = 0  # messages that matched its subscriptions while it was away
     miss: str = ""  # the trip of the latest
     discarded: int = 0  # by its library, as a slow consumer
-    subjects: dict[str, int] = {}  # on which it has sent, and how often
-    buckets: dict[str, int] = {}  # what it has written to them, and how often
     interests: dict[str, Interest] = {}
     retrying: dict[int, str] = {}  # the application's number -> the id of its latest attempt
     unsent: dict[int, str] = {}  # the same -> the id of its first attempt
@@ -223,7 +247,9 @@ class State(ViewState, kw_only=True):
     numbered: int = 0  # core messages so far
     era: int = 0  # advances with each new part; unlike a time, it does not reorder parts that are all busy
     has_forgotten: bool = False  # some clients
-    last_dropped: Message | None = None
+    since: float = 0.0  # tape seconds before which traffic is left out
+    first_era: int = 0  # the era that began then; 0 until then
+    is_partial: bool = False  # set by the player: the tape has discarded events that are not counted
     latest: News = msgspec.field(default_factory=News)
     notice: News = msgspec.field(default_factory=News)
     consumers: Consumers = msgspec.field(default_factory=Consumers)
@@ -277,6 +303,8 @@ class State(ViewState, kw_only=True):
         """Record a leg along `edge`, unless its dots would blur."""
         if edge is not None and max(edge.rate, edge.recent - 1) <= BLUR_RATE:
             remember(self.trips, key, trip, MAX_TRIPS)
+            if trip.kind == "deliver":
+                edge.trip = key
             if trip.kind in ("deliver", "answer"):
                 self.ensure_client(trip.client).arrival = key
 
@@ -311,5 +339,7 @@ class State(ViewState, kw_only=True):
 
 
 def start(of: tuple[str, ...] = ()) -> State:
-    """Return an empty state, limited to these streams, buckets, subjects or clients."""
-    return State(of=of, _ledger=Ledger(history=100))
+    """Return an empty state, limited to these streams, buckets, subjects, clients or `since=SECONDS`."""
+    times = {each: float(match[1]) for each in of if (match := re.fullmatch(r"since=(\d+\.?\d*)s?", each))}
+    names = tuple(each for each in of if each not in times)
+    return State(of=names, since=max(times.values(), default=0.0), _ledger=Ledger(history=100))

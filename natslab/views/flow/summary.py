@@ -2,19 +2,24 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from natslab._util.subjects import overlaps
-from natslab._util.text import format_int, join_names, pluralize, spell_number
+from natslab._util.text import join_names, pluralize, spell_number
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
-from natslab.views.flow.channels import format_sent
 from natslab.views.flow.cluster import find_group
 from natslab.views.flow.dots import name_message
+from natslab.views.flow.exchanges import choose_exchange, describe_exchange
+from natslab.views.flow.lanes import make_plan
 from natslab.views.flow.plan import (
+    Part,
     choose_consumer,
+    count_messages,
+    format_total,
     list_consumers,
     list_faults,
-    make_plan,
     name_clients,
     select_channels,
 )
@@ -24,6 +29,7 @@ from natslab.views.raft.analysis import commit_blocker, find_partitions
 
 DESCRIBES_STATE = False
 NOTICE_TIME = READING_TIME + 3  # seconds of later traffic for which a notice stays
+_PARTIAL = "The tape has discarded its oldest events, so the counts leave them out."
 
 #: kind of news -> the words of its step, its headline and its note
 _TEXTS = {
@@ -53,7 +59,7 @@ _TEXTS = {
         "One member of the group gets each of them too.",
     ),
     "timeout": ("timeout", "{client} got no reply on {subject} in time.", ""),
-    "refused": ("refused", "The server refused {message} from {client}.", "{quote}"),
+    "refused": ("refused", "The server refused {message} from {client} to {subject}.", "{quote}"),
     "uneven": (
         "uneven load",
         "{Messages} queued up at {client} while {other} was idle.",
@@ -97,6 +103,10 @@ def _format_news(news: News, options: Options) -> list[str]:
         headline = "{client} received {message} on {subject}."
     if news.kind == "dropped" and news.count:
         headline = "Several {messages} reached nobody."
+    if news.kind == "dropped" and not options.height:  # lanes do not show its number
+        headline = "Several {messages}" if news.count else "{Message} from {client}"
+        headline, news = f"{headline} on {{subject}} reached nobody.", replace(news, number=0)
+        note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     message = name_message(options, news.number)
     held = message if news.count == 1 else pluralize(news.count, options.noun)
     fields = {
@@ -130,7 +140,7 @@ def describe_step(state: State) -> tuple[str, ...]:
 
 def _is_shown(state: State, news: News) -> bool:
     """Return whether there is a text for the news, and the view's filters include it."""
-    if news.kind not in _TEXTS:
+    if news.kind not in _TEXTS or news.t < state.since:
         return False
     return (
         not state.of
@@ -166,6 +176,14 @@ def _choose_text(state: State, options: Options) -> tuple[str, str]:
     return _describe_stalled(state) or headline, note
 
 
+def find_featured(state: State) -> list[Channel]:
+    """Return the channels that the latest notice or exchange is about."""
+    channels = list(select_channels(state).values())
+    if _is_current(state, state.notice) and _is_shown(state, state.notice):
+        return [channel for channel in channels if channel.name == state.notice.subject]
+    return choose_exchange(channels)
+
+
 def _is_current(state: State, notice: News) -> bool:
     """Return whether a notice is recent and, if it is about a backlog, still true."""
     if notice.kind == "piling" and not (
@@ -176,6 +194,8 @@ def _is_current(state: State, notice: News) -> bool:
         consumer = choose_consumer(state, notice.subject)
         if consumer is None or consumer.name != notice.other or not state._ledger.count_undelivered(consumer):
             return False
+    if any(c.kind == "stream" and c.first_era > notice.era and c.senders for c in state.channels.values()):
+        return False  # another experiment has begun
     return state.latest.t - notice.t < NOTICE_TIME
 
 
@@ -241,65 +261,41 @@ def _is_reading(state: State, client: Client, channel: Channel) -> bool:
 
 def _describe_traffic(state: State, options: Options, channels: list[Channel]) -> tuple[str, str]:
     """Return who sends or has sent to whom, without counts, so that it does not change with every message."""
-    plural, used = f"{options.noun}s", [c for c in channels if c.senders or c.receivers]
-    clients, note = state.clients, state.unobserved.describe()
-    past = [(c, clients[n]) for c in used for n, edge in c.receivers.items() if edge.count and n in clients]
-    past = [pair for pair in past if pair[0].senders] or past
-    active = {name for name, client in clients.items() if not client.status}
-    present = [
-        (c, client) for c, client in past if _is_reading(state, client, c) and active & c.senders.keys()
-    ]
-    sending = {name for channel in [c for c, _ in present or past] or used for name in channel.senders}
-    receiving = {client.name for _, client in present or past}
-    senders = _name_all([c for c in clients.values() if c.name in sending and not (present and c.status)])
-    receivers = _name_all([c for c in clients.values() if c.name in receiving])
-    if away := _name_all([c for c in clients.values() if c.status and c.missed and options.client_slot[0]]):
-        note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
-    consumers = (each for c in used if c.kind == "stream" for each in list_consumers(state, c.name))
-    if past and not present and (unacked := sum(map(state._ledger.count_unacked, consumers))):
-        note = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
-    place = short_name(used[0].label) if len(used) == 1 and used[0].kind == "stream" else ""
-    through = place and f" through {place}"
-    if sending == receiving and len(sending) == 1:
-        return _describe_loop(options, senders, used, with_counts=not present), note
-    if (
-        len(sending) > 1
-        and len(receiving) > 1
-        and any(c.senders.keys() != sending for c, _ in present or past)
-    ):
-        everyone = _name_all([c for c in clients.values() if c.name in sending or c.name in receiving])
-        return f"{everyone} have exchanged {plural}.", note
-    if senders and receivers:
+    plural, note = f"{options.noun}s", state.unobserved.describe()
+    if not (exchange := choose_exchange(channels)):
+        if state.is_partial:
+            return f"No recent {plural} have been seen.", note or _PARTIAL
         return (
-            f"{plural.capitalize()} {'flow' if present else 'went'} from {senders}{through} to {receivers}.",
-            note,
+            (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} have been seen yet.", "")
         )
-    if senders:
-        total = sum(edge.count for channel in used for edge in channel.senders.values())
-        sent = plural if total > 1 and active & sending else pluralize(total, options.noun)
-        return f"{senders} sent {sent}{place and f' to {place}'}.", note
-    if receivers:
-        return f"{receivers} received {plural}{place and f' from {place}'}.", note
-    return (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} have been seen yet.", "")
+    headline, details = describe_exchange(options, exchange)
+    if options.height:
+        if away := _name_all([c for c in state.clients.values() if c.status and c.missed]):
+            note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
+        return _describe_wiring(state, options, channels) or headline, note
+    consumers = (each for c in exchange if c.kind == "stream" for each in list_consumers(state, c.name))
+    is_over = all(state.clients[name].status for name in exchange[0].receivers if name in state.clients)
+    if is_over and (unacked := sum(map(state._ledger.count_unacked, consumers))):
+        details = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
+    return headline, note or (_PARTIAL if state.is_partial else details)
 
 
-def _describe_loop(options: Options, name: str, channels: list[Channel], with_counts: bool) -> str:
-    """Return a sentence about a client that is its own receiver."""
-    sent = [edge for channel in channels for edge in channel.senders.values()]
-    noun = "request" if all(edge.replies for edge in sent) else options.noun
-    places = join_names(short_name(format_sent(channel.label), 30) for channel in channels[:5])
-    place = f" to {places}" if len(places) <= 34 and len(channels) < 5 else ""
-    if not with_counts or len({client for channel in channels for client in channel.senders}) > 1:
-        return f"{name} sent and received {noun}s."
-    received = sum(edge.count for channel in channels for edge in channel.receivers.values())
-    outcome = f"received {format_int(received)}"
-    if noun == "request":
-        outcome = f"got {pluralize(sum(edge.replies for edge in sent), 'reply', 'replies')}"
-    return f"{name} sent {pluralize(sum(edge.count for edge in sent), noun)}{place}, and {outcome}."
+def _describe_wiring(state: State, options: Options, channels: list[Channel]) -> str:
+    """Return where the messages of a system's only sender are going at present; "" if nowhere."""
+    senders = [c for c in state.clients.values() if not c.status and count_messages([c], channels, True)]
+    receivers = [
+        client
+        for client in state.clients.values()
+        if any(count_messages([client], [c], False) and _is_reading(state, client, c) for c in channels)
+    ]
+    if len(senders) != 1 or not receivers:
+        return ""
+    through = f" through {short_name(channels[0].label)}" * ([c.kind for c in channels] == ["stream"])
+    return f"{options.noun.capitalize()}s flow from {_name_all(senders)}{through} to {_name_all(receivers)}."
 
 
 def table(state: State) -> Table:
-    """Return a row for each sender, channel and receiver."""
+    """Return a row for each channel, between the rows of its senders and its receivers."""
     result = Table(["part", "kind", "sent", "received", "dropped", "state"], [], [])
     if state.foreign:
         return result
@@ -307,14 +303,27 @@ def table(state: State) -> Table:
     def add(key: str, name: str, kind: str, counts: tuple[int, int, int], status: str = "") -> None:
         result.keys.append(key)
         result.rows.append(
-            [short_name(name, 80), kind, *(format_int(n) if n else "" for n in counts), status]
+            [short_name(name, 80), kind, *(format_total(state, n) if n else "" for n in counts), status]
         )
 
     plan = make_plan(state, DEFAULTS)
-    for part in plan.senders:
-        add(part.key, part.name, "sender", (sum(c.sent for c in part.clients), 0, 0), part.status)
+
+    def add_clients(parts: list[Part], key: str, channels: list[Channel], is_sender: bool) -> None:
+        for part in (part for part in parts if key in part.ports or not plan.has_lanes):
+            count = count_messages(part.clients, channels, is_sender)
+            counts = (count, 0, 0) if is_sender else (0, count, 0)
+            is_first = next(iter(part.ports), key) == key
+            add(
+                part.key if is_first else f"line/{part.key}/{key}",
+                part.name,
+                "sender" if is_sender else "receiver",
+                counts,
+                part.status,
+            )
+
     for row in plan.rows:
         channel = row.channel
+        add_clients(plan.senders, row.key, [channel], True)
         sent, received = (
             sum(e.count for e in edges.values()) for edges in (channel.senders, channel.receivers)
         )
@@ -325,9 +334,9 @@ def table(state: State) -> Table:
             "bucket" if channel.is_bucket else channel.kind,
             (sent, received, channel.dropped),
         )
-    for part in plan.receivers:
-        counts = 0, sum(c.received for c in part.clients), sum(c.discarded for c in part.clients)
-        add(part.key, part.name, "receiver", counts, part.status)
+        add_clients(plan.receivers, row.key, [channel], False)
+    if plan.has_lanes:
+        add_clients(plan.receivers, "servers", [], False)
     if result.rows:
         add("servers", state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip())
     return result

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import zlib
+from copy import copy
 
 from natslab._util.jetstream_protocol import strip_domain
 from natslab._util.subjects import covers
@@ -12,7 +13,7 @@ from natslab.tape.event import Ack, Deliver, End, Event, Hop, Many, Pub, Recv, S
 from natslab.tape.observations.context import remember
 from natslab.tape.reports import StreamReport, decode_report
 from natslab.tape.work import MAX_HELD
-from natslab.views._accounts import client_account, has_interest
+from natslab.views._accounts import client_account, find_arrivals, has_interest, stream_account
 from natslab.views._consumers import Receipt
 from natslab.views.flow.channels import (
     OTHERS,
@@ -42,6 +43,7 @@ from natslab.views.flow.state import (
 
 BACKLOG = 5  # undelivered messages that are notable
 _MARKER_HEADERS = ("KV-Operation", "Nats-Marker-Reason")
+_UNCONFIRMED = {"timeout": "no PubAck", "no responders": "no PubAck", "refused": "refused"}
 _MAX_LISTED = 5  # subjects of one family that a sender lists singly
 _MATCH_TIME = 1.0  # seconds within which a receipt without an id can belong to a publish
 
@@ -59,7 +61,7 @@ def on_publish(state: State, event: Pub) -> None:
     )
     message.checksum = zlib.crc32(event.payload)
     state.add_message(message)
-    _count_sent(state, event.client, subject, 1)
+    state.ensure_sender(event.client).sent += 1
     if stream := find_stream(state, event.client, subject):
         _send_to_stream(state, message, stream)
         return
@@ -71,35 +73,65 @@ def on_publish(state: State, event: Pub) -> None:
     _send_to_subject(state, message)
 
 
-def _count_sent(state: State, name: str, subject: str, count: int) -> None:
-    """Add to a sender's total and to its subjects."""
-    client = state.ensure_sender(name)
-    client.sent += count
-    if subject.startswith(("$O.", "$KV.")):
-        bucket = _name_bucket_traffic(subject)
-        remember(client.buckets, bucket, client.buckets.get(bucket, 0) + count, MAX_INTERESTS)
-        return
-    known = next((each for each in client.subjects if covers(each, subject)), "")
-    remember(client.subjects, known or subject, client.subjects.get(known, 0) + count, MAX_INTERESTS)
-    family = [] if known else find_family([each for each in client.subjects if "." in each])
+def reset_counts(state: State) -> None:
+    """Forget the traffic so far. Streams keep their messages, and clients their subscriptions."""
+    state.first_era = state.era = state.era + 1
+    state.channels = {key: channel for key, channel in state.channels.items() if channel.kind == "stream"}
+    for channel in state.channels.values():
+        channel.senders, channel.receivers = {}, {}
+    for client in state.clients.values():
+        client.sent = client.missed = client.discarded = 0
+    state.messages, state.trips, state.retired, state.numbered = {}, {}, {}, 0
+    state.latest, state.notice = News(), News()
+
+
+def _ensure_edge(state: State, channel: Channel, edges: dict[str, Edge], client: str) -> Edge:
+    """Return a client's edge among a channel's senders or receivers, and mark the channel as active."""
+    edge, account = edges.get(client) or edges.setdefault(client, Edge()), client_account(state, client)
+    owner = stream_account(state, channel.name) if channel.kind == "stream" else channel.account
+    edge.account = "" if owner in ("", account) or client in state.accountless else account
+    channel.era = state.era
+    return edge
+
+
+def _count_sent(state: State, channel: Channel, sent: Message | Many, count: int) -> Edge:
+    """Count messages on the edge from their sender to a channel, by subject for a stream; return the edge."""
+    edge = _ensure_edge(state, channel, channel.senders, sent.client)
+    edge.add(sent.t, count)
+    channel.is_sampled |= isinstance(sent, Many)
+    if channel.kind == "stream":
+        _count_subject(edge.subjects, _strip_bucket(sent.subject), count)
+    return edge
+
+
+def _count_subject(counts: dict[str, int], subject: str, count: int) -> None:
+    """Add to a subject's count, and merge a large family of subjects into a pattern."""
+    known = subject if subject in counts else next((each for each in counts if covers(each, subject)), "")
+    remember(counts, known or subject, counts.get(known, 0) + count, MAX_INTERESTS)
+    family = [] if known else find_family([each for each in counts if "." in each])
     if len(family) > _MAX_LISTED:
-        client.subjects[generalize(family)] = sum(client.subjects.pop(each) for each in family)
+        counts[generalize(family)] = sum(counts.pop(each) for each in family)
 
 
-def _name_bucket_traffic(subject: str) -> str:
-    """Return the words for messages on a bucket's subject, such as "files chunks"."""
-    kind, bucket, *rest = subject.split(".")
-    return f"to {bucket}" if kind == "$KV" else f"{bucket} {'chunks' if rest[:1] == ['C'] else 'metadata'}"
+def _strip_bucket(subject: str) -> str:
+    """Return "key NAME", "chunks" or "metadata" for a bucket's subject, and any other subject unchanged."""
+    rest = subject.split(".", 2)[-1]
+    if subject.startswith("$O."):
+        return "chunks" if rest.startswith("C.") else "metadata"
+    return f"key {rest}" if subject.startswith("$KV.") else subject
+
+
+def _name_subscription(pattern: str, queue: str) -> str:
+    return f"queue {queue}" if queue else "> (everything)" if pattern == ">" else pattern
 
 
 def _send(state: State, message: Message, key: str) -> None:
     """Count a message on the line from its sender to the channel `key`."""
-    edge = state.channels[key].senders.setdefault(message.client, Edge())
-    edge.add(message.t)
+    edge = _count_sent(state, state.channels[key], message, 1)
+    state.channels[key].requests += message.is_request
     trip = Trip("send", message.client, key, message.t, message.id, message.number)
     client = state.ensure_sender(message.client)
     trip.is_retry, trip.after = message.number in client.retrying, client.arrival
-    state.channels[key].era = state.era
     if f"send/{message.id}" not in state.trips:
         state.add_trip(f"send/{message.id}", trip, edge)
 
@@ -131,12 +163,12 @@ def _send_reply(state: State, event: Pub) -> None:
         return
     key = _send_to_subject(state, request)
     state.add_message(Message(event.id, event.client, "", event.t, answers=request.id))
+    text = preview_payload(event.payload, event.size)
     if edge := state.channels[key].receivers.get(event.client):
-        edge.replies += 1
+        edge.replies, edge.reply = edge.replies + 1, text
     trip = Trip("reply", event.client, key, event.t, request.id, request.number)
     trip.after = f"deliver/{request.id}/{event.client}"
     state.add_trip(f"reply/{event.id}", trip, edge)
-    text = preview_payload(event.payload, event.size)
     state.report(
         News("replied", event.t, event.client, request.number, request.subject, request.client, detail=text)
     )
@@ -174,9 +206,11 @@ def _match_untraced(state: State, event: Recv) -> Message | None:
     candidates = [
         m
         for m in state.list_recent()
-        if m.t >= since and m.subject == event.subject and not m.is_traced and taker not in m.takers
+        if m.t >= since and not m.is_traced and taker not in m.takers and m.subject
+        if (m.subject == event.subject or state.crossings)
+        and (account, event.subject) in find_arrivals(state, m.client, m.subject)
     ]
-    if len({m.client for m in candidates}) != 1 or client_account(state, candidates[0].client) != account:
+    if len({(m.client, m.subject) for m in candidates}) != 1:
         return None
     candidates[0].takers.append(taker)
     return candidates[0]
@@ -194,8 +228,13 @@ def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> Non
     """Move a core message from the channel `key` to the event's client."""
     channel, client = state.channels[key], state.ensure_receiver(event.client)
     channel.queue = "" if key == OTHERS else event.queue or channel.queue
-    edge = channel.receivers.setdefault(client.name, Edge())
-    edge.add(event.t)
+    edge = _ensure_edge(state, channel, channel.receivers, client.name)
+    pattern = event.pattern or event.subject if isinstance(event, Recv) else event.sub
+    is_renamed = isinstance(event, Recv) and strip_domain(event.subject) != message.subject
+    edge.add(event.t, 1, f"as {event.subject}" if is_renamed else _name_subscription(pattern, event.queue))
+    if message.client:
+        remember(edge.origins, message.client, True, MAX_INTERESTS)
+    channel.stream = message.stream or channel.stream
     name = f"deliver/{message.id or client.received}/{client.name}"
     trip = Trip("deliver", client.name, key, event.t, message.id, message.number, after=f"send/{message.id}")
     state.add_trip(name, trip, edge)
@@ -228,34 +267,41 @@ def on_many(state: State, event: Many) -> None:
     if is_plumbing(state, event.subject):
         return
     if event.way == "pub":
-        _count_sent(state, event.client, event.subject, event.count)
+        state.ensure_sender(event.client).sent += event.count
         stream = find_stream(state, event.client, event.subject)
         key = "" if stream else ensure_subject(state, event.client, event.subject)
-        edges = (ensure_stream(state, stream) if stream else state.channels[key]).senders
+        _count_sent(
+            state, ensure_stream(state, stream) if stream else state.channels[key], event, event.count
+        )
     elif state.consumers.find(event.client, event.sid) is None:
         _count_interest(state, event.client, str(event.sid), event.subject, event.queue, event.count)
         known = [
             c.name for c in state.channels.values() if c.kind == "subject" and covers(event.subject, c.name)
         ]
         key = ensure_subject(state, event.client, known[0] if len(known) == 1 else event.subject)
-        edges = state.channels[key].receivers
+        edge = _ensure_edge(state, state.channels[key], state.channels[key].receivers, event.client)
+        edge.add(event.t, event.count, _name_subscription(event.subject, event.queue))
         state.clients[event.client].recent.clear()
     else:
         return
-    edges.setdefault(event.client, Edge()).add(event.t, event.count)
     state.report(News("many", event.t))
 
 
 def on_end(state: State, event: End) -> None:
     """Record that a message has reached nobody, or that a request has failed."""
     message = state.messages.get(event.id)
-    if message is None or message.answers or message.stream:
+    if message is None or message.answers:
+        return
+    if message.stream:
+        channel = state.channels.get(f"stream/{message.stream}")
+        if channel and message.client in channel.senders and event.outcome in _UNCONFIRMED:
+            channel.senders[message.client].add_problem(_UNCONFIRMED[event.outcome])
         return
     news = News(event.outcome, event.t, message.client, message.number, message.subject)
     if event.outcome == "nobody" or (event.outcome == "no responders" and not message.is_traced):
         key = _send_to_subject(state, message)
         state.channels[key].dropped += 1
-        state.last_dropped = message
+        state.channels[key].last_dropped = copy(message)
         trip = Trip(
             "drop", message.client, key, event.t, message.id, message.number, after=f"send/{message.id}"
         )
@@ -271,6 +317,8 @@ def on_end(state: State, event: End) -> None:
             news.detail = "unexplained"
         state.report(news)
     elif event.outcome in ("timeout", "refused") and not message.is_answered:
+        if edge := state.channels[_send_to_subject(state, message)].senders.get(message.client):
+            edge.add_problem("timed out" if event.outcome == "timeout" else "refused")
         state.report(news)
 
 
@@ -281,6 +329,7 @@ def on_stream_report(state: State, event: Snap) -> None:
         return
     channel = ensure_stream(state, report.name)
     if report.gone:
+        channel.is_deleted, channel.originals = True, {}
         for client in state.clients.values():  # a new stream of this name reuses the sequences
             for item in (*client.buffer, *client.working, *client.recent):
                 if item.stream == report.name:
@@ -303,10 +352,15 @@ def on_store(state: State, event: Store) -> None:
     if message is None or message.answers:
         return
     news = News("stored", event.t, message.client, message.number, event.stream, detail=message.subject)
-    if event.code or event.error or event.duplicate:
-        state.ensure_client(message.client).rejected += 1
+    target = state.channels.get(f"stream/{message.stream}")
+    if (event.code or event.error or event.duplicate) and target and message.client in target.senders:
+        target.senders[message.client].add_problem("duplicates" if event.duplicate else "not stored")
     if event.code or event.error or not event.stream:
-        news.kind, news.detail = "refused", event.error
+        news.kind, news.detail, news.subject = (
+            "refused",
+            event.error,
+            event.stream or message.stream or message.subject,
+        )
         state.report(news)
         return
     channel = ensure_stream(state, event.stream)
@@ -360,18 +414,22 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     deliver_subject = client.interests.get(str(receipt.inbox.sid))
     if deliver_subject and not deliver_subject.count:
         del client.interests[str(receipt.inbox.sid)]
-    text = f"watch {channel.label}" if channel.is_bucket else f"{channel.name}/{consumer.name}"
+    text = "watch" if channel.is_bucket else f"via {consumer.name}"
     if isinstance(event, Deliver) and event.subject.startswith("$O."):
-        text = _name_bucket_traffic(event.subject)
+        text = _strip_bucket(event.subject)
     if receipt.messages or not channel.name.startswith("OBJ_"):
-        _count_interest(state, client.name, "", text, "", receipt.messages)
-    edge = channel.receivers.setdefault(client.name, Edge())
-    edge.add(event.t, receipt.messages)
-    channel.era = state.era
+        _count_interest(state, client.name, "", f"{channel.name} {text}", "", receipt.messages)
+    edge = _ensure_edge(state, channel, channel.receivers, client.name)
+    if receipt.messages:
+        edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
+        if event.subject and not channel.is_bucket:
+            _count_subject(edge.subjects, event.subject, receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
-        trip.is_retry = event.attempt > 1
+        if event.attempt > 1:
+            trip.is_retry = True
+            edge.add_problem("redelivered")
         state.add_trip(name, trip, edge)
         _report_delivery(state, channel, event)
         accept_item(state, client, Item.from_receipt(event), name)
@@ -424,8 +482,8 @@ def on_read(state: State, event: Snap) -> None:
         return
     client = state.ensure_receiver(str(event.data["client"]))
     _count_interest(state, client.name, "", f"get {channel.label}", "", 1)
-    edge = channel.receivers.setdefault(client.name, Edge())
-    edge.add(event.t)
+    edge = _ensure_edge(state, channel, channel.receivers, client.name)
+    edge.add(event.t, 1, "get")
     name, message = f"read/{client.name}/{client.received}", f"{channel.name} {seq}"
     state.add_trip(name, Trip("deliver", client.name, key, event.t, message, seq=seq), edge)
     client.set_aside(Item(client.received, name, message=message, stream=channel.name, seq=seq))

@@ -1,0 +1,104 @@
+"""Choose the latest exchange of messages, and describe who sent what to whom in it."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+
+from natslab._util.text import join_names, pluralize
+from natslab.drawing.text import short_name
+from natslab.tape.observations.observation import is_user
+from natslab.views.flow.channels import format_sent
+from natslab.views.flow.dots import name_message
+from natslab.views.flow.state import NEW_SCENE, Channel, Edge, Options
+
+_TOGETHER = 2.0  # seconds within which channels are equally recent, so that busy ones do not take turns
+_MAX_LIST, _MAX_HEADLINE = 36, 80  # characters
+
+
+def choose_exchange(channels: list[Channel]) -> list[Channel]:
+    """Return the newest of the channels last used and, for a subject, the related ones of its sender."""
+    used = [channel for channel in channels if _list_clients([channel.senders, channel.receivers])]
+    newest, era = max((c.last_used for c in used), default=0), max((c.era for c in used), default=0)
+    recent = [c for c in used if newest - c.last_used < _TOGETHER and era - c.era < 2 * NEW_SCENE]
+    if not recent:
+        return sorted(used, key=lambda channel: channel.last_used)[-1:]
+    chosen = max(
+        reversed(recent), key=lambda c: (bool(c.senders and _list_clients([c.receivers])), not c.is_bucket)
+    )
+    senders = _list_origins(chosen)
+
+    def classify(channel: Channel) -> tuple[str, bool]:
+        return channel.name.partition(".")[0], bool(channel.requests)
+
+    if len(senders) != 1:
+        return [chosen]
+    return [c for c in recent if classify(c) == classify(chosen) and senders[0] in _list_origins(c)]
+
+
+def _list_origins(channel: Channel) -> list[str]:
+    """Return the senders whose core messages are known to have reached a receiver."""
+    return list(dict.fromkeys(name for edge in channel.receivers.values() for name in edge.origins))
+
+
+def _list_clients(sides: Iterable[dict[str, Edge]]) -> list[str]:
+    """Return the names of the clients that have had messages; all of the user's connections are "you"."""
+    names = (name for edges in sides for name, edge in edges.items() if edge.count and name)
+    return list(dict.fromkeys("you" if is_user(name) else name for name in names))
+
+
+def _join(names: list[str], room: int = _MAX_LIST) -> str:
+    """Return a list of names or, if that is long, the first and the number of the others."""
+    text = join_names(short_name(name, 30) for name in names[:9])
+    if len(names) < 3 or (len(text) <= room and len(names) <= 9):
+        return text
+    return f"{short_name(names[0], 30)} and {pluralize(len(names) - 1, 'other')}"
+
+
+def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, str]:
+    """Return a headline and a note for the result of `choose_exchange`, which must not be empty."""
+    first = channels[0]
+    if first.kind == "stream":
+        return _describe_storage(first)
+    origins = {name for name in _list_origins(first) if all(name in _list_origins(c) for c in channels)}
+    sent = [{n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels]
+    senders, total = _list_clients(sent), sum(edge.count for edges in sent for edge in edges.values())
+    if all(c.requests == sum(edge.count for edge in c.senders.values()) > 0 for c in channels):
+        options = Options("request")
+    subjects = list(
+        dict.fromkeys("other subjects" if c.name == ">" else format_sent(c.name) for c in channels)
+    )
+    if not senders:
+        headline = f"{_join(_list_clients([first.receivers]))} received from {_join(subjects)}"
+        return _end_sentence(headline), "natslab did not see the sender."
+    receivers = _list_clients(
+        {n: e for n, e in c.receivers.items() if origins & e.origins.keys()} for c in channels
+    )
+    if len(senders) == 1:
+        itself = "yourself" if senders == ["you"] else "itself"
+        receivers = [name for name in receivers if name not in senders] + [itself] * (senders[0] in receivers)
+    headline = f"{_join(senders)} sent {name_message(options, 0) if total == 1 else f'{options.noun}s'}"
+    headline += f" to {_join(receivers)}" * bool(receivers)
+    place = _join(subjects, 2 * _MAX_LIST)
+    if len(headline) + len(place) < _MAX_HEADLINE:
+        return _end_sentence(f"{headline} on {place}"), ""
+    return f"{headline}.", _end_sentence(f"The {'subjects were' if subjects[1:] else 'subject was'} {place}")
+
+
+def _end_sentence(text: str) -> str:
+    return text if text.endswith("…") else f"{text}."
+
+
+def _describe_storage(channel: Channel) -> tuple[str, str]:
+    """Return a headline and a note on who has written to a stream or bucket, and who has read from it."""
+    senders, receivers = _list_clients([channel.senders]), _list_clients([channel.receivers])
+    place = f"the {'bucket' if channel.is_bucket else 'stream'} {short_name(channel.label, 30)}"
+    if not senders:
+        return f"{_join(receivers)} read from {place}.", ""
+    action = f"{'wrote' if channel.is_bucket else 'published'} to {place}"
+    headline = f"{_join(senders, _MAX_HEADLINE - len(action))} {action}"
+    if not receivers:
+        return f"{headline}.", ""
+    reading = " and read" if set(senders) == set(receivers) else f", and {_join(receivers)} read"
+    if len(whole := f"{headline}{reading} from it.") <= _MAX_HEADLINE:
+        return whole, ""
+    return f"{headline}.", f"It was read by {_join(receivers, 2 * _MAX_LIST)}."
