@@ -432,6 +432,8 @@ class Player(Reader):
         After enough folding time it saves a keyframe, if this is beyond the last one.
         """
         fold, state = self.view.fold, self._state
+        if self._n < self._cut and not self._is_added and hasattr(state, "is_partial"):
+            state.is_partial = True
         started = time.perf_counter()
         story, pictures = state.observed, [0, *self.tape.pictures] if state.observed else []
         for event in events:

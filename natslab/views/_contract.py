@@ -26,6 +26,8 @@ in one. `fold` must call `fold_common`. While a view has nothing to show, its he
 
 A view that is added with `natslab.extend` has a simpler contract; `natslab/extend/_view.py` adapts it.
 
+If a state has the field `is_partial`, the player sets it when it skips events that the tape has discarded.
+
 By default the arrow keys step one event at a time. A view in which most events change little defines
 `stops`, which returns the most recent events with a visible effect, in order, as (event number, is a
 turning point). A long step ends only at a turning point. In a run of similar events only the last is a stop.

@@ -55,7 +55,7 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
                 f"dropped/{row.key}",
                 locate_drop(plan, row)[0] + 18,
                 row.drop_y + 4,
-                "reached nobody",
+                "to nobody",
                 "t11",
                 after=f"drop/{message.id}",
             )

@@ -190,7 +190,6 @@ class Client(Worker[Item]):
     status: str = ""  # "" while connected; or crashed, exited, disconnected, frozen
     left: float = -1.0  # tape seconds at which it last left; negative if never
     is_external: bool = False
-    sent: int = 0
     received: int = 0
     missed: int = 0  # messages that matched its subscriptions while it was away
     miss: str = ""  # the trip of the latest

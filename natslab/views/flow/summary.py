@@ -206,10 +206,21 @@ def _describe_stranded(state: State, channel: Channel, group: raft.Group) -> str
         wire = (
             raft.find_wire(state.raft, client.server, group.leader) if client and not client.status else None
         )
-        if client and wire and wire.state in ("cut", "held"):
+        if client and wire and wire.state in ("cut", "held") and not _has_detour(state, client.server, group):
             place = f"{client.server}, which cannot reach the leader {group.leader}"
             return f"{short_name(name)} {'are' if name == 'you' else 'is'} connected to {place}."
     return ""
+
+
+def _has_detour(state: State, server: str, group: raft.Group) -> bool:
+    """Return whether a server outside a group may reach its leader through another, as gateways can."""
+    return server not in group.peers and any(
+        all(
+            (wire := raft.find_wire(state.raft, via, end)) and wire.state not in ("cut", "held")
+            for end in (server, group.leader)
+        )
+        for via in state.servers
+    )
 
 
 def _describe_stalled(state: State) -> str:

@@ -61,7 +61,7 @@ def on_publish(state: State, event: Pub) -> None:
     )
     message.checksum = zlib.crc32(event.payload)
     state.add_message(message)
-    state.ensure_sender(event.client).sent += 1
+    state.ensure_sender(event.client)
     if stream := find_stream(state, event.client, subject):
         _send_to_stream(state, message, stream)
         return
@@ -80,7 +80,7 @@ def reset_counts(state: State) -> None:
     for channel in state.channels.values():
         channel.senders, channel.receivers = {}, {}
     for client in state.clients.values():
-        client.sent = client.missed = client.discarded = 0
+        client.missed = client.discarded = 0
     state.messages, state.trips, state.retired, state.numbered = {}, {}, {}, 0
     state.latest, state.notice = News(), News()
 
@@ -203,12 +203,15 @@ def _match_untraced(state: State, event: Recv) -> Message | None:
     taker, account = event.queue or f"{event.client} {event.sid}", client_account(state, event.client)
     interest = state.ensure_client(event.client).interests.get(str(event.sid))
     since = max(event.t - _MATCH_TIME, interest.since if interest else 0)
+
+    def can_be_source(message: Message) -> bool:
+        if client_account(state, message.client) == account:
+            return message.subject == event.subject and not message.is_traced
+        # A service import removes the id of a traced message too.
+        return (account, event.subject) in find_arrivals(state, message.client, message.subject)
+
     candidates = [
-        m
-        for m in state.list_recent()
-        if m.t >= since and not m.is_traced and taker not in m.takers and m.subject
-        if (m.subject == event.subject or state.crossings)
-        and (account, event.subject) in find_arrivals(state, m.client, m.subject)
+        m for m in state.list_recent() if m.t >= since and taker not in m.takers and can_be_source(m)
     ]
     if len({(m.client, m.subject) for m in candidates}) != 1:
         return None
@@ -267,7 +270,7 @@ def on_many(state: State, event: Many) -> None:
     if is_plumbing(state, event.subject):
         return
     if event.way == "pub":
-        state.ensure_sender(event.client).sent += event.count
+        state.ensure_sender(event.client)
         stream = find_stream(state, event.client, event.subject)
         key = "" if stream else ensure_subject(state, event.client, event.subject)
         _count_sent(

@@ -1,0 +1,97 @@
+"""The flow view's lanes: who sent what to whom, and what its counts cover."""
+
+import pytest
+
+from natslab.drawing.scene import NARROW
+from natslab.playback.player import Player
+from natslab.tape.event import Conn, End, Many, Pub, Recv
+from natslab.tape.tape import Tape
+from natslab.views import flow
+from tests.kit.wording import mentions
+from tests.views.flows import EMBEDDED, System, assert_apart
+from tests.views.pictures import keyed
+
+
+def read_counts(scene):
+    """Return the texts on all arrows, those of the senders first."""
+    return [
+        m.runs[0][0] for key, m in keyed(scene).items() if key.startswith("line/") and key.endswith("/count")
+    ]
+
+
+def test_each_client_is_beside_its_lane_and_stays_when_lanes_are_added():
+    system, before = System(), {}
+    for subject, sender, receiver in ("xab", "yba", "zab"):
+        system.publish(subject, receiver, by=sender)
+        assert_apart(scene := system.draw(width=NARROW))
+        marks = keyed(scene)
+        boxes = {k: m.y for k, m in marks.items() if k.endswith("/box")}
+        new = [y for key, y in boxes.items() if key not in (*before, "servers/box")]
+        assert new == [marks[f"subject/{subject}/pill"].y] * 2
+        assert before.items() <= boxes.items()
+        before = boxes
+
+
+def test_headline_names_only_the_latest_exchange():
+    system = System()
+    system.publish("news", "reader", by="editor")
+    system.publish("do.pay", "payment", by="customer")
+    system.publish("do.pay", "payment", by="orders")
+    system.publish("do.ship", "shipping", by="orders")
+    system.add(Recv(id="", client="audit", sid=1, subject="do.ship"))
+    headline = flow.describe(system.state)[0]
+    assert mentions(headline, "orders", "payment", "shipping")
+    assert not any(name in headline for name in ("reader", "customer", "audit"))
+
+
+@pytest.mark.parametrize(("argument", "counts"), [("b", [1, 1]), ("since=50", [2, 2]), ("since=500", [])])
+def test_arguments_limit_the_counts(argument, counts):
+    system = System(argument).create().store()
+    for subject, pause in (("a", 1), ("b", 1), ("a", 100), ("a", 1)):
+        system.publish(subject, "w", after=pause)
+    assert read_counts(system.draw()) == [f"{count}×" for count in counts]
+    assert "S" not in system.column(0)
+
+
+def test_recreated_stream_has_only_its_own_clients():
+    system = System().create().store(by="old").snap("stream", {"name": "S", "gone": True})
+    assert system.column(0)[:-1] == ["old", "S"]
+    assert system.create().store(by="new").column(0)[:-1] == ["new", "S"]
+
+
+def test_publish_that_no_stream_confirmed_is_marked():
+    system = System().create().add(Pub(id="c/1/1", client="shop", subject="S.new", reply="_INBOX.x"))
+    assert "sender/shop/count/1" not in keyed(system.draw())
+    system.add(End(of="request", id="c/1/1", outcome="no responders"))
+    assert system.check()["sender/shop/count/1"].runs[0][0] == "1"
+
+
+@pytest.mark.parametrize("is_imported", [True, False])
+def test_request_crosses_accounts_only_through_an_import(is_imported):
+    system = System().add(Conn(client="rates", no=2, account="B"))
+    system.snap("accounts", {"A": {"imports": [["service", "B", "tax", "vat"]] * is_imported}})
+    system.add(Pub(id="c/1/1", client="shop", subject="vat", reply="_INBOX.x", traced=True))
+    marks = system.add(Recv(id="", client="rates", sid=1, subject="tax", reply="_R_.x")).check()
+    assert ("line/client/rates/subject/vat" in marks) == is_imported
+    assert sum(key.startswith("unknown/") for key in marks) == (0 if is_imported else 2)
+
+
+def test_drops_of_a_fast_sender_are_a_lower_bound():
+    system = System()
+    system.publish("a")
+    system.add(Many(way="pub", client="shop", subject="a", count=99))
+    assert read_counts(system.draw()) == ["100×", "1+"]
+
+
+def test_only_a_player_that_missed_discarded_events_shows_lower_bounds():
+    tape = Tape()
+    tape._limit(20, 4_000)
+    early = Player(tape, "flow")
+    for i in range(300):
+        tape.append(Recv(id="", client="w", sid=1, subject="a", t=i))
+        early.describe()
+    late = Player(tape, "flow")
+    assert read_counts(early.scene()) == ["300×"]
+    assert read_counts(late.scene()) == [f"{300 - tape.cut}+"]
+    assert keyed(flow.draw(late.at(), EMBEDDED))["client/w/received"].runs[0][0].endswith("+")
+    tape.close()
