@@ -3,7 +3,7 @@
 import type { JupyterFrontEnd } from '@jupyterlab/application';
 import { PathExt } from '@jupyterlab/coreutils';
 import type { INotebookContent } from '@jupyterlab/nbformat';
-import type { Contents } from '@jupyterlab/services';
+import { SessionAPI, type Contents } from '@jupyterlab/services';
 import type { Lessons } from './panel/lessons';
 import { findPythonKernel } from './templates';
 
@@ -24,7 +24,7 @@ async function renameToFree(contents: Contents.IManager, path: string, stem: str
  * It is named after `stem` or untitled, and replaces no file.
  */
 export async function createNotebook(
-  { commands, serviceManager: { contents, kernelspecs } }: JupyterFrontEnd,
+  { commands, serviceManager: { contents, kernelspecs, serverSettings } }: JupyterFrontEnd,
   lessons: Lessons,
   notebook: INotebookContent,
   { cwd, stem }: { cwd?: unknown; stem?: string }
@@ -36,5 +36,8 @@ export async function createNotebook(
   const { name, display } = findPythonKernel(kernelspecs.specs);
   const content = { ...notebook, metadata: { ...notebook.metadata, kernelspec: { name, display_name: display } } };
   await contents.save(path, { content, format: 'json', type: 'notebook' });
+  // JupyterLab silently skips cells that are run while it starts a session. If this fails, it tries again and shows why.
+  const session = { path, name: PathExt.basename(path), type: 'notebook', kernel: { name } };
+  await SessionAPI.startSession(session, serverSettings).catch(() => undefined);
   return commands.execute('docmanager:open', { path });
 }

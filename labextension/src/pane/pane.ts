@@ -20,6 +20,7 @@ import { hasOriginalRun, RunSwitch } from './runs';
 import { lastPictureOf, type PictureInfo } from './strip';
 
 const FIRST_CUE: Cue = { view: 'flow', of: [], detail: false };
+const OLDER_FIRST_CUE: Cue = { ...FIRST_CUE, view: 'routing' }; // for a kernel whose natslab has no flow view
 
 /** Shows the view that belongs to the current place in one lesson, unless the learner has picked another. */
 export class LessonPane extends Panel {
@@ -143,6 +144,11 @@ export class LessonPane extends Panel {
     return this.queue.find(({ isDisposed }) => !isDisposed);
   }
 
+  /** The views that the kernel has; none until it has reported them. */
+  private get views(): { name: string; title: string }[] {
+    return (this.lesson && this.services.links.linkFor(this.lesson)?.state?.views_there) || [];
+  }
+
   /** Show a part's own view, until the user goes back or the notebook needs another. */
   private showPart(part: Cue | null): void {
     this.part = part;
@@ -153,6 +159,9 @@ export class LessonPane extends Panel {
     this.part = cue && cue.view !== this.cue?.view ? null : this.part;
     this.back.hidden = !this.part;
     this.cue = cue ?? this.cue;
+    if (this.cue === FIRST_CUE && this.views.length && !this.views.some(({ name }) => name === FIRST_CUE.view)) {
+      this.cue = OLDER_FIRST_CUE;
+    }
     if (this.cue) {
       this.view?.switchTo(this.part ?? (this.picker.value ? { view: this.picker.value, of: [], detail: false } : this.cue));
       this.updatePicker();
@@ -222,14 +231,16 @@ export class LessonPane extends Panel {
       this.queue = [];
       this.runs.offer(null);
     }
+    if (this.cue === FIRST_CUE) {
+      this.showCue(null);
+    }
     this.updatePicker();
   }
 
   /** List the kernel's views, to which a cell may add, and name the one that the lesson shows. */
   private updatePicker(): void {
-    const { picker, followOption, lesson } = this;
+    const { picker, followOption, views } = this;
     const cue = this.part ?? this.cue;
-    const views = (lesson && this.services.links.linkFor(lesson)?.state?.views_there) || [];
     const listed = [...picker.options].slice(1).map(({ value, textContent }) => [value, textContent]);
     if (views.length && JSON.stringify(listed) !== JSON.stringify(views.map(({ name, title }) => [name, title]))) {
       const chosen = views.some(({ name }) => name === picker.value) ? picker.value : '';
@@ -237,8 +248,9 @@ export class LessonPane extends Panel {
       picker.value = chosen;
     }
     picker.hidden = !views.length;
-    const name = [views.find(view => view.name === cue?.view)?.title, cue?.of.join(', ')].filter(Boolean).join(' \u00b7 ');
     const { trans } = this.services;
+    const filters = cue?.of.map(filter => (filter.startsWith('since=') ? trans.__('this run') : filter));
+    const name = [views.find(view => view.name === cue?.view)?.title, filters?.join(', ')].filter(Boolean).join(' \u00b7 ');
     const label = !picker.value ? name : this.followsCells ? trans.__('Follow the last cell') : trans.__('Follow the lesson');
     if (followOption.textContent !== label) {
       followOption.textContent = label;

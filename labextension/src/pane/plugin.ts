@@ -2,7 +2,7 @@
 
 import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { ICommandPalette, WidgetTracker } from '@jupyterlab/apputils';
-import { INotebookTracker, INotebookWidgetFactory, type NotebookPanel, type NotebookWidgetFactory } from '@jupyterlab/notebook';
+import { INotebookTracker, INotebookWidgetFactory, NotebookPanel, type NotebookWidgetFactory } from '@jupyterlab/notebook';
 import { MessageLoop, type Message } from '@lumino/messaging';
 import { Signal } from '@lumino/signaling';
 import { DockLayout, DockPanel, Widget } from '@lumino/widgets';
@@ -27,6 +27,11 @@ const PANE_SHARE = 0.43; // of the width that the lesson had
 
 const lastingStorage = openStorage();
 
+/** Return whether a widget is a notebook of the user's with a view or picture in a cell. */
+function hasOwnView(widget: Widget): boolean {
+  return widget instanceof NotebookPanel && isOrdinary(widget) && cellsOf(widget).some(cell => cell.cell_type === 'code' && opensView(sourceOf(cell)));
+}
+
 /** Return whether a notebook opens the pane by itself: a lesson with pictures, or another that has a lab and no view or picture of its own. */
 function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is NotebookPanel {
   if (!panel || panel.isDisposed) {
@@ -35,7 +40,7 @@ function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is No
   if (!isOrdinary(panel)) {
     return hasPictures(panel);
   }
-  return hasTarget(links.linkFor(panel)?.state) && !cellsOf(panel).some(cell => cell.cell_type === 'code' && opensView(sourceOf(cell)));
+  return hasTarget(links.linkFor(panel)?.state) && !hasOwnView(panel);
 }
 
 /** Return where a closed pane is remembered. Lessons are written for it, so they get it back in the next browser tab. */
@@ -89,10 +94,11 @@ function keepUncovered(pane: LessonPane): void {
   }
 }
 
-/** Return whether the playground's tab is in front of a notebook. It needs the room of that notebook's pane. */
-function isBehindPlayground(panel: NotebookPanel | null): boolean {
+/** Return whether a notebook is behind the playground's tab or a notebook with its own view. Those need its pane's room. */
+function isBehindOtherView(panel: NotebookPanel | null): boolean {
   const bars = panel?.parent instanceof DockPanel ? [...panel.parent.tabBars()] : [];
-  return bars.some(({ titles, currentTitle }) => currentTitle?.owner.id === PLAYGROUND_ID && titles.some(({ owner }) => owner === panel));
+  const front = bars.find(({ titles }) => titles.some(({ owner }) => owner === panel))?.currentTitle?.owner;
+  return !!front && front !== panel && (front.id === PLAYGROUND_ID || hasOwnView(front));
 }
 
 export const panePlugin: JupyterFrontEndPlugin<void> = {
@@ -130,7 +136,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       created.disposed.connect(() => {
         pane = null;
         changed.emit();
-        const madeWay = isBehindPlayground(created.lesson);
+        const madeWay = isBehindOtherView(created.lesson);
         // "Close All Tabs" closes the lesson too, and is no decision against the pane.
         setTimeout(() => {
           if (created.lesson && !created.lesson.isDisposed && !madeWay) {
@@ -172,12 +178,12 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       if (lesson !== notebooks.currentWidget) {
         return;
       }
-      const isWanted = (panel: NotebookPanel | null): panel is NotebookPanel => needsPane(panel, links) && !isBehindPlayground(panel) && !(isOrdinary(panel) && lastingStorage.getItem(CLOSED_KEY));
+      const isWanted = (panel: NotebookPanel | null): panel is NotebookPanel => needsPane(panel, links) && !isBehindOtherView(panel) && !(isOrdinary(panel) && lastingStorage.getItem(CLOSED_KEY));
       if (isWanted(lesson)) {
         const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
         pane ??= fits && settings.lessonPane && !storageFor(lesson).getItem(CLOSED_KEY) ? createPane(lesson) : null;
         pane?.follow(lesson);
-      } else if (pane && ((pane.lesson?.isDisposed ?? true) || isBehindPlayground(pane.lesson))) {
+      } else if (pane && ((pane.lesson?.isDisposed ?? true) || isBehindOtherView(pane.lesson))) {
         await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));
         const other = notebooks.find(isWanted);
         if (other) {

@@ -6,7 +6,25 @@ import { runInBackground } from '../background';
 import { COMMANDS } from '../ids';
 import { createNotebook } from '../new-notebook';
 import type { HostRequest } from '../playground/wire';
+import { h } from '../stage/dom';
 import type { IWorkbench } from '../tokens';
+
+const pending = new Set<string>(); // the labels of what is being opened
+
+/** Show `label` until `open` has ended, which can take seconds on Binder. A second click meanwhile does nothing. */
+function openWithNotice(label: string, open: () => Promise<unknown>): void {
+  if (!pending.has(label)) {
+    pending.add(label);
+    // JupyterLab's notifications would first have to load their code from the same busy server.
+    const notice = h('p', { class: 'natslab-opening', role: 'status' }, `${label}…`);
+    document.body.append(notice);
+    const finish = (): void => {
+      pending.delete(label);
+      notice.remove();
+    };
+    runInBackground(open().finally(finish), label);
+  }
+}
 
 /** Handle the event `natslab:playground`, and cancel it, from which a playground knows that its links work. */
 export function handleRequests(app: JupyterFrontEnd, { trans, lessons }: IWorkbench): void {
@@ -17,16 +35,13 @@ export function handleRequests(app: JupyterFrontEnd, { trans, lessons }: IWorkbe
       case 'probe':
         break;
       case 'course':
-        runInBackground(commands.execute(COMMANDS.lessons, { pageOnly: true }), trans.__('Open the course'));
+        openWithNotice(trans.__('Opening the course'), () => commands.execute(COMMANDS.lessons, { pageOnly: true }));
         break;
       case 'lesson':
-        runInBackground(commands.execute(COMMANDS.section, { lesson: request.lesson }), trans.__('Open the lesson'));
+        openWithNotice(trans.__('Opening the lesson'), () => commands.execute(COMMANDS.section, { lesson: request.lesson }));
         break;
       case 'notebook':
-        runInBackground(
-          createNotebook(app, lessons, request.notebook as INotebookContent, { stem: 'shop' }),
-          trans.__('Create a notebook')
-        );
+        openWithNotice(trans.__('Creating a notebook'), () => createNotebook(app, lessons, request.notebook as INotebookContent, { stem: 'shop' }));
         break;
       default:
         return; // from a newer natslab

@@ -17,6 +17,7 @@ export class PlaygroundTab extends Widget {
   private phase: Phase = 'starting';
   private attempt = new AbortController(); // to connect
   private pageLifetime = new AbortController();
+  private hasCrashed = false; // since the last attempt to connect
   private attendedAt = Date.now();
   private host = h('div', { class: 'natslab-playground-page' });
   private note = h('div', { class: 'natslab-playground-note', role: 'status' });
@@ -78,7 +79,12 @@ export class PlaygroundTab extends Widget {
     const { trans } = this;
     const { signal } = (this.attempt = new AbortController());
     this.lastLevel = this.level;
-    this.setPhase('starting', trans.__('Opening the shop…'));
+    if (this.hasCrashed) {
+      this.showCrash('starting'); // Jupyter reconnects before anyone could have read it
+    } else {
+      this.setPhase('starting', trans.__('Opening the shop…'));
+    }
+    this.hasCrashed = false;
     try {
       const { esm, css, model } = await this.connection.open(this.lastLevel, signal);
       const { default: page } = await importStage(esm);
@@ -99,6 +105,11 @@ export class PlaygroundTab extends Widget {
     }
   }
 
+  private showCrash(phase: Phase): void {
+    const { trans } = this;
+    this.setPhase(phase, trans.__('The kernel has died.'), trans.__('This level starts again in a moment.'));
+  }
+
   private fail(reason: string): void {
     const { trans } = this;
     this.connection.shutDown();
@@ -114,7 +125,8 @@ export class PlaygroundTab extends Widget {
       const reason = trans.__('Its kernel was shut down, which also happens after a long break.');
       this.setPhase('stopped', trans.__('The shop has closed.'), reason, trans.__('Open the shop again'));
     } else if (change === 'crashed') {
-      this.setPhase('offline', trans.__('The kernel has died.'), trans.__('This level starts again in a moment.'));
+      this.hasCrashed = true;
+      this.showCrash('offline');
     } else if (change === 'offline') {
       this.setPhase(
         'offline',

@@ -22,6 +22,7 @@ pytestmark = [pytest.mark.browser, pytest.mark.timeout(400)]
 
 SECTION = "Sharing the work"  # of lesson 04
 RETRY = ".natslab-playground-note .jp-mod-accept"
+NOTICE = ".natslab-opening"
 HANDLE = ".lm-DockPanel-tabBar [data-id=natslab-playground]"
 FILLS_WINDOW = """() => {
   const host = document.querySelector('.natslab-playground-page');
@@ -53,6 +54,20 @@ def ending_everything(tab):
     assert folders and all(map(Path.exists, folders))
     yield processes[0]
     wait_until(lambda: not any(map(is_alive, processes)) and not any(map(Path.exists, folders)), pause=0.1)
+
+
+@contextlib.contextmanager
+def holding(tab, pattern, method="GET"):
+    """Delay the matching requests until the block ends; yield the list that collects them."""
+    held, is_holding = [], True
+    tab.page.route(
+        re.compile(pattern),
+        lambda route: held.append(route) if is_holding and route.request.method == method else route.continue_(),
+    )
+    yield held
+    is_holding = False
+    for route in held:
+        route.continue_()
 
 
 def configure(root, name, text):
@@ -181,7 +196,11 @@ def test_a_failed_start_gives_its_reason_and_can_be_retried(browser, tmp_path):
 def test_links_copy_the_lessons_and_overwrite_no_notebook(browser, tmp_path):
     with running(tmp_path, lessons=0) as jupyter, visit(browser, jupyter, "lab?natslab-playground") as tab:
         (jupyter.docs / "shop.ipynb").write_text("mine")
-        tab.root.get_by_role("button", name="notebook").click(timeout=SLOW)
+        tab.expect_running(1)
+        with holding(tab, r"api/sessions\?", "POST") as held:
+            tab.root.get_by_role("button", name="notebook").dblclick()
+            wait_until(lambda: tab.page.locator(NOTICE).count() and held)
+            assert not tab.page.locator(".jp-Notebook").count()  # Run All would skip its cells
         wait_for_document(tab, "shop (2).ipynb")
         expect(tab.page.locator(".jp-Notebook")).to_contain_text("%load_ext natslab")
         assert (jupyter.docs / "shop.ipynb").read_text() == "mine"
@@ -206,7 +225,25 @@ def test_links_copy_the_lessons_and_overwrite_no_notebook(browser, tmp_path):
         expect(tab.page.locator(".jp-toast-message", has_text="98")).to_be_visible()
         tab.page.locator(".lm-DockPanel-tabBar").get_by_text("04-queue-groups.ipynb").click()
         expect(tab.page.locator(PANE)).to_be_visible()
+        tab.command("docmanager:open", path="shop (2).ipynb")  # which has a view of its own
+        expect(tab.page.locator(PANE)).to_be_hidden()
+        tab.command("docmanager:open", path="natslab-lessons/04-queue-groups.ipynb")
+        expect(tab.page.locator(PANE)).to_be_visible()
         assert tab.faults == []
+
+
+def test_a_lesson_link_responds_at_once_and_arrives_although_the_user_looks_away(playground):
+    tab = playground()
+    with holding(tab, r"04-queue-groups.ipynb\?.*content=1"):
+        tab.root.evaluate(OPEN_LESSON, "04#Key terms")
+        assert tab.page.locator(NOTICE).is_visible()
+        wait_for_document(tab, "04-queue-groups.ipynb")
+        tab.page.locator(HANDLE).click()
+    expect(tab.page.locator(NOTICE)).to_be_hidden()
+    tab.page.locator(".lm-DockPanel-tabBar").get_by_text("04-queue-groups.ipynb").click()
+    expect(tab.page.locator(PANE)).to_be_visible()
+    tab.page.evaluate(READY)
+    expect(tab.page.get_by_role("heading", name="Key terms")).to_be_in_viewport()
 
 
 @pytest.mark.soak
