@@ -8,7 +8,6 @@ import msgspec
 
 from natslab.tape.client_reports import WorkReport, decode_work
 from natslab.tape.event import HUNG_UP, Conn, Deliver, Event, Recv, Sub
-from natslab.tape.observations.context import remember
 
 MAX_HELD = 1_000  # jobs in one client's buffer, and in its work
 CANCEL_TIME = 0.5  # seconds by which a client's work and subscriptions may end before its connection
@@ -70,10 +69,11 @@ class Worker(msgspec.Struct, Generic[J], kw_only=True, omit_defaults=True):
         running = (job for job in (*self.working, *self.recent) if job.is_running)
         return [*running, *(job for job in self.buffer if job.is_running or job.state == "received")]
 
-    def add_source(self, source: str) -> None:
+    def add_source(self, source: str, *, has_work: bool = False) -> None:
         """Record a pattern or consumer from which it receives."""
-        if source not in self.sources:
-            remember(self.sources, source, False, _MAX_SOURCES)
+        self.sources[source] = has_work or self.sources.get(source, False)
+        if len(self.sources) > _MAX_SOURCES:
+            del self.sources[next(iter(self.sources))]
 
     def set_aside(self, job: J) -> None:
         """Make a job the latest of the `recent` ones."""
@@ -118,7 +118,7 @@ class Worker(msgspec.Struct, Generic[J], kw_only=True, omit_defaults=True):
             return
         job.started, job.seconds = t, report.seconds
         self.working = [*self.working[1 - MAX_HELD :], job]
-        remember(self.sources, job.source, True, _MAX_SOURCES)
+        self.add_source(job.source, has_work=True)
         if jobs is self.recent:  # it was not expected, and neither were those behind it
             later, jobs[i:] = jobs[i:], []
             for each in later:
