@@ -31,7 +31,7 @@ def _list_accounts(edges: list[Edge]) -> list[TextLine]:
 
 
 def _list_counts(counts: dict[str, int]) -> list[TextLine]:
-    return [(text, "", format_int(count)) for text, count in counts.items() if count]
+    return [(text, "w6", format_int(count)) for text, count in counts.items() if count]
 
 
 def _list_problems(edges: list[Edge]) -> list[TextLine]:

@@ -25,7 +25,7 @@ def draw(state: State, options: Options = DEFAULTS) -> Scene:
         return scene
     plan = make_plan(state, options)
     servers = draw_cluster(state, plan) if plan.replicas else draw_hub(state, plan)
-    featured = find_featured(state) if plan.has_lanes and len(plan.rows) > 2 else []
+    featured = find_featured(state) if state.mode == "paused" and len(plan.rows) > 2 else []
     scene.marks = [*draw_lines(state, plan, featured), *servers, *draw_clients(state, plan)]
     if len(plan.rows) > 2 and not options.height:  # fewer lines are easy to follow
         _link_highlights(scene.marks)

@@ -229,6 +229,7 @@ class News(msgspec.Struct, omit_defaults=True):
     other: str = ""  # a second client
     count: int = 0
     detail: str = ""
+    topic: str = ""  # a stored message's subject or key
     era: int = 0
 
 

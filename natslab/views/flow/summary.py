@@ -37,9 +37,9 @@ _TEXTS = {
     "received": ("{subject} delivered", "{other} sent {message} to {client} on {subject}.", ""),
     "requested": ("request {subject}", "{other} sent a request to {client} on {subject}.", ""),
     "replied": ("request {subject}", "{client} replied to {other} on {subject}.", "{quote}"),
-    "stored": ("stored in {subject}", "{client} stored {message} in {subject}.", "Its subject is {detail}."),
-    "delivered": ("{client} reads", "{client} got {message} from {subject}.", ""),
-    "acked": ("{client} reads", "{client} answered {message} from {subject} with {detail}.", ""),
+    "stored": ("{topic} stored", "{client} stored {content} in {subject}.", ""),
+    "delivered": ("{topic} read", "{client} got {content} from {subject}.", ""),
+    "acked": ("{client}: {detail}", "{client} answered {message} from {subject} with {detail}.", ""),
     "server": ("{client} {detail}", "{client} is {detail}.", ""),
     "dropped": ("dropped", "{Message} reached nobody.", "No subscription matched {subject}."),
     "no responders": (
@@ -109,10 +109,15 @@ def _format_news(news: News, options: Options) -> list[str]:
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     message = name_message(options, news.number)
     held = message if news.count == 1 else pluralize(news.count, options.noun)
+    subject, topic = short_name(news.subject, 30), short_name(news.topic, 30)
+    if news.kind in ("stored", "delivered", "refused") and (bucket := Channel("stream", subject)).is_bucket:
+        subject = f"the bucket {bucket.label}"
     fields = {
         "client": short_name(news.client),
         "other": short_name(news.other) or "Its receiver",
-        "subject": short_name(news.subject, 30),
+        "subject": subject,
+        "topic": topic or subject,
+        "content": f"{topic} ({message})" if topic and news.number else topic or message,
         "detail": short_name(news.detail, 60),
         "quote": f"“{short_name(news.detail, 80)}”" if news.detail else "",
         "message": message,
@@ -177,11 +182,12 @@ def _choose_text(state: State, options: Options) -> tuple[str, str]:
 
 
 def find_featured(state: State) -> list[Channel]:
-    """Return the channels that the latest notice or exchange is about."""
+    """Return the channels of the headline, if the latest change, which a replay describes, is among them."""
     channels = list(select_channels(state).values())
     if _is_current(state, state.notice) and _is_shown(state, state.notice):
-        return [channel for channel in channels if channel.name == state.notice.subject]
-    return choose_exchange(channels)
+        channels = [channel for channel in channels if channel.name == state.notice.subject]
+    featured = choose_exchange(channels)
+    return featured if any(channel.name == state.latest.subject for channel in featured) else []
 
 
 def _is_current(state: State, notice: News) -> bool:
@@ -284,11 +290,20 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
+    details = details or _describe_rest(options, channels, exchange)
     consumers = (each for c in exchange if c.kind == "stream" for each in list_consumers(state, c.name))
     is_over = all(state.clients[name].status for name in exchange[0].receivers if name in state.clients)
     if is_over and (unacked := sum(map(state._ledger.count_unacked, consumers))):
         details = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
     return headline, note or (_PARTIAL if state.is_partial else details)
+
+
+def _describe_rest(options: Options, channels: list[Channel], exchange: list[Channel]) -> str:
+    """Return a sentence about the exchange's dropped messages, or else about another exchange, or ""."""
+    if lossy := next((channel.last_dropped for channel in exchange if channel.last_dropped), None):
+        return f"At least one {options.noun} on {short_name(lossy.subject, 30)} reached nobody."
+    other = choose_exchange([c for c in channels if not any(c is each for each in exchange)])
+    return f"Also, {describe_exchange(options, other)[0]}" if other else ""
 
 
 def _describe_wiring(state: State, options: Options, channels: list[Channel]) -> str:

@@ -44,6 +44,7 @@ from natslab.views.flow.state import (
 BACKLOG = 5  # undelivered messages that are notable
 _MARKER_HEADERS = ("KV-Operation", "Nats-Marker-Reason")
 _UNCONFIRMED = {"timeout": "no PubAck", "no responders": "no PubAck", "refused": "refused"}
+_PROMPT_ACK = 0.25  # seconds after other news within which an ack gets no step of its own
 _MAX_LISTED = 5  # subjects of one family that a sender lists singly
 _MATCH_TIME = 1.0  # seconds within which a receipt without an id can belong to a publish
 
@@ -354,7 +355,9 @@ def on_store(state: State, event: Store) -> None:
     message = state.messages.get(event.id) if event.id else _match_stored(state, event)
     if message is None or message.answers:
         return
-    news = News("stored", event.t, message.client, message.number, event.stream, detail=message.subject)
+    news = News(
+        "stored", event.t, message.client, message.number, event.stream, topic=_strip_bucket(message.subject)
+    )
     target = state.channels.get(f"stream/{message.stream}")
     if (event.code or event.error or event.duplicate) and target and message.client in target.senders:
         target.senders[message.client].add_problem("duplicates" if event.duplicate else "not stored")
@@ -447,6 +450,7 @@ def _report_delivery(state: State, channel: Channel, event: Deliver) -> None:
     """Report a delivery, and for a redelivery how the previous one ended."""
     kind = "redelivered" if event.attempt > 1 else "delivered"
     news = News(kind, event.t, event.client, channel.find_number(event.seq), event.stream)
+    news.topic = _strip_bucket(event.subject)
     consumer = state._ledger.find(event.stream, event.consumer)
     cell = consumer.cells.get(event.seq) if consumer else None
     if cell and (previous := cell.find(event.attempt - 1)):
@@ -474,7 +478,8 @@ def on_ack(state: State, event: Ack) -> None:
         last = state.clients[event.client].last
         if last and last.trip == trip.after and last.state == "received" and event.verb == "ack":
             last.state = "finished"  # the ledger forgets it with its consumer
-        state.report(news)
+        if event.verb != "ack" or event.t - state.latest.t > _PROMPT_ACK:
+            state.report(news)
 
 
 def on_read(state: State, event: Snap) -> None:
