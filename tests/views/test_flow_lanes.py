@@ -53,6 +53,13 @@ def test_arguments_limit_the_counts(argument, counts):
     assert "S" not in system.column(0)
 
 
+def test_only_a_late_ack_is_a_step_of_its_own():
+    system = System().create().store().store().deliver("w", 1).deliver("w", 2)
+    delivery = flow.step(system.state)
+    assert flow.step(system.ack("w", 1).state) == delivery
+    assert flow.step(system.ack("w", 2).state) != delivery
+
+
 def test_recreated_stream_has_only_its_own_clients():
     system = System().create().store(by="old").snap("stream", {"name": "S", "gone": True})
     assert system.column(0)[:-1] == ["old", "S"]

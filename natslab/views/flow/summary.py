@@ -5,7 +5,7 @@ from __future__ import annotations
 from msgspec.structs import replace
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import join_names, pluralize, spell_number
+from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
@@ -111,7 +111,9 @@ def _format_news(news: News, options: Options) -> list[str]:
     held = message if news.count == 1 else pluralize(news.count, options.noun)
     subject, topic = short_name(news.subject, 30), short_name(news.topic, 30)
     if news.kind in ("stored", "delivered", "refused") and (bucket := Channel("stream", subject)).is_bucket:
-        subject = f"the bucket {bucket.label}"
+        subject = f"bucket {bucket.label}"
+        if news.number and bucket.name.startswith("KV_"):
+            message = f"revision {format_int(news.number)}"
     fields = {
         "client": short_name(news.client),
         "other": short_name(news.other) or "Its receiver",

@@ -476,7 +476,9 @@ def on_ack(state: State, event: Ack) -> None:
         name = f"{event.verb}/{event.stream}/{event.consumer}/{event.seq}/{event.attempt}"
         state.add_trip(name, trip, channel.receivers[event.client])
         last = state.clients[event.client].last
-        if last and last.trip == trip.after and last.state == "received" and event.verb == "ack":
+        consumer = state._ledger.find(event.stream, event.consumer)
+        is_settled = event.verb == "ack" and not (consumer and consumer.awaits_ack(event.seq))
+        if last and last.trip == trip.after and last.state == "received" and is_settled:
             last.state = "finished"  # the ledger forgets it with its consumer
         if event.verb != "ack" or event.t - state.latest.t > _PROMPT_ACK:
             state.report(news)
