@@ -43,6 +43,8 @@ class _Game:
                 self._set_up(command)
             if level.servers > 1:
                 self._align_leaders()
+            for client in list(self.lab.hub.clients.values()):  # the set-up's, which views would draw
+                run(client.close())
             run(self.crew.open())
         except BaseException:
             self.stop()

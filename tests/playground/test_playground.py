@@ -43,6 +43,7 @@ def test_play_has_its_own_lab_and_replaces_the_previous_playground():
 
 def test_typed_commands_show_in_the_panel_and_leave_no_dead_end():
     with playing(3) as playground:
+        assert set(playground.lab.hub.clients) == {"shop", "packer-1", "packer-2"}
         commands = [
             "natslab shop set --rate 7 --ack after",
             "natslab shop edit packer-2 --time 100ms",
