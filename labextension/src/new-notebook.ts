@@ -3,7 +3,9 @@
 import type { JupyterFrontEnd } from '@jupyterlab/application';
 import { PathExt } from '@jupyterlab/coreutils';
 import type { INotebookContent } from '@jupyterlab/nbformat';
+import { NotebookPanel } from '@jupyterlab/notebook';
 import { SessionAPI, type Contents } from '@jupyterlab/services';
+import { runInBackground } from './background';
 import type { Lessons } from './panel/lessons';
 import { findPythonKernel } from './templates';
 
@@ -34,10 +36,19 @@ export async function createNotebook(
   const untitled = (await contents.newUntitled({ path: folder, type: 'notebook' })).path;
   const path = stem ? await renameToFree(contents, untitled, stem).catch(() => untitled) : untitled;
   const { name, display } = findPythonKernel(kernelspecs.specs);
-  const content = { ...notebook, metadata: { ...notebook.metadata, kernelspec: { name, display_name: display } } };
+  const metadata = {
+    language_info: { name: 'python' },
+    ...notebook.metadata,
+    kernelspec: { name, display_name: display }
+  };
+  const content = { ...notebook, metadata };
   await contents.save(path, { content, format: 'json', type: 'notebook' });
   // JupyterLab silently skips cells that are run while it starts a session. If this fails, it tries again and shows why.
   const session = { path, name: PathExt.basename(path), type: 'notebook', kernel: { name } };
-  await SessionAPI.startSession(session, serverSettings).catch(() => undefined);
-  return commands.execute('docmanager:open', { path });
+  const started = await SessionAPI.startSession(session, serverSettings).catch(() => undefined);
+  const panel: unknown = await commands.execute('docmanager:open', { path });
+  if (started && panel instanceof NotebookPanel) {
+    runInBackground(panel.sessionContext.initialize()); // or it would connect three requests after showing the cells
+  }
+  return panel;
 }

@@ -30,6 +30,7 @@ class Snippet:
     ----------
     output: the beginning of what `read` has returned so far.
     since: the tape's position before it started.
+    started_at: the tape's time then, in seconds.
     notes: remarks about how it is run.
     """
 
@@ -47,7 +48,7 @@ class Snippet:
                 self.output = f"natslab: {prepared.warning}\n"
                 print(self.output, end="", flush=True)
             lab.settle()
-            self.since = lab.tape.head
+            self.since, self.started_at = lab.tape.head, lab.tape.now()
             lab.tape.pictures.append(self.since)  # a replay and its headline begin here
             loop().post(lab.tape.cursor.live)  # the views may be paused at an earlier snippet's step
             self.program = launch_program(

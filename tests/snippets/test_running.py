@@ -228,3 +228,11 @@ def test_an_unsuitable_report_is_refused_before_the_run(lab, tmp_path, name):
     with pytest.raises(CommandError, match=name):
         lab.run(f"natslab snippet --report {tmp_path / name}", f"open({str(tmp_path / 'ran')!r}, 'w')")
     assert list(tmp_path.iterdir()) == []
+
+
+def test_the_flow_picture_leaves_out_earlier_traffic(own):
+    own.run("nats pub unrelated x --as stranger")
+    code = 'sub = await nc.subscribe("orders.new")\nawait nc.publish("orders.new")\nawait sub.next_msg(30)'
+    card = own.run("natslab snippet --wait 60s", code)
+    picture = str(card._build_display(card.view).widget.player.scene().marks)
+    assert "orders.new" in picture and "unrelated" not in picture and "stranger" not in picture

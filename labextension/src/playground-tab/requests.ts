@@ -38,10 +38,14 @@ export function handleRequests(app: JupyterFrontEnd, { trans, lessons }: IWorkbe
         openWithNotice(trans.__('Opening the course'), () => commands.execute(COMMANDS.lessons, { pageOnly: true }));
         break;
       case 'lesson':
-        openWithNotice(trans.__('Opening the lesson'), () => commands.execute(COMMANDS.section, { lesson: request.lesson }));
+        openWithNotice(trans.__('Opening the lesson'), () =>
+          commands.execute(COMMANDS.section, { lesson: request.lesson })
+        );
         break;
       case 'notebook':
-        openWithNotice(trans.__('Creating a notebook'), () => createNotebook(app, lessons, request.notebook as INotebookContent, { stem: 'shop' }));
+        openWithNotice(trans.__('Creating a notebook'), () =>
+          createNotebook(app, lessons, request.notebook as INotebookContent, { stem: 'shop' })
+        );
         break;
       default:
         return; // from a newer natslab

@@ -91,12 +91,13 @@ class SnippetCard(WhyCard):
             self._is_view_empty = shows_deleted(view, events)
 
     def _build_display(self, view: View) -> object:
-        """Return the flow view with Replay; beside a live pane, a picture that shrinks to its headline.
+        """Return this run's flow view with Replay; beside a pane, a picture that shrinks to its headline.
 
         A view in a cell cannot change, so with a remark it is `view`, which shows that remark's step.
         """
-        flow = self._snippet.lab.view(*FLOW)
-        if self._show_in_pane(FLOW):
+        cue = (*FLOW, f"since={self._snippet.started_at:.6f}")
+        flow = self._snippet.lab.view(*cue)
+        if self._show_in_pane(cue):
             return None if self.exit_code is None else flow.picture()
         has_step = any(answer.step for answer in self.answers.items)
         self._in_cell = ReplayView(view if has_step else flow, self._until)

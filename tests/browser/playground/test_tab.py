@@ -62,7 +62,9 @@ def holding(tab, pattern, method="GET"):
     held, is_holding = [], True
     tab.page.route(
         re.compile(pattern),
-        lambda route: held.append(route) if is_holding and route.request.method == method else route.continue_(),
+        lambda route: (
+            held.append(route) if is_holding and route.request.method == method else route.continue_()
+        ),
     )
     yield held
     is_holding = False
@@ -146,6 +148,8 @@ def test_behind_binders_prefix_on_a_slow_connection_that_breaks(browser, tmp_pat
             wait_for_document(tab, "notebooks/course.natslab")
             tab.page.locator(".nlc-primary").wait_for()
             tab.page.screenshot(path=tmp_path / "course.png")
+            # JupyterLab closes a document if the connection breaks before it has its first checkpoint.
+            tab.page.wait_for_function("jupyterapp.shell.currentWidget.context.sessionContext.isReady")
             with link.cut():
                 tab.wait_for_phase("offline")
             tab.wait_for_phase("waiting")  # a hidden tab leaves its kernel idle
@@ -230,6 +234,16 @@ def test_links_copy_the_lessons_and_overwrite_no_notebook(browser, tmp_path):
         tab.command("docmanager:open", path="natslab-lessons/04-queue-groups.ipynb")
         expect(tab.page.locator(PANE)).to_be_visible()
         assert tab.faults == []
+
+
+def test_run_all_works_while_the_new_notebook_is_still_being_set_up(playground):
+    tab = playground()
+    with holding(tab, "ipynb/checkpoints", "POST") as held:  # JupyterLab would connect only after that
+        tab.root.get_by_role("button", name="notebook").click()
+        wait_until(lambda: tab.page.locator(".jp-CodeCell").count() and held)
+        tab.page.wait_for_function("!!jupyterapp.shell.currentWidget.sessionContext?.session")
+        tab.command("notebook:run-all-cells")
+        expect(tab.page.locator(".natslab-status-item")).to_be_visible()
 
 
 def test_a_lesson_link_responds_at_once_and_arrives_although_the_user_looks_away(playground):
