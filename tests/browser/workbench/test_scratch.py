@@ -20,7 +20,7 @@ def test_the_scratch_notebooks_pane_follows_the_last_cell(notebook):
     cells = page.locator(".jp-NotebookPanel", has_text="Paste any").locator(".jp-Cell")
     expect(stage).to_have_attribute("data-view", "flow", timeout=SLOW)
     page.keyboard.press("Shift+Enter")
-    expect(cells.nth(1).locator(".natslab-strip")).to_contain_text("Message 1", timeout=SLOW)
+    expect(cells.nth(1).locator(".natslab-strip")).to_contain_text("orders.new", timeout=SLOW)
     page.keyboard.press("Shift+Enter")
     stream = stage.locator(".nl-picture text", has_text="stream JOBS")
     stream.click()
