@@ -48,7 +48,7 @@ export async function createNotebook(
   const started = await SessionAPI.startSession(session, serverSettings).catch(() => undefined);
   const panel: unknown = await commands.execute('docmanager:open', { path });
   if (started && panel instanceof NotebookPanel) {
-    runInBackground(panel.sessionContext.initialize()); // or it would connect three requests after showing the cells
+    runInBackground(panel.sessionContext.initialize()); // or it would connect only after showing the cells
   }
   return panel;
 }

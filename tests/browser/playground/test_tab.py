@@ -238,7 +238,7 @@ def test_links_copy_the_lessons_and_overwrite_no_notebook(browser, tmp_path):
 
 def test_run_all_works_while_the_new_notebook_is_still_being_set_up(playground):
     tab = playground()
-    with holding(tab, "ipynb/checkpoints", "POST") as held:  # JupyterLab would connect only after that
+    with holding(tab, "ipynb/checkpoints") as held:  # JupyterLab would connect only after that
         tab.root.get_by_role("button", name="notebook").click()
         wait_until(lambda: tab.page.locator(".jp-CodeCell").count() and held)
         tab.page.wait_for_function("!!jupyterapp.shell.currentWidget.sessionContext?.session")

@@ -22,7 +22,7 @@ def test_the_scratch_notebooks_pane_follows_the_last_cell(notebook):
     page.keyboard.press("Shift+Enter")
     expect(cells.nth(1).locator(".natslab-strip")).to_contain_text("orders.new", timeout=SLOW)
     page.keyboard.press("Shift+Enter")
-    stream = stage.locator(".nl-picture text", has_text="stream JOBS")
+    stream = stage.locator("[data-key='stream/JOBS/name']")
     stream.click()
     expect(stage).to_have_attribute("data-view", "stream")
     page.locator(PANE).get_by_role("button", name="Back").click()
