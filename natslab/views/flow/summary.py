@@ -103,9 +103,9 @@ def _format_news(news: News, options: Options) -> list[str]:
         headline = "{client} received {message} on {subject}."
     if news.kind == "dropped" and news.count:
         headline = "Several {messages} reached nobody."
-    if news.kind == "dropped" and not options.height:  # lanes do not show its number
+    if news.kind == "dropped" and not options.height:  # with many lanes, the number alone is hard to find
         headline = "Several {messages}" if news.count else "{Message} from {client}"
-        headline, news = f"{headline} on {{subject}} reached nobody.", replace(news, number=0)
+        headline, news = f"{headline} on {{subject}} reached nobody.", replace(news)
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     message = name_message(options, news.number)
     held = message if news.count == 1 else pluralize(news.count, options.noun)
