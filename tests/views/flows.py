@@ -20,8 +20,13 @@ class System(Replay):
     """Feeds the flow view the events of whole operations."""
 
     def __init__(self, *of):
+        self.events = []
         super().__init__(flow, *of)
         self.stored, self.delivered = {}, {}
+
+    def add(self, *events, after=0.001):
+        self.events += events
+        return super().add(*events, after=after)
 
     def connect(self, name, pattern="", queue="", works=False):
         self.add(Conn(client=name, no=1, place="n1"))

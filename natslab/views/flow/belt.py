@@ -14,6 +14,7 @@ from natslab.drawing.shapes import arc_path, px
 from natslab.drawing.text import text_width
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_more, name_message
+from natslab.views.flow.gaps import describe_removals
 from natslab.views.flow.plan import Row, choose_consumer
 from natslab.views.flow.state import Options, State
 
@@ -93,7 +94,7 @@ def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Itera
     if newer:
         yield label(f"msg/{row.key}/more", left, y + 4, format_more(newer), "t11 w6 middle")
     if not stream.messages and stream.dropped >= 0:
-        text = f"removed: {channel.removal}" if channel.removal else "all removed"
+        text = describe_removals(channel) or "all removed"
         yield label(
             f"removed/{row.key}", box.x + box.w / 2, y + 4, text, "t11 ink2 middle", max_width=box.w - 24
         )

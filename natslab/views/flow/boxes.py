@@ -42,10 +42,11 @@ def draw_frame(pen: Pen, box: Box, colour: str, is_dashed: bool = False) -> None
 
 def fit_subject(text: str, room: float, font: str) -> str:
     """Return a subject within `room` pixels, preferably without its first tokens, which others share."""
-    endings = (f"…{text[i + 1 :]}" for i, c in enumerate(text[:200]) if c in "./")
-    return fit(
-        next((each for each in (text, *endings) if text_width(each, font) <= room), text), room, font, 6
-    )
+    endings = [f"…{text[i + 1 :]}" for i, c in enumerate(text[:200]) if c in "./"]
+    whole = next((each for each in (text, *endings) if text_width(each, font) <= room), "")
+    if endings and not whole:  # a word is recognised by its beginning, and a number by its end
+        return fit(endings[-1], room, font, 3 * text[-1].isdigit())
+    return fit(whole or text, room, font, 6)
 
 
 def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
@@ -84,7 +85,7 @@ def _find_outline(part: Part) -> tuple[tuple[str, str] | None, list[str]]:
 
 def _describe_part(state: State, options: Options, part: Part, verb: str) -> str:
     """Return a box's tooltip."""
-    total = "at least " * state.is_partial + pluralize(part.count, options.noun)
+    total = "at least " * (state.is_partial or part.is_partial) + pluralize(part.count, options.noun)
     status = part.status and f" ({part.status})"
     return f"{short_name(part.name, 60)}{status} {verb} {total}{' here' * bool(part.ports)}."
 

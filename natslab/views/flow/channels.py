@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import re
 
-from natslab._util.subjects import covers
+from natslab._util.subjects import covers, overlaps
 from natslab.tape.observations.context import remember
 from natslab.views._accounts import client_account, reaches, stream_account
-from natslab.views.flow.state import MAX_INTERESTS, Channel, Edge, State
+from natslab.views.flow.state import Channel, Edge, State
 from natslab.views.routing.state import GENERATED_INBOX
 
 MAX_SUBJECTS = 10
@@ -61,14 +61,14 @@ def find_stream(state: State, client: str, subject: str) -> str:
 
 def ensure_stream(state: State, name: str) -> Channel:
     """Return a stream's channel, which is added if it is new or has been created again."""
-    key = f"stream/{name}"
+    key, earlier = f"stream/{name}", 0
     if key in state.channels and state.channels[key].is_deleted and name in state._ledger.streams:
-        del state.channels[key]
+        deleted = state.channels.pop(key)
+        earlier = deleted.earlier + deleted.sent
     if key not in state.channels:
         state.era += 1
-        remember(
-            state.channels, key, Channel("stream", name, era=state.era, first_era=state.era), MAX_CHANNELS
-        )
+        channel = Channel("stream", name, earlier=earlier, era=state.era, first_era=state.era)
+        remember(state.channels, key, channel, MAX_CHANNELS)
     return state.channels[key]
 
 
@@ -76,32 +76,51 @@ def _name_subject(state: State, account: str, subject: str) -> str:
     return f"subject/{subject}" if account == state.default_account else f"subject/{subject} {account}"
 
 
+def find_subject(state: State, account: str, subject: str) -> str:
+    """Return the key of the channel that has a subject's name or covers it, or ""."""
+    if (key := _name_subject(state, account, subject)) in state.channels:
+        return key
+    subjects = ((k, c) for k, c in state.channels.items() if c.kind == "subject" and k != OTHERS)
+    return next((k for k, c in subjects if c.account == account and covers(c.name, subject)), "")
+
+
 def ensure_subject(state: State, client: str, subject: str) -> str:
     """Return the key of the channel for a client's subject, which is added or merged if it is new."""
     account = client_account(state, client)
+    key = find_subject(state, account, subject) or _add_subject(state, account, subject)
+    if state.of and any(overlaps(name, subject) for name in state.of):
+        state.channels[key].has_match = True
+    return key
+
+
+def _add_subject(state: State, account: str, subject: str) -> str:
+    """Make room for a subject that has no channel, and return the key of the one that it gets."""
     key = _name_subject(state, account, subject)
-    if key in state.channels:
-        return key
     subjects = {k: c for k, c in state.channels.items() if c.kind == "subject" and k != OTHERS}
     own = {c.name: k for k, c in subjects.items() if c.account == account}
-    if covering := next((k for name, k in own.items() if covers(name, subject)), ""):
-        return covering
     if len(subjects) >= MAX_SUBJECTS:
         family = find_family([*own, subject])
         if len(family) > 2 and (pattern := generalize(family)) != ">":
             old, name = [own[each] for each in family if each in own], _name_subject(state, account, pattern)
-            merged = merge_channels(Channel("subject", pattern, account), [subjects[k] for k in old])
+            merged = merge_channels(_make_subject(state, account, pattern), [subjects[k] for k in old])
             state.channels = dict((name, merged) if k in old else (k, c) for k, c in state.channels.items())
-            return ensure_subject(state, client, subject)
+            return find_subject(state, account, subject) or _add_subject(state, account, subject)
         others = state.channels.setdefault(OTHERS, Channel("subject", ">"))
         if subject in state.retired:  # or else more busy subjects than rows would replace each other forever
             return OTHERS
-        oldest = state.channels.pop(min(subjects, key=lambda k: subjects[k].era))
+        oldest = state.channels.pop(min(subjects, key=lambda k: (subjects[k].has_match, subjects[k].era)))
         remember(state.retired, oldest.name, True, MAX_CHANNELS)
         merge_channels(others, [oldest])
     state.era += 1
-    state.channels.setdefault(key, Channel("subject", subject, account, era=state.era))
+    state.channels.setdefault(key, _make_subject(state, account, subject)).era = state.era
     return key
+
+
+def _make_subject(state: State, account: str, pattern: str) -> Channel:
+    """Return a new channel, which is partial if an earlier one for its subjects has been retired."""
+    family = (pattern.partition(".")[0], "*")
+    is_partial = any(name.startswith(family) and overlaps(name, pattern) for name in state.retired)
+    return Channel("subject", pattern, account, is_partial=is_partial)
 
 
 def merge_channels(target: Channel, channels: list[Channel]) -> Channel:
@@ -111,12 +130,11 @@ def merge_channels(target: Channel, channels: list[Channel]) -> Channel:
         target.dropped += channel.dropped
         target.last_dropped = channel.last_dropped or target.last_dropped
         target.is_sampled |= channel.is_sampled
+        target.has_match |= channel.has_match
+        target.repeats += channel.repeats
+        target.stream = channel.stream or target.stream
         target.requests += channel.requests
         for totals, edges in ((target.senders, channel.senders), (target.receivers, channel.receivers)):
             for name, edge in edges.items():
-                total = totals.setdefault(name, Edge())
-                total.count += edge.count
-                total.replies += edge.replies
-                total.origins = dict([*(total.origins | edge.origins).items()][-MAX_INTERESTS:])
-                total.t = max(total.t, edge.t)
+                totals.setdefault(name, Edge(is_partial=target.is_partial)).merge(edge)
     return target

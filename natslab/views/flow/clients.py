@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
+
 import msgspec
 
 from natslab.tape.client_reports import ProgramChange, decode_work
@@ -9,6 +11,7 @@ from natslab.tape.event import HUNG_UP, Conn, Drop, Snap, Sub
 from natslab.tape.observations.context import remember
 from natslab.tape.observations.faults import SEVERED
 from natslab.tape.work import CANCEL_TIME, MAX_HELD
+from natslab.views._accounts import client_account
 from natslab.views.flow.channels import is_plumbing
 from natslab.views.flow.state import MAX_INTERESTS, MAX_MESSAGES, Client, Interest, Item, News, State
 
@@ -21,6 +24,8 @@ def on_connection(state: State, event: Conn) -> None:
     """Record that a client has connected or left."""
     client = state.ensure_client(event.client)
     if event.state == "open":
+        if client.server != event.place:
+            client.earlier_server = client.server
         client.status, client.server, client.is_external = "", event.place, not event.no
         if state.notice.kind == "crashed" and state.notice.client == client.name and not state.notice.count:
             state.notice = News()
@@ -126,13 +131,28 @@ def on_backlog(state: State, event: Snap) -> None:
 
 def on_drop(state: State, event: Drop) -> None:
     """Count the messages that a slow client's library has discarded, or note why a stream lost some."""
-    if channel := state.channels.get(f"stream/{event.stream}"):
-        channel.removal = event.why
+    if (channel := state.channels.get(f"stream/{event.stream}")) and event.why != "skipped":
+        remember(channel.removals, event.why or "cause unknown", True, MAX_INTERESTS)
     if event.client and not event.stream and event.why.startswith("slow consumer: the handler"):
         client = state.ensure_client(event.client)
         client.discarded += event.count
         if not client.reports_work:
             client.recent.clear()  # its latest message may be among them
+
+
+def on_response(state: State, event: Snap) -> None:
+    """Record it if a client reports no more responses of JetStream in this second."""
+    if event.data.get("last"):
+        mark_throttled(state, str(event.data.get("client")))
+
+
+def mark_throttled(state: State, name: str) -> None:
+    """Make the counts of a client's reads of keys lower bounds."""
+    client = state.ensure_client(name)
+    for channel in () if client.is_throttled else state.channels.values():
+        if channel.is_bucket and (edge := channel.receivers.get(name)) and "get" in edge.labels:
+            edge.is_partial = True
+    client.is_throttled = True
 
 
 def accept_item(state: State, client: Client, item: Item, trip_key: str) -> None:
@@ -142,9 +162,15 @@ def accept_item(state: State, client: Client, item: Item, trip_key: str) -> None
         if trip := state.trips.get(trip_key):
             trip.is_queued = len(client.working) + len(client.buffer) > 1
         _report_pile(state, client, item.t)
-        groups = () if find_queue(client) else map(find_queue, state.clients.values())
+        groups = () if find_queue(client) else map(find_queue, _iter_peers(state, client))
         if any(group and group[1] == item.source for group in groups):
             state.report(News("outsider", item.t, client.name))
+
+
+def _iter_peers(state: State, client: Client) -> Iterator[Client]:
+    """Yield the connected clients in a client's account."""
+    account = client_account(state, client.name)
+    return (c for c in state.clients.values() if not c.status and client_account(state, c.name) == account)
 
 
 def find_queue(client: Client) -> tuple[str, str] | None:
@@ -157,9 +183,7 @@ def _report_pile(state: State, client: Client, t: float) -> None:
     """Report that messages pile up at a client, and whether another member of its queue group is idle."""
     if len(client.buffer) >= PILE and client.working:
         queue = find_queue(client)
-        idle = (
-            c for c in state.clients.values() if c.reports_work and not (c.status or c.working or c.buffer)
-        )
+        idle = (c for c in _iter_peers(state, client) if c.reports_work and not (c.working or c.buffer))
         other = next((c.name for c in idle if queue and find_queue(c) == queue), "")
         if other or all(c.status or len(c.buffer) <= len(client.buffer) for c in state.clients.values()):
             state.report(News("uneven" if other else "piling", t, client.name, other=other))

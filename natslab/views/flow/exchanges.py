@@ -62,7 +62,7 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     origins = {name for name in _list_origins(first) if all(name in _list_origins(c) for c in channels)}
     sent = [{n: e for n, e in c.senders.items() if n in origins or not origins} for c in channels]
     senders, total = _list_clients(sent), sum(edge.count for edges in sent for edge in edges.values())
-    if all(c.requests == sum(edge.count for edge in c.senders.values()) > 0 for c in channels):
+    if all(c.requests == c.sent > 0 for c in channels):
         options = Options("request")
     subjects = list(
         dict.fromkeys("other subjects" if c.name == ">" else format_sent(c.name) for c in channels)

@@ -58,6 +58,9 @@ _HANDLERS: dict[object, Callable[[State, Any], None]] = {
     events.Store: traffic.on_store,
     events.Ack: traffic.on_ack,
     "stream": traffic.on_stream_report,
+    "empty fetch": clients.on_response,
+    "api error": clients.on_response,
+    "settings differ": clients.on_response,
     "kv read": traffic.on_read,
     "kv value": traffic.on_read,
 }

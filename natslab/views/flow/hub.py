@@ -16,7 +16,8 @@ from natslab.views.flow.belt import draw_belt
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
-from natslab.views.flow.plan import LINE, Plan, Row, format_total, list_faults, list_remarks
+from natslab.views.flow.gaps import describe_removals, has_unknown_sender
+from natslab.views.flow.plan import LINE, Plan, Row, format_total, list_faults
 from natslab.views.flow.state import Channel, Message, Options, State
 
 
@@ -43,7 +44,7 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
     yield pen.group(f"The lab has {pluralize(len(state.servers), 'server')}.", opens=["topology"])
     for row in plan.rows:
         if row.channel.kind == "subject":
-            yield _draw_subject(state, plan.options, row)
+            yield _draw_subject(plan.options, row)
         else:
             yield from _draw_stream(state, plan, row)
         if plan.has_lanes:
@@ -71,11 +72,8 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
 
 def _draw_unknowns(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
     """Yield a label for each empty side of a lane on which a client may have gone unobserved."""
-    channel, box, stream = row.channel, row.box, state._ledger.streams.get(row.channel.name)
-    is_subject = channel.kind == "subject"
-    if not (channel.senders or channel.origin) and (
-        is_subject or (stream and stream.messages and not state.since)
-    ):
+    channel, box, is_subject = row.channel, row.box, row.channel.kind == "subject"
+    if not channel.senders and has_unknown_sender(state, channel):
         yield label(f"unknown/sender/{row.key}", box.x - 10, box.y + 20, "sender unknown", "t11 ink3 end")
     if is_subject and not (
         channel.dropped or channel.receivers or any(row.key in part.ports for part in plan.receivers)
@@ -91,7 +89,7 @@ def _draw_dropped(plan: Plan, key: str, row: Row, message: Message) -> Mark:
     return draw_dot(key, at, message.number, "dead", title, message.id, f"drop/{message.id}", sign=sign)
 
 
-def _draw_subject(state: State, options: Options, row: Row) -> Mark:
+def _draw_subject(options: Options, row: Row) -> Mark:
     """Return a subject's row. With a constant height, it has only its name and a track."""
     pen, box, channel = Pen(row.key), row.box, row.channel
     name = "other subjects" if row.key == OTHERS else format_sent(channel.name)
@@ -104,7 +102,7 @@ def _draw_subject(state: State, options: Options, row: Row) -> Mark:
     else:
         pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
     pen.label("name", box.x + 15, box.y + 20, fit_subject(name, room, font), font)
-    for i, line in enumerate([] if options.height else list_remarks(state, channel)):
+    for i, line in enumerate([] if options.height else row.remarks):
         pen.label(f"line/{i}", box.x + 15, box.y + 35 + 14 * i, line, "t11 ink2", max_width=box.w - 28)
     has_replies = any(edge.replies for edge in channel.senders.values())
     opens = (
@@ -121,7 +119,7 @@ def _list_keys(channel: Channel, stream: Stream) -> str:
     """Return the number of a bucket's revisions, and its most recently written keys."""
     latest = {subject: seq for seq, subject in sorted(stream.subjects.items()) if stream.holds(seq)}
     newest = sorted(latest, key=latest.__getitem__, reverse=True)[:20]
-    keys = ", ".join("deleted " * (latest[s] in channel.markers) + s.split(".", 2)[-1] for s in newest)
+    keys = ", ".join(s.split(".", 2)[-1] + " (deleted)" * (latest[s] in channel.markers) for s in newest)
     return pluralize(stream.messages, "revision") + (keys and f": {keys[:80]}")
 
 
@@ -141,16 +139,16 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         text = count if box.w > 200 else count.removesuffix(" stored")
         pen.label("count", box.right - 12, box.y + 18, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
-        for i, line in enumerate(list_remarks(state, channel)):
+        for i, line in enumerate(row.remarks):
             pen.label(f"line/{i}", box.x + 14, box.y + 33 + 14 * i, line, "t11 ink2", max_width=box.w - 26)
     else:
         text = "object store" if stream and view == "objects" else count
         if stream and view == "kv":
             text = _list_keys(channel, stream)
-        elif stream and not stream.messages and channel.removal:
-            text = f"removed: {channel.removal}"
-        if channel.origin:
-            pen.label("line/0", box.x + 14, box.y + 49, channel.origin, "t11 ink2", max_width=room)
+        elif stream and not stream.messages and channel.removals:
+            text = describe_removals(channel)
+        for i, line in enumerate(row.remarks):
+            pen.label(f"line/{i}", box.x + 14, box.y + 49 + 14 * i, line, "t11 ink2", max_width=room)
         pen.label("count", box.x + 14, box.y + 35, text, "t11 ink2", max_width=room)
     font = "t13 w6" if text_width(name, "t13 w6") <= room else "t11 w6"
     pen.label(

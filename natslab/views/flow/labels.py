@@ -18,12 +18,16 @@ def _list_shares(edges: list[Edge], limit: int, *, by_subject: bool) -> list[Tex
     for edge in edges:
         for text, count in (edge.subjects if by_subject else edge.labels).items():
             counts[format_sent(text) if by_subject else text] += count
-    total = sum(edge.count for edge in edges)
+    counts, total = +counts, sum(edge.count for edge in edges)
+    plus = "+" * any(edge.is_partial for edge in edges)
     if len(counts) > limit:
         counts = Counter(dict(list(counts.items())[1 - limit :]))
     if counts and (rest := total - counts.total()):
         counts["all others"] = rest
-    return [(text, "" if " " in text else "mono", format_int(n) * (n < total)) for text, n in counts.items()]
+    return [
+        (text, "" if " " in text else "mono", (format_int(n) + plus) * (n < total))
+        for text, n in counts.items()
+    ]
 
 
 def _list_accounts(edges: list[Edge]) -> list[TextLine]:
@@ -62,10 +66,14 @@ def list_received(client: Client, channels: list[Channel], limit: int) -> list[T
     """Return the lines below a receiver's name, with at most `limit` for its subscriptions and consumers."""
     edges = [channel.receivers[client.name] for channel in channels if client.name in channel.receivers]
     if not edges:
-        patterns = list(dict.fromkeys(each.text for each in client.interests.values() if each.is_open))
+        interests = [each for each in client.interests.values() if each.is_open]
+        patterns = list(dict.fromkeys(each.text for each in interests))
+        if len(interests) == 1 and interests[0].queue:
+            patterns = [text for text in patterns if [text] != [c.name for c in channels]]
+            patterns.append(f"queue {interests[0].queue}")
         if len(patterns) > limit:
             patterns[limit - 1 :] = [f"and {len(patterns) - limit + 1} more"]
-        return [(pattern, "mono", "") for pattern in patterns]
+        return [(pattern, "" if " " in pattern else "mono", "") for pattern in patterns]
     lines = _list_shares(edges, limit, by_subject=all(e.subjects and len(e.labels) == 1 for e in edges))
     replies = [
         (f"{'last:' if max(e.count, e.replies) > 1 else 'replied'} “{e.reply}”", "", "")
@@ -75,6 +83,7 @@ def list_received(client: Client, channels: list[Channel], limit: int) -> list[T
     is_only_responder = replies and len(channels[0].receivers) == 1 and not edges[0].account
     if len(lines) == 1 and (lines[0][0] == channels[0].name or is_only_responder):
         lines = []
+    lines += [(f"{edge.subscriptions} subscriptions", "", "") for edge in edges if edge.subscriptions > 1]
     return _list_accounts(edges) + lines + replies + _list_problems(edges)
 
 

@@ -18,6 +18,7 @@ from natslab.views.flow.plan import (
     build_rows,
     count_messages,
     has_buffer,
+    is_undercounted,
     list_faults,
     plan_columns,
     select_channels,
@@ -103,6 +104,7 @@ class _Side:
         for part in parts:
             part.box.y, part.ports = y, {key: y + part.box.port}
             part.count = count_messages(part.clients, [row.channel] if row else [], self.is_sender)
+            part.is_partial = is_undercounted(part.clients, [row.channel] if row else [], self.is_sender)
             y = part.box.bottom + (3 if part.is_compact else GAP)
             self._add(part, key)
         is_last = self.is_sender or not (row and row.channel.dropped)
@@ -117,6 +119,7 @@ class _Side:
         above, is_plain = self.above, part.is_compact and not any(count for _, _, count in part.lines)
         if above and above.is_compact and is_plain and (above.name, above.lines) == (part.name, part.lines):
             above.box.h, above.count = part.box.bottom - above.box.y, above.count + part.count
+            above.is_partial |= part.is_partial
             above.ports |= part.ports
             return
         if any(other.key == part.key for other in self.parts):

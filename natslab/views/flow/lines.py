@@ -31,6 +31,7 @@ class Line(msgspec.Struct):
     rate: float = 0.0
     has_replies: bool = False
     count: int = 0
+    is_partial: bool = False  # the count is a lower bound
     trip: str = ""  # after which the count changes
 
 
@@ -88,6 +89,7 @@ def _find_lines(state: State, plan: Plan, part: Part, is_sender: bool) -> dict[s
             line.style = "active" if style == "active" else line.style
             if edge := (row.channel.senders if is_sender else row.channel.receivers).get(client.name):
                 line.rate += edge.find_rate(state.now)
+                line.is_partial |= edge.is_partial
                 line.has_replies |= bool(edge.replies)
                 line.count, line.trip = line.count + edge.count, edge.trip
     if not lines and not part.clients[0].status:
@@ -126,7 +128,7 @@ def draw_lines(state: State, plan: Plan, featured: list[Channel]) -> Iterator[Ma
                         taken.append(area)
                         pen.label("rate", x, y - 8, text, "t11 middle halo")
                 elif plan.has_lanes and line.count:
-                    _draw_count(pen, line, state.is_partial)
+                    _draw_count(pen, line, state.is_partial or line.is_partial)
                 yield pen.group(light=[part.key, key])
     for row in plan.rows:
         if row.drop_y and (message := row.channel.last_dropped):
@@ -137,7 +139,7 @@ def draw_lines(state: State, plan: Plan, featured: list[Channel]) -> Iterator[Ma
             )
             pen = Pen(f"line/dropped/{row.key}")
             _draw_line(pen, line, "dead")
-            _draw_count(pen, line, state.is_partial or row.channel.is_sampled)
+            _draw_count(pen, line, state.is_partial or row.channel.is_sampled or row.channel.is_partial)
             yield pen.group(light=[f"dropped/{row.key}", row.key])
 
 

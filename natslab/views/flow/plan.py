@@ -12,6 +12,7 @@ from natslab.drawing.scene import WIDTH
 from natslab.drawing.text import short_name
 from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer
+from natslab.views.flow.gaps import list_gaps
 from natslab.views.flow.labels import (
     TextLine,
     list_backlog,
@@ -66,6 +67,7 @@ class Part(msgspec.Struct):
     is_compact: bool = False  # it has no room for dots
     ports: dict[str, float] = {}  # in lanes: a row's key -> the y of its line
     count: int = 0  # of its messages on the rows that it is connected to
+    is_partial: bool = False  # that count is a lower bound
 
     @property
     def status(self) -> str:
@@ -80,6 +82,7 @@ class Row(msgspec.Struct):
     channel: Channel
     box: Box
     has_belt: bool = False  # it shows its messages as dots
+    remarks: list[str] = []  # the lines below its name
     drop_y: float = 0  # in lanes: where its dropped messages end
 
 
@@ -103,11 +106,9 @@ def select_channels(state: State) -> dict[str, Channel]:
     """Return the channels that the view's filters name, by key."""
 
     def is_named(channel: Channel, name: str) -> bool:
-        subjects = (
-            state.consumers.subjects.get(channel.name, []) if channel.kind == "stream" else [channel.name]
-        )
+        subjects = state.consumers.subjects.get(channel.name, []) if channel.kind == "stream" else []
         names = (channel.name, channel.label, *channel.senders, *channel.receivers)
-        return name in names or any(overlaps(name, subject) for subject in subjects)
+        return name in names or channel.has_match or any(overlaps(name, subject) for subject in subjects)
 
     if state.since and not state.first_era:
         return {}
@@ -196,16 +197,20 @@ def build_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy:
     for key, channel in channels.items():
         if key not in ranked:
             continue
+        remarks = _list_remarks(state, channel, key in belts)
+        remarks += list_gaps(state, channel) if plan.has_lanes else []
         if key in belts:
-            port = (53 if is_roomy else 47) + 14 * len(list_remarks(state, channel))
+            port = (53 if is_roomy else 47) + 14 * len(remarks)
             height = port + (65 if plan.has_lanes else 61)
         elif channel.kind == "stream":
-            height, port = 46 + 14 * bool(channel.origin), 16
+            height, port = 46 + 14 * len(remarks), 16
         elif plan.options.height:  # its name is above a track for the dots
             height, port = 56, 38
         else:
-            height, port = 32 + 14 * len(list_remarks(state, channel)), 16
-        plan.rows.append(Row(key, channel, Box(plan.hub.x, 0, plan.hub.w, height, port), key in belts))
+            height, port = 32 + 14 * len(remarks), 16
+        plan.rows.append(
+            Row(key, channel, Box(plan.hub.x, 0, plan.hub.w, height, port), key in belts, remarks)
+        )
 
 
 def _place_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool) -> None:
@@ -229,17 +234,19 @@ def choose_consumer(state: State, stream: str) -> Consumer | None:
     return max(reversed(list_consumers(state, stream)), key=lambda each: bool(each.dseq), default=None)
 
 
-def list_remarks(state: State, channel: Channel) -> list[str]:
+def _list_remarks(state: State, channel: Channel, has_belt: bool) -> list[str]:
     """Return the lines below a channel's name."""
     if channel.kind == "stream":
         count, shown = len(list_consumers(state, channel.name)), choose_consumer(state, channel.name)
+        shown = shown if has_belt else None
         lines = [channel.origin, f"as {short_name(shown.name, 14)} sees it" if shown and count > 1 else ""]
     else:
         replies = sum(edge.replies for edge in channel.senders.values())
         lines = [
             f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
             f"see also {channel.stream}" if channel.stream else "",
-            "at least " * (channel.is_sampled or state.is_partial) + pluralize(replies, "reply", "replies")
+            "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
+            + pluralize(replies, "reply", "replies")
             if replies or channel.requests
             else "",
         ]
@@ -291,6 +298,9 @@ def _build_parts(
                     list_received(client, shown, limit) + list_backlog(client, shown) + list_discarded(client)
                 )
                 box.h += LINE * len(lines) + 4
+            if client.earlier_server and options == Options(options.noun):  # its arrow shows only the latest
+                lines.append((f"earlier on {client.earlier_server}", "", ""))
+                box.h += LINE
             box.port = 28 if side == "sender" and options.height and lines else box.port
             shows_buffer = has_buffer(client, width)
             parts.append(
@@ -303,14 +313,15 @@ def _build_parts(
                 else f"{len(rest)}{'+' * state.has_forgotten} more"
             )
             total = count_messages(rest, shown, side == "sender")
-            lines = [("sent" if side == "sender" else "received", "", format_total(state, total))]
+            text = format_total(state, total, is_undercounted(rest, shown, side == "sender"))
+            lines = [("sent" if side == "sender" else "received", "", text)]
             parts.append(Part(f"{side}s", name, rest, Box(x, 0, width, HEAD + LINE + 4), lines, True))
         for part in parts:
             part.count = count_messages(part.clients, shown, side == "sender")
+            part.is_partial = is_undercounted(part.clients, shown, side == "sender")
             if not (options.height or options.client_slot[0] or part.is_group):
-                part.lines.insert(
-                    0, ("sent" if side == "sender" else "received", "", format_total(state, part.count))
-                )
+                text = format_total(state, part.count, part.is_partial)
+                part.lines.insert(0, ("sent" if side == "sender" else "received", "", text))
                 part.box.h += LINE
         sides.append(parts)
     return sides[0], sides[1]
@@ -334,6 +345,12 @@ def count_messages(clients: list[Client], channels: list[Channel], is_sender: bo
     return sum(edges[client.name].count for edges in sides for client in clients if client.name in edges)
 
 
-def format_total(state: State, count: int) -> str:
-    """Return a count, with "+" if the tape has discarded events that may belong to it."""
-    return format_int(count) + "+" * state.is_partial
+def is_undercounted(clients: list[Client], channels: list[Channel], is_sender: bool) -> bool:
+    """Return whether the result of `count_messages` is a lower bound."""
+    sides = (channel.senders if is_sender else channel.receivers for channel in channels)
+    return any(edges[client.name].is_partial for edges in sides for client in clients if client.name in edges)
+
+
+def format_total(state: State, count: int, is_partial: bool = False) -> str:
+    """Return a count, with "+" if it is partial or the tape has discarded events that may belong to it."""
+    return format_int(count) + "+" * (is_partial or state.is_partial)

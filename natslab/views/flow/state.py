@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections import Counter
 from itertools import islice
 from typing import Literal
 
@@ -75,16 +76,35 @@ class Edge(msgspec.Struct, omit_defaults=True):
     reply: str = ""  # the beginning of a receiver's latest reply
     account: str = ""  # the client's, if the channel is in another one
     trip: str = ""  # of its latest message
+    subscriptions: int = 0  # the most that a receiver had to one pattern at once, outside queue groups
+    is_partial: bool = False  # its counts are lower bounds
 
     def add(self, t: float, count: int = 1, label: str = "") -> None:
         """Count messages at tape time `t`, also under `label`."""
-        if label:
-            remember(self.labels, label, self.labels.get(label, 0) + count, MAX_INTERESTS)
+        if label and self._knows(label) and (label in self.labels or len(self.labels) < MAX_INTERESTS):
+            self.labels[label] = self.labels.get(label, 0) + count
         self.t = t
         if t - self.since >= 1:
             self.rate, self.since, self.recent = self.recent / (t - self.since), t, 0
         self.count += count
         self.recent += count
+
+    def _knows(self, label: str) -> bool:
+        """Return whether a label's count is known, which it is not if it may have been left out."""
+        return label in self.labels or sum(self.labels.values()) == self.count
+
+    def merge(self, other: Edge) -> None:
+        """Add the traffic that the same client had with another subject."""
+        labels = Counter(self.labels) + Counter(other.labels)
+        known = [(label, n) for label, n in labels.items() if self._knows(label) and other._knows(label)]
+        self.labels = dict(known[:MAX_INTERESTS])
+        self.problems = dict(Counter(self.problems) + Counter(other.problems))
+        self.origins = dict([*(self.origins | other.origins).items()][-MAX_INTERESTS:])
+        self.count += other.count
+        self.replies += other.replies
+        self.subscriptions = max(self.subscriptions, other.subscriptions)
+        if other.t >= self.t:
+            self.t, self.reply, self.account = other.t, other.reply or self.reply, other.account
 
     def add_problem(self, words: str) -> None:
         """Count a message that has not simply arrived."""
@@ -107,6 +127,10 @@ class Channel(msgspec.Struct, omit_defaults=True):
     last_dropped: Message | None = None
     stream: str = ""  # that listens to this subject too
     requests: int = 0  # its messages that had a reply subject
+    repeats: int = 0  # receipts of a core message after its first
+    earlier: int = 0  # messages sent to deleted streams of the same name
+    has_match: bool = False  # one of its subjects matches a filter of the view
+    is_partial: bool = False  # some of its messages may be counted under "other subjects"
     is_deleted: bool = False
     is_sampled: bool = False  # some messages were only counted, so their replies and drops are unknown
     era: int = 0  # of its latest activity
@@ -114,7 +138,7 @@ class Channel(msgspec.Struct, omit_defaults=True):
     queue: str = ""  # the latest queue group that received from it
     origin: str = ""  # such as "mirror of ORDERS"
     numbers: dict[int, int] = {}  # stream sequence -> the application's number
-    removal: str = ""  # why a message last left the stream
+    removals: dict[str, bool] = {}  # the reasons for which messages have left the stream
     markers: dict[int, bool] = {}  # the sequences that mark a key as deleted
     originals: dict[str, int] = {}  # first attempt -> the sequence of its first copy
     copies: dict[int, bool] = {}  # the sequences whose number was stored before
@@ -129,6 +153,11 @@ class Channel(msgspec.Struct, omit_defaults=True):
     def label(self) -> str:
         """Its name, or that of its bucket."""
         return self.name.partition("_")[2] if self.is_bucket else self.name
+
+    @property
+    def sent(self) -> int:
+        """The number of messages from all its senders."""
+        return sum(edge.count for edge in self.senders.values())
 
     @property
     def last_used(self) -> float:
@@ -152,6 +181,7 @@ class Message(msgspec.Struct, omit_defaults=True):
     is_numbered: bool = False  # by the application
     is_request: bool = False
     is_traced: bool = False
+    is_received: bool = False  # by a core subscription
     is_answered: bool = False
     is_mapped: bool = False
     checksum: int = 0  # of its payload
@@ -187,6 +217,8 @@ class Client(Worker[Item]):
 
     name: str
     server: str = ""
+    earlier_server: str = ""  # from which it last moved
+    is_throttled: bool = False  # some of its reads of keys may not be on the tape
     status: str = ""  # "" while connected; or crashed, exited, disconnected, frozen
     left: float = -1.0  # tape seconds at which it last left; negative if never
     is_external: bool = False

@@ -12,12 +12,14 @@ from natslab.views._unobserved import REMEDY
 from natslab.views.flow.cluster import find_group
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.exchanges import choose_exchange, describe_exchange
+from natslab.views.flow.gaps import has_unknown_sender
 from natslab.views.flow.lanes import make_plan
 from natslab.views.flow.plan import (
     Part,
     choose_consumer,
     count_messages,
     format_total,
+    is_undercounted,
     list_consumers,
     list_faults,
     name_clients,
@@ -158,8 +160,10 @@ def _is_shown(state: State, news: News) -> bool:
 
 def describe(state: State, options: Options = DEFAULTS) -> tuple[str, str]:
     """Return the headline and the note: an outage, else a recent notable event, else who sends to whom."""
-    headline, note = _choose_text(state, options)
-    return shorten(f"Y{headline[1:]}" if headline.startswith("you ") else headline, 852, "t16"), note
+    headline, note = (
+        f"Y{text[1:]}" if text.startswith("you ") else text for text in _choose_text(state, options)
+    )
+    return shorten(headline, 852, "t16"), note
 
 
 def _choose_text(state: State, options: Options) -> tuple[str, str]:
@@ -187,6 +191,8 @@ def find_featured(state: State) -> list[Channel]:
     """Return the channels of the headline, if the latest change, which a replay describes, is among them."""
     channels = list(select_channels(state).values())
     if _is_current(state, state.notice) and _is_shown(state, state.notice):
+        if state.notice.kind in ("dropped", "no responders", "timeout", "refused"):
+            return []  # the arrows count the messages that have succeeded too
         channels = [channel for channel in channels if channel.name == state.notice.subject]
     featured = choose_exchange(channels)
     return featured if any(channel.name == state.latest.subject for channel in featured) else []
@@ -287,13 +293,15 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         return (
             (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} have been seen yet.", "")
         )
+    if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
+        note = note if state.unobserved.clients.keys() & state.of else ""
     headline, details = describe_exchange(options, exchange)
     if options.height:
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
     details = details or _describe_rest(options, channels, exchange)
-    consumers = (each for c in exchange if c.kind == "stream" for each in list_consumers(state, c.name))
+    consumers = filter(None, (choose_consumer(state, c.name) for c in exchange if c.kind == "stream"))
     is_over = all(state.clients[name].status for name in exchange[0].receivers if name in state.clients)
     if is_over and (unacked := sum(map(state._ledger.count_unacked, consumers))):
         details = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
@@ -304,7 +312,10 @@ def _describe_rest(options: Options, channels: list[Channel], exchange: list[Cha
     """Return a sentence about the exchange's dropped messages, or else about another exchange, or ""."""
     if lossy := next((channel.last_dropped for channel in exchange if channel.last_dropped), None):
         return f"At least one {options.noun} on {short_name(lossy.subject, 30)} reached nobody."
-    other = choose_exchange([c for c in channels if not any(c is each for each in exchange)])
+    if stream := next((channel.stream for channel in exchange if channel.stream), ""):
+        return f"{options.noun.capitalize()}s that also went to {short_name(stream, 30)} count in both lanes."
+    rest = [c for c in channels if not any(c is each or c.stream == each.name for each in exchange)]
+    other = choose_exchange(rest)
     return f"Also, {describe_exchange(options, other)[0]}" if other else ""
 
 
@@ -328,11 +339,17 @@ def table(state: State) -> Table:
     if state.foreign:
         return result
 
-    def add(key: str, name: str, kind: str, counts: tuple[int, int, int], status: str = "") -> None:
+    def add(
+        key: str,
+        name: str,
+        kind: str,
+        counts: tuple[int, int, int],
+        status: str = "",
+        is_partial: bool = False,
+    ) -> None:
         result.keys.append(key)
-        result.rows.append(
-            [short_name(name, 80), kind, *(format_total(state, n) if n else "" for n in counts), status]
-        )
+        texts = (format_total(state, n, is_partial) if n else "" for n in counts)
+        result.rows.append([short_name(name, 80), kind, *texts, status])
 
     plan = make_plan(state, DEFAULTS)
 
@@ -347,6 +364,7 @@ def table(state: State) -> Table:
                 "sender" if is_sender else "receiver",
                 counts,
                 part.status,
+                is_undercounted(part.clients, channels, is_sender),
             )
 
     for row in plan.rows:
@@ -361,6 +379,7 @@ def table(state: State) -> Table:
             channel.label,
             "bucket" if channel.is_bucket else channel.kind,
             (sent, received, channel.dropped),
+            is_partial=channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
         )
         add_clients(plan.receivers, row.key, [channel], False)
     if plan.has_lanes:

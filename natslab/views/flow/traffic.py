@@ -21,13 +21,15 @@ from natslab.views.flow.channels import (
     ensure_subject,
     find_family,
     find_stream,
+    find_subject,
     generalize,
     is_inbox,
     is_plumbing,
 )
-from natslab.views.flow.clients import accept_item
+from natslab.views.flow.clients import accept_item, mark_throttled, on_response
 from natslab.views.flow.plan import choose_consumer
 from natslab.views.flow.state import (
+    BLUR_RATE,
     MAX_INTERESTS,
     MAX_MESSAGES,
     MAX_TRIPS,
@@ -79,7 +81,7 @@ def reset_counts(state: State) -> None:
     state.first_era = state.era = state.era + 1
     state.channels = {key: channel for key, channel in state.channels.items() if channel.kind == "stream"}
     for channel in state.channels.values():
-        channel.senders, channel.receivers = {}, {}
+        channel.senders, channel.receivers, channel.earlier = {}, {}, 0
     for client in state.clients.values():
         client.missed = client.discarded = 0
     state.messages, state.trips, state.retired, state.numbered = {}, {}, {}, 0
@@ -91,6 +93,7 @@ def _ensure_edge(state: State, channel: Channel, edges: dict[str, Edge], client:
     edge, account = edges.get(client) or edges.setdefault(client, Edge()), client_account(state, client)
     owner = stream_account(state, channel.name) if channel.kind == "stream" else channel.account
     edge.account = "" if owner in ("", account) or client in state.accountless else account
+    edge.is_partial |= channel.is_partial
     channel.era = state.era
     return edge
 
@@ -108,7 +111,9 @@ def _count_sent(state: State, channel: Channel, sent: Message | Many, count: int
 def _count_subject(counts: dict[str, int], subject: str, count: int) -> None:
     """Add to a subject's count, and merge a large family of subjects into a pattern."""
     known = subject if subject in counts else next((each for each in counts if covers(each, subject)), "")
-    remember(counts, known or subject, counts.get(known, 0) + count, MAX_INTERESTS)
+    if not known and (count < 0 or len(counts) >= MAX_INTERESTS):
+        return
+    counts[known or subject] = counts.get(known, 0) + count
     family = [] if known else find_family([each for each in counts if "." in each])
     if len(family) > _MAX_LISTED:
         counts[generalize(family)] = sum(counts.pop(each) for each in family)
@@ -137,8 +142,33 @@ def _send(state: State, message: Message, key: str) -> None:
         state.add_trip(f"send/{message.id}", trip, edge)
 
 
+def _retract(state: State, message: Message, key: str) -> None:
+    """Undo `_send` to the channel `key`, and remove what only this message has put there."""
+    state.trips.pop(f"send/{message.id}", None)
+    channel = state.channels.get(key)
+    if channel is None or (edge := channel.senders.get(message.client)) is None:
+        return
+    edge.count -= 1
+    channel.requests -= message.is_request
+    _count_subject(edge.subjects, _strip_bucket(message.subject), -1)
+    if edge.count <= 0:
+        del channel.senders[message.client]
+    if channel.kind == "subject" and not (channel.senders or channel.receivers):
+        del state.channels[key]
+
+
 def _send_to_stream(state: State, message: Message, stream: str) -> None:
+    """Count a message in a stream, instead of where an outdated configuration made it seem to go."""
     if message.stream != stream:
+        if message.stream:
+            _retract(state, message, f"stream/{message.stream}")
+        elif message.is_core:
+            key = find_subject(state, client_account(state, message.client), message.subject) or OTHERS
+            if not message.is_received:
+                _retract(state, message, key)
+                message.is_core = message.is_request = False
+            elif key in state.channels:
+                state.channels[key].stream = stream
         message.stream = ensure_stream(state, stream).name
         _send(state, message, f"stream/{stream}")
 
@@ -228,6 +258,13 @@ def _count_interest(state: State, name: str, key: str, text: str, queue: str, co
     (interest or remember(client.interests, closed, Interest(text, queue), MAX_INTERESTS)).count += count
 
 
+def _count_subscriptions(state: State, name: str, edge: Edge, pattern: str) -> None:
+    """Record on a receiver's edge how many of its subscriptions to a pattern get a copy each."""
+    if len(interests := state.clients[name].interests.values()) > 1:
+        count = sum(each.text == pattern and each.is_open and not each.queue for each in interests)
+        edge.subscriptions = max(edge.subscriptions, count)
+
+
 def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> None:
     """Move a core message from the channel `key` to the event's client."""
     channel, client = state.channels[key], state.ensure_receiver(event.client)
@@ -236,6 +273,9 @@ def _deliver(state: State, event: Recv | Hop, key: str, message: Message) -> Non
     pattern = event.pattern or event.subject if isinstance(event, Recv) else event.sub
     is_renamed = isinstance(event, Recv) and strip_domain(event.subject) != message.subject
     edge.add(event.t, 1, f"as {event.subject}" if is_renamed else _name_subscription(pattern, event.queue))
+    _count_subscriptions(state, client.name, edge, pattern)
+    channel.repeats += message.is_received
+    message.is_received = True
     if message.client:
         remember(edge.origins, message.client, True, MAX_INTERESTS)
     channel.stream = message.stream or channel.stream
@@ -268,6 +308,8 @@ def on_hop(state: State, event: Hop) -> None:
 
 def on_many(state: State, event: Many) -> None:
     """Count the messages of a client that is too fast for single events."""
+    if event.way == "recv" and event.client in state.clients:
+        mark_throttled(state, event.client)
     if is_plumbing(state, event.subject):
         return
     if event.way == "pub":
@@ -279,12 +321,15 @@ def on_many(state: State, event: Many) -> None:
         )
     elif state.consumers.find(event.client, event.sid) is None:
         _count_interest(state, event.client, str(event.sid), event.subject, event.queue, event.count)
-        known = [
-            c.name for c in state.channels.values() if c.kind == "subject" and covers(event.subject, c.name)
-        ]
-        key = ensure_subject(state, event.client, known[0] if len(known) == 1 else event.subject)
+        known = [c for c in state.channels.values() if c.kind == "subject" and covers(event.subject, c.name)]
+        for channel in known:
+            channel.is_sampled = True
+            if known[1:] and event.client in channel.receivers:  # its share of these is unknown
+                channel.receivers[event.client].is_partial = True
+        key = ensure_subject(state, event.client, known[0].name if len(known) == 1 else event.subject)
         edge = _ensure_edge(state, state.channels[key], state.channels[key].receivers, event.client)
         edge.add(event.t, event.count, _name_subscription(event.subject, event.queue))
+        _count_subscriptions(state, event.client, edge, event.subject)
         state.clients[event.client].recent.clear()
     else:
         return
@@ -339,7 +384,7 @@ def on_stream_report(state: State, event: Snap) -> None:
                 if item.stream == report.name:
                     item.number, item.stream = state.find_number(item), ""
         channel.numbers, channel.copies, channel.markers, channel.arrivals = {}, {}, {}, {}
-        if not (channel.senders or channel.receivers):
+        if not (channel.senders or channel.receivers or channel.earlier):
             del state.channels[f"stream/{report.name}"]
     elif report.config.mirror:
         channel.origin = f"mirror of {report.config.mirror.name}"
@@ -355,6 +400,10 @@ def on_store(state: State, event: Store) -> None:
     message = state.messages.get(event.id) if event.id else _match_stored(state, event)
     if message is None or message.answers:
         return
+    if event.stream and event.stream != message.stream:
+        if message.seq or (ensure_stream(state, event.stream).origin and not event.client):
+            return  # a copy of what another stream has taken
+        _send_to_stream(state, message, event.stream)
     news = News(
         "stored", event.t, message.client, message.number, event.stream, topic=_strip_bucket(message.subject)
     )
@@ -370,7 +419,6 @@ def on_store(state: State, event: Store) -> None:
         state.report(news)
         return
     channel = ensure_stream(state, event.stream)
-    _send_to_stream(state, message, event.stream)
     if message.seq == event.seq and not event.duplicate:
         return  # several sources report it
     message.seq = event.seq
@@ -486,6 +534,7 @@ def on_ack(state: State, event: Ack) -> None:
 
 def on_read(state: State, event: Snap) -> None:
     """Count a value that a client has read from a bucket."""
+    on_response(state, event)
     key, revision = f"stream/{event.data.get('stream')}", str(event.data.get("revision"))
     channel, seq = state.channels.get(key), int(revision) if revision.isdecimal() else 0
     if channel is None or not seq:
@@ -494,6 +543,9 @@ def on_read(state: State, event: Snap) -> None:
     _count_interest(state, client.name, "", f"get {channel.label}", "", 1)
     edge = _ensure_edge(state, channel, channel.receivers, client.name)
     edge.add(event.t, 1, "get")
+    if event.what == "kv value" and edge.recent > BLUR_RATE:  # a fast program's reads are sampled silently
+        mark_throttled(state, client.name)
+    edge.is_partial |= client.is_throttled
     name, message = f"read/{client.name}/{client.received}", f"{channel.name} {seq}"
     state.add_trip(name, Trip("deliver", client.name, key, event.t, message, seq=seq), edge)
     client.set_aside(Item(client.received, name, message=message, stream=channel.name, seq=seq))

@@ -1,0 +1,47 @@
+"""Explain why the counts on the two sides of a lane differ, or admit that natslab does not know."""
+
+from __future__ import annotations
+
+from natslab._util.text import format_int
+from natslab.views.flow.state import Channel, State
+
+_SETTLE_TIME = 1.0  # seconds after which a message's receipt is no longer expected
+
+
+def has_unknown_sender(state: State, channel: Channel) -> bool:
+    """Return whether a channel has had messages that none of its senders accounts for."""
+    if channel.kind == "subject":
+        return not channel.senders
+    stream = state._ledger.streams.get(channel.name)
+    return bool(stream and stream.messages > channel.sent and not (channel.origin or state.since))
+
+
+def describe_removals(channel: Channel) -> str:
+    """Return all reasons for which messages have left a stream; "" if none has."""
+    return f"removed: {', '.join(channel.removals)}" if channel.removals else ""
+
+
+def list_gaps(state: State, channel: Channel) -> list[str]:
+    """Return a lane's remarks on the messages that its arrows and dots do not show."""
+    # While messages are on their way, a difference comes and goes, and the lanes would jump.
+    is_settled = state.mode == "paused" or state.now - channel.last_used >= _SETTLE_TIME
+    if channel.kind == "subject":
+        count = _count_unaccounted(channel) if is_settled else 0
+        return [f"{format_int(count)} unaccounted for"] * (count > 0)
+    stream, lines = state._ledger.streams.get(channel.name), []
+    if channel.earlier:
+        lines.append(f"recreated after {format_int(channel.earlier)} sent")
+    if is_settled and channel.senders and has_unknown_sender(state, channel):
+        lines.append("some senders unknown")
+    if stream and stream.messages and channel.removals and not channel.is_bucket:
+        lines.append(f"some {describe_removals(channel)}")
+    return lines
+
+
+def _count_unaccounted(channel: Channel) -> int:
+    """Return how many core messages were not seen to arrive or fail, unless the lane says so already."""
+    if channel.is_sampled or not (channel.receivers or channel.dropped):
+        return 0
+    arrived = sum(edge.count for edge in channel.receivers.values()) - channel.repeats
+    refused = sum(edge.problems.get("refused", 0) for edge in channel.senders.values())
+    return channel.sent - arrived - refused - channel.dropped

@@ -1,0 +1,171 @@
+"""The flow view's counts, checked against a direct count of the events, and its remarks on what they omit."""
+
+from collections import Counter
+
+import pytest
+
+from natslab._util.jetstream_protocol import strip_domain
+from natslab._util.subjects import covers
+from natslab.drawing.scene import NARROW
+from natslab.tape.event import Ack, Conn, Deliver, Drop, Leader, Link, Many, Pub, Recv, Store, Sub
+from natslab.views import flow
+from natslab.views.flow.channels import OTHERS, is_plumbing
+from natslab.views.flow.state import MAX_INTERESTS
+from tests.kit.replicas import TAPE
+from tests.kit.wording import mentions
+from tests.views.flows import EMBEDDED, System, assert_apart, grow_system
+from tests.views.pictures import keyed, text_boxes
+from tests.views.rafts import Rig
+from tests.views.test_along_tapes import LIVES, recorded
+
+
+def assert_counts(events):
+    """Fold the events, and assert that the lanes account for each publish and core receipt exactly once."""
+    state, sent, received, messages, acks = flow.start(), Counter(), Counter(), {}, {}
+    for event in events:
+        flow.fold(state, event)
+        match event:
+            case Pub() | Many() | Recv() if is_plumbing(state, strip_domain(event.subject)):
+                pass
+            case Pub(dry=False):
+                sent[event.client, strip_domain(event.subject)] += 1
+                messages[event.id] = state.messages[event.id]
+            case Many(way="pub"):
+                sent[event.client, event.subject] += event.count
+            case Many(way="recv") if not state.consumers.find(event.client, event.sid):
+                received[event.client] += event.count
+            case Recv() if not (event.status or event.reply.startswith("$JS.ACK.")):
+                received[event.client] += not event.pattern.startswith("_INBOX")
+            case Store() if event.client and event.seq and event.id in messages:
+                acks.setdefault(event.id, event.stream)
+    # Only a message that both a stream and a core subscriber got is in two lanes.
+    twice = sum(bool(m.stream and m.is_received) for m in messages.values())
+    assert sum(c.sent + c.earlier for c in state.channels.values()) == sent.total() + twice
+    assert {id: messages[id].stream for id in acks} == acks
+    sent -= Counter((m.client, m.subject) for m in messages.values() if m.stream and not m.is_received)
+    for key, channel in state.channels.items():
+        is_core = channel.kind == "subject"
+        for name, edge in channel.receivers.items():
+            assert sum(edge.labels.values()) == edge.count or len(edge.labels) == MAX_INTERESTS, (key, name)
+            received[name] -= edge.count * (is_core and not state.clients[name].is_external)
+        for name, edge in channel.senders.items():
+            if not is_core:
+                assert sum(edge.subjects.values()) == edge.count or len(edge.subjects) == MAX_INTERESTS
+            elif key != OTHERS:
+                count = sum(
+                    n for (by, subject), n in sent.items() if by == name and covers(channel.name, subject)
+                )
+                assert edge.count == count or (edge.is_partial and edge.count < count), (
+                    key,
+                    name,
+                    edge.count,
+                    count,
+                )
+    assert not {name: n for name, n in received.items() if n}
+
+
+def read(system, prefix, **settings):
+    """Return the texts of the marks whose keys begin with `prefix`, in a still picture."""
+    assert_apart(scene := system.draw(mode="paused", **settings))
+    return " ".join(box.text for box in text_boxes(scene) if box.key.startswith(prefix))
+
+
+def test_counts_equal_those_of_the_events():
+    for life in LIVES.values():
+        assert_counts(life())
+    for path in [*TAPE.parent.glob("released/*/tape-lab"), *TAPE.parent.glob("released/*/explored/run.tape")]:
+        assert_counts(recorded(path))
+    for seed in range(20):
+        *_, system = grow_system(seed)
+        assert_counts(system.events)
+
+
+@pytest.mark.parametrize("subject", ["S.old", "unknown"])
+def test_puback_moves_a_publish_to_the_stream_that_took_it(subject):
+    system = System().create().store().add(Pub(id="c/2/1", client="shop", subject=subject, reply="_INBOX.x"))
+    system.add(Store(id="c/2/1", client="shop", stream="T", seq=1))
+    assert_counts(system.events)
+    assert {c.name: c.sent for c in system.state.channels.values()} == {"S": 1, "T": 1}
+
+
+def test_throttled_gets_are_a_lower_bound():
+    system, data = System().create("KV_A"), {"client": "w", "stream": "KV_A", "revision": 1}
+    assert read(system.snap("kv read", data), "line/") == "1×"
+    assert read(system.snap("kv read", data | {"revision": 0, "last": True}), "line/") == "1+"
+    assert system.column(3)[:2] == ["1+", "1+"]
+
+
+def test_lane_admits_messages_without_a_receipt_despite_fan_out():
+    system = System()
+    system.publish("a", "w1", "w2", "w3")
+    assert not read(system, "subject/a/line")
+    system.add(*(Pub(id=f"c/2/{i}", client="shop", subject="a") for i in range(2)))
+    assert mentions(read(system, "subject/a/line"), 2)
+    assert "subject/a/line/0" not in keyed(system.draw(mode="live"))
+
+
+def test_stream_remarks_on_unknown_senders_removals_and_its_predecessor():
+    system = System().create().store().store()
+    assert not read(system, "stream/S/line")
+    assert read(system.add(Store(stream="S", seq=3)), "stream/S/line")
+    system.add(Drop(stream="S", seq=1, why="max_age"), Drop(stream="S", seq=2, why="purged"))
+    assert mentions(read(system, "stream/S/line"), "max_age", "purged")
+    assert mentions(read(system.snap("stream", {"name": "S", "gone": True}).create(), "stream/S/line"), 2)
+
+
+def test_note_counts_only_the_unacked_messages_that_are_drawn():
+    system = System().create()
+    for seq in (1, 2, 3):
+        system.store().deliver("w", seq)
+    system.add(
+        Deliver(stream="S", consumer="new", seq=1, cseq=1, client="w"), Conn(client="w", state="closed")
+    )
+    assert mentions(flow.describe(system.state)[1], 1)
+
+
+def test_filter_ignores_merged_lanes_without_a_match_and_unrelated_clients():
+    system = System("*.new").add(Conn(client="stranger"))
+    for subject in ("orders.new", *(f"till.{i}" for i in range(12))):
+        system.publish(subject, "w")
+    assert system.column(0)[:-1] == ["shop", "orders.new", "w"]
+    assert not flow.describe(system.state)[1]
+
+
+def test_receivers_show_a_second_subscription_and_an_idle_queue():
+    system = System().connect("w", "a").add(Sub(client="w", sid=2, subject="a")).connect("idle", "a", "pool")
+    system.publish("a", "w", "w")
+    assert mentions(read(system, "client/w/line"), 2) and mentions(read(system, "client/idle"), "pool")
+
+
+def test_narrow_subject_keeps_the_beginning_of_its_last_token():
+    system = System().create().store().add(Pub(id="c/2/1", client="shop", subject="S.events.mouse_clicked"))
+    assert "mouse" in read(system, "sender/", width=NARROW)
+
+
+@pytest.mark.parametrize("account", ["A", "B"])
+def test_only_a_queue_group_of_the_same_account_makes_an_outsider(account):
+    system = System().connect("w", "jobs", works=True).add(Conn(client="member", no=2, account=account))
+    system.add(Sub(client="member", sid=1, subject="jobs", queue="q")).publish("jobs", "w")
+    assert (system.state.notice.kind == "outsider") == (account == "A")
+
+
+def test_client_in_another_cluster_is_stranded_only_without_any_gateway():
+    rig = Rig(4, peers=["n1", "n2", "n3"])
+    rig.elect("n1", 1)
+    system = System().add(*rig.events, Conn(client="far", no=2, place="n4"))
+    system.add(Pub(id="c/2/1", client="far", subject="orders.new"), after=20)
+    for server in rig.peers:
+        assert not mentions(flow.describe(system.state)[0], "n4")
+        system.add(Link(a=server, b="n4", type="gateway", state="cut"))
+    assert mentions(flow.describe(system.state)[0], "far", "n4", "n1")
+
+
+@pytest.mark.parametrize(("leader", "colour"), [("n2", "done"), ("", "flight")])
+def test_receivers_dot_turns_green_only_if_its_ack_can_arrive(leader, colour):
+    system = System().add(Link(a="n1", b="n2")).connect("w").create().store()
+    system.snap("group", {"group": "C-x", "type": "consumer", "stream": "S", "consumer": "c"})
+    system.add(
+        Deliver(stream="S", consumer="c", seq=1, cseq=1, client="w"), Leader(group="C-x", leader=leader)
+    )
+    system.add(Ack(stream="S", consumer="c", seq=1, attempt=1, verb="ack", client="w"))
+    assert system.dots("msg/client/w", EMBEDDED) == [(1, colour)]
