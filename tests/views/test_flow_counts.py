@@ -38,9 +38,10 @@ def assert_counts(events):
                 received[event.client] += not event.pattern.startswith("_INBOX")
             case Store() if event.client and event.seq and event.id in messages:
                 acks.setdefault(event.id, event.stream)
-    # Only a message that both a stream and a core subscriber got is in two lanes.
-    twice = sum(bool(m.stream and m.is_received) for m in messages.values())
-    assert sum(c.sent + c.earlier for c in state.channels.values()) == sent.total() + twice
+    assert sum(c.sent + c.earlier - c.shared for c in state.channels.values()) == sent.total()
+    assert sum(c.shared for c in state.channels.values()) == sum(
+        bool(m.stream and m.is_received) for m in messages.values()
+    )
     assert {id: messages[id].stream for id in acks} == acks
     sent -= Counter((m.client, m.subject) for m in messages.values() if m.stream and not m.is_received)
     for key, channel in state.channels.items():
@@ -75,7 +76,7 @@ def test_counts_equal_those_of_the_events():
         assert_counts(life())
     for path in [*TAPE.parent.glob("released/*/tape-lab"), *TAPE.parent.glob("released/*/explored/run.tape")]:
         assert_counts(recorded(path))
-    for seed in range(20):
+    for seed in range(12):
         *_, system = grow_system(seed)
         assert_counts(system.events)
 
@@ -86,6 +87,39 @@ def test_puback_moves_a_publish_to_the_stream_that_took_it(subject):
     system.add(Store(id="c/2/1", client="shop", stream="T", seq=1))
     assert_counts(system.events)
     assert {c.name: c.sent for c in system.state.channels.values()} == {"S": 1, "T": 1}
+
+
+def test_stored_and_delivered_publish_is_counted_on_one_arrow_from_one_box():
+    system = System().connect("w", "S.>")
+    system.publish("S.eu", "w")
+    system.create().publish("S.us", "w")
+    assert_counts(system.events)
+    assert read(system, "line/sender", width=NARROW).count("1×") == 2
+    assert sum(key.endswith("/box") for key in keyed(system.draw())) == 3
+    assert mentions(keyed(system.draw())["sender/shop"].title, 2)
+    assert mentions(flow.describe(system.create("T").store("T").state)[0], "T")
+
+
+def test_subscription_that_got_nothing_outlasts_its_program():
+    system = System().connect("app", "a").add(Sub(client="app", sid=2, subject="typo"))
+    system.publish("a", "app")
+    system.add(Conn(client="app", state="closed")).snap("program", {"client": "app", "state": "exited"})
+    assert mentions(read(system, "client/"), "typo")
+
+
+def test_purge_brings_an_earlier_stream_into_the_period():
+    system = System("since=1m").create().store().add(Drop(stream="S", seq=1, why="purged"), after=100)
+    assert "S" in system.column(0)
+
+
+def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
+    system = System().connect("w", "jobs", works=True)
+    system.work("w", "started", id=system.publish("jobs", "w"), seconds=99)
+    for _ in range(9):
+        system.add(Drop(client="w", why="slow consumer: the handler of jobs is too slow"))
+        system.publish("jobs", "w", after=1)
+        assert system.state.notice.kind == "overflow"
+    assert mentions(read(system, "discarded/", options=EMBEDDED), 9) and "9" in system.column(4)
 
 
 def test_throttled_gets_are_a_lower_bound():

@@ -74,6 +74,9 @@ def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
             yield rect(
                 f"slot/client/{part.name}", box.x + (box.w - width) / 2, box.y + HEAD, width, height, "none"
             )
+            if (count := part.clients[0].discarded) and not plan.is_stacked and box.x - plan.hub.right > 110:
+                text = f"dropped: {format_total(state, count)}"
+                yield label(f"discarded/{part.name}", box.x - 10, box.bottom - 22, text, "t12 w6 end halo")
     if plan.add:
         yield rect("slot/add", plan.add.x, plan.add.y, plan.add.w, plan.add.h, "none")
 
@@ -109,8 +112,12 @@ def _start_box(part: Part, top: float, after: str = "") -> Pen:
     colour = "dead" if status == "crashed" else "ink3" if status else "ink2"
     draw_frame(pen, box, colour, status not in ("", "exited"))
     pad, pitch = 12 if box.w > 126 else 8, COMPACT_LINE if part.is_compact else LINE
-    for i, (text, classes, count) in enumerate(part.lines):
-        y, room = box.y + top + pitch * i, box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
+    placed = [(box.y + top + pitch * i, line) for i, line in enumerate(part.lines)]
+    for i, (y, lines) in enumerate(part.sections.items()):
+        pen.path(f"divider/{i}", f"M{px(box.x + pad)} {px(y - 2)}H{px(box.right - pad)}", "edge odd")
+        placed += [(y + 17 + pitch * j, line) for j, line in enumerate(lines)]
+    for i, (y, (text, classes, count)) in enumerate(placed):
+        room = box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
         if " " in text:  # words, whose beginning matters
             text = fit(text, room, "t11")
         font = f"t11 ink2 {classes}" if classes and text_width(text, f"t11 {classes}") <= room else "t11 ink2"

@@ -133,9 +133,12 @@ def on_drop(state: State, event: Drop) -> None:
     """Count the messages that a slow client's library has discarded, or note why a stream lost some."""
     if (channel := state.channels.get(f"stream/{event.stream}")) and event.why != "skipped":
         remember(channel.removals, event.why or "cause unknown", True, MAX_INTERESTS)
+        if event.why in ("purged", "deleted"):  # by a client, unlike an expiry
+            channel.era = state.era
     if event.client and not event.stream and event.why.startswith("slow consumer: the handler"):
         client = state.ensure_client(event.client)
         client.discarded += event.count
+        state.report(News("overflow", event.t, client.name))
         if not client.reports_work:
             client.recent.clear()  # its latest message may be among them
 

@@ -20,6 +20,8 @@ def choose_exchange(channels: list[Channel]) -> list[Channel]:
     used = [channel for channel in channels if _list_clients([channel.senders, channel.receivers])]
     newest, era = max((c.last_used for c in used), default=0), max((c.era for c in used), default=0)
     recent = [c for c in used if newest - c.last_used < _TOGETHER and era - c.era < 2 * NEW_SCENE]
+    begun = max((c.first_era for c in recent if c.senders and not c.is_bucket), default=0)
+    recent = [c for c in recent if c.era >= begun]  # a new stream begins another experiment
     if not recent:
         return sorted(used, key=lambda channel: channel.last_used)[-1:]
     chosen = max(
@@ -73,6 +75,8 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     receivers = _list_clients(
         {n: e for n, e in c.receivers.items() if origins & e.origins.keys()} for c in channels
     )
+    if receivers:
+        total = min(total, sum(channel.arrived for channel in channels))
     if len(senders) == 1:
         itself = "yourself" if senders == ["you"] else "itself"
         receivers = [name for name in receivers if name not in senders] + [itself] * (senders[0] in receivers)

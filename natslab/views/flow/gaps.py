@@ -18,7 +18,8 @@ def has_unknown_sender(state: State, channel: Channel) -> bool:
 
 def describe_removals(channel: Channel) -> str:
     """Return all reasons for which messages have left a stream; "" if none has."""
-    return f"removed: {', '.join(channel.removals)}" if channel.removals else ""
+    several = f" ({len(channel.removals)} causes)" * (len(channel.removals) > 1)  # the list may be cut short
+    return f"removed{several}: {', '.join(channel.removals)}" if channel.removals else ""
 
 
 def list_gaps(state: State, channel: Channel) -> list[str]:
@@ -30,7 +31,7 @@ def list_gaps(state: State, channel: Channel) -> list[str]:
         return [f"{format_int(count)} unaccounted for"] * (count > 0)
     stream, lines = state._ledger.streams.get(channel.name), []
     if channel.earlier:
-        lines.append(f"recreated after {format_int(channel.earlier)} sent")
+        lines.append(f"predecessor got {format_int(channel.earlier)}")
     if is_settled and channel.senders and has_unknown_sender(state, channel):
         lines.append("some senders unknown")
     if stream and stream.messages and channel.removals and not channel.is_bucket:
@@ -42,6 +43,5 @@ def _count_unaccounted(channel: Channel) -> int:
     """Return how many core messages were not seen to arrive or fail, unless the lane says so already."""
     if channel.is_sampled or not (channel.receivers or channel.dropped):
         return 0
-    arrived = sum(edge.count for edge in channel.receivers.values()) - channel.repeats
     refused = sum(edge.problems.get("refused", 0) for edge in channel.senders.values())
-    return channel.sent - arrived - refused - channel.dropped
+    return channel.sent - channel.arrived - refused - channel.dropped

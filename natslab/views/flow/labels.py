@@ -17,7 +17,9 @@ def _list_shares(edges: list[Edge], limit: int, *, by_subject: bool) -> list[Tex
     counts: Counter[str] = Counter()
     for edge in edges:
         for text, count in (edge.subjects if by_subject else edge.labels).items():
-            counts[format_sent(text) if by_subject else text] += count
+            # Only a traced message is known to have been renamed.
+            label = text.removeprefix("as ") if text.removeprefix("as ") in edge.labels else text
+            counts[format_sent(text) if by_subject else label] += count
     counts, total = +counts, sum(edge.count for edge in edges)
     plus = "+" * any(edge.is_partial for edge in edges)
     if len(counts) > limit:
@@ -66,7 +68,7 @@ def list_received(client: Client, channels: list[Channel], limit: int) -> list[T
     """Return the lines below a receiver's name, with at most `limit` for its subscriptions and consumers."""
     edges = [channel.receivers[client.name] for channel in channels if client.name in channel.receivers]
     if not edges:
-        interests = [each for each in client.interests.values() if each.is_open]
+        interests = client.list_unused() or [each for each in client.interests.values() if each.is_open]
         patterns = list(dict.fromkeys(each.text for each in interests))
         if len(interests) == 1 and interests[0].queue:
             patterns = [text for text in patterns if [text] != [c.name for c in channels]]

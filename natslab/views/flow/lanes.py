@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from natslab.drawing.scene import WIDTH
 from natslab.views._accounts import has_interest
+from natslab.views.flow.gaps import has_unknown_sender
 from natslab.views.flow.labels import list_backlog, list_discarded, list_received, list_retries, list_sent
 from natslab.views.flow.plan import (
     GAP,
@@ -42,9 +43,10 @@ def make_plan(state: State, options: Options) -> Plan:
     build_rows(state, plan, channels)
     senders, receivers = _Side(state, plan, left, True), _Side(state, plan, right, False)
     idle, y = _list_idle(state), TOP + 28 + LINE * bool(plan.omitted)
+    served = {name for row in plan.rows for name in row.channel.receivers}
     for row in plan.rows:
         channel = row.channel
-        listeners = [name for name in idle if is_subscribed(state, state.clients[name], channel)]
+        listeners = [n for n in idle if n not in served and is_subscribed(state, state.clients[n], channel)]
         idle = [name for name in idle if name not in listeners]
         end = receivers.place(row, [*channel.receivers, *listeners], y + 3)
         if channel.dropped:
@@ -65,13 +67,13 @@ def is_subscribed(state: State, client: Client, channel: Channel) -> bool:
 
 
 def _list_idle(state: State) -> list[str]:
-    """Return the names of the clients that are ready for messages, but have received none."""
+    """Return the names of the clients with a subscription that got nothing, and of workers without work."""
     served = {name for channel in state.channels.values() for name in channel.receivers}
     return [
         client.name
         for client in state.clients.values()
-        if client.receiver_rank and client.name not in served and client.era >= state.first_era
-        if client.reports_work or any(each.is_open for each in client.interests.values())
+        if client.list_unused()
+        or (client.reports_work and client.name not in served and client.era >= state.first_era)
     ]
 
 
@@ -82,7 +84,7 @@ class _Side:
         self.state, self.plan, self.column, self.is_sender = state, plan, column, is_sender
         self.parts = plan.senders if is_sender else plan.receivers
         self.prefix = "sender" if is_sender else "client"
-        self.above: Part | None = None  # the only box of the previous lane
+        self.above: Part | None = None  # the latest box, unless another mark is below it
 
     def place(self, row: Row | None, names: list[str], y: float) -> float:
         """Stack the boxes of a row's clients, or of those without a row, from `y`; return the next y."""
@@ -100,30 +102,42 @@ class _Side:
             parts.append(
                 Part(f"{self.prefix}s/{key}", name, rest, self._make_box(), is_group=True, is_compact=True)
             )
-        self.above = self.above if len(parts) == 1 else None
+        if row and not parts and self._is_blank(row.channel):
+            return y
+        self.above = self.above if row else None
         for part in parts:
             part.box.y, part.ports = y, {key: y + part.box.port}
             part.count = count_messages(part.clients, [row.channel] if row else [], self.is_sender)
             part.is_partial = is_undercounted(part.clients, [row.channel] if row else [], self.is_sender)
             y = part.box.bottom + (3 if part.is_compact else GAP)
-            self._add(part, key)
+            self._add(part, row)
+            self.above = None
         is_last = self.is_sender or not (row and row.channel.dropped)
-        self.above = self.parts[-1] if len(parts) == 1 and is_last else None
+        self.above = self.parts[-1] if parts and is_last else None
         return y
+
+    def _is_blank(self, channel: Channel) -> bool:
+        """Return whether a lane without clients on this side has no label there either."""
+        return channel.kind == "stream" and not (self.is_sender and has_unknown_sender(self.state, channel))
 
     def _make_box(self) -> Box:
         return Box(self.column[0], 0, self.column[1], COMPACT_HEAD, COMPACT_HEAD / 2)
 
-    def _add(self, part: Part, row_key: str) -> None:
-        """Add a part, or extend the box above it if that has the same text, without counts."""
-        above, is_plain = self.above, part.is_compact and not any(count for _, _, count in part.lines)
-        if above and above.is_compact and is_plain and (above.name, above.lines) == (part.name, part.lines):
+    def _add(self, part: Part, row: Row | None) -> None:
+        """Add a part, or extend the box above it if that is the same client's."""
+        above = self.above
+        if above and above.is_compact and part.is_compact and above.name == part.name and not part.is_group:
+            if row and self.is_sender and f"stream/{row.channel.stream}" in above.ports:
+                part.count -= row.channel.senders[part.name].shared
+            previous = next(reversed(above.sections.values()), above.lines)
+            if part.lines != previous or any(count for _, _, count in part.lines):
+                above.sections[part.box.y] = part.lines
             above.box.h, above.count = part.box.bottom - above.box.y, above.count + part.count
             above.is_partial |= part.is_partial
             above.ports |= part.ports
             return
         if any(other.key == part.key for other in self.parts):
-            part.key += f"@{row_key}"
+            part.key += f"@{row.key if row else 'servers'}"
         self.parts.append(part)
 
     def _build(self, client: Client, row: Row | None) -> Part:
@@ -136,6 +150,8 @@ class _Side:
             part.is_compact = not (is_main and client.retrying)
         else:
             part.lines = list_received(client, channels, limit) + list_backlog(client, channels)
+            if row is None and (client.status or client.received) and client.list_unused():
+                part.lines.append(("got nothing", "w6", ""))
             part.lines += list_discarded(client) * is_main
             is_alone = len(self.state.channels) <= 1 and not self.state.since and client.status != "exited"
             is_worker = client.reports_work or any(client.sources.values())

@@ -31,6 +31,7 @@ class Line(msgspec.Struct):
     rate: float = 0.0
     has_replies: bool = False
     count: int = 0
+    shared: int = 0  # those of its messages that an arrow to a stream counts too
     is_partial: bool = False  # the count is a lower bound
     trip: str = ""  # after which the count changes
 
@@ -89,6 +90,8 @@ def _find_lines(state: State, plan: Plan, part: Part, is_sender: bool) -> dict[s
             line.style = "active" if style == "active" else line.style
             if edge := (row.channel.senders if is_sender else row.channel.receivers).get(client.name):
                 line.rate += edge.find_rate(state.now)
+                if edge.shared and any(each.key == f"stream/{row.channel.stream}" for each in plan.rows):
+                    line.shared += edge.shared
                 line.is_partial |= edge.is_partial
                 line.has_replies |= bool(edge.replies)
                 line.count, line.trip = line.count + edge.count, edge.trip
@@ -161,6 +164,7 @@ def _draw_count(pen: Pen, line: Line, is_partial: bool) -> None:
     text = format_int(n) + ("+" if is_partial else "×")
     if text_width(text, "t11") > right - left - 2:
         text = f"{n // 1_000}k" if n < 1_000_000 else f"{n // 1_000_000}M"
+    text = "same" if line.shared == n else text
     pen.label("count", (left + right) / 2, y - 6, text, "t11 ink2 middle", after=line.trip)
 
 

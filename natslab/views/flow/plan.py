@@ -65,6 +65,7 @@ class Part(msgspec.Struct):
     is_group: bool = False
     shows_buffer: bool = False
     is_compact: bool = False  # it has no room for dots
+    sections: dict[float, list[TextLine]] = {}  # the lines for further lanes, by the y at which each begins
     ports: dict[str, float] = {}  # in lanes: a row's key -> the y of its line
     count: int = 0  # of its messages on the rows that it is connected to
     is_partial: bool = False  # that count is a lower bound
@@ -244,7 +245,7 @@ def _list_remarks(state: State, channel: Channel, has_belt: bool) -> list[str]:
         replies = sum(edge.replies for edge in channel.senders.values())
         lines = [
             f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
-            f"see also {channel.stream}" if channel.stream else "",
+            f"{format_int(channel.shared)} also to {channel.stream}" if channel.shared else "",
             "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
             + pluralize(replies, "reply", "replies")
             if replies or channel.requests

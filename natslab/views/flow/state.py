@@ -30,7 +30,7 @@ READING_TIME = 5.0  # seconds for which only a more important notice replaces an
 
 #: The kinds of news that become the headline, with their importance.
 NOTABLE = {
-    "backlog": 1, "piling": 1, "outsider": 3,
+    "backlog": 1, "piling": 1, "outsider": 3, "overflow": 3,
     "dropped": 2, "uneven": 2, "timeout": 2, "no responders": 2, "refused": 2, "redelivered": 3,
     "given up": 3, "elected": 3, "duplicate": 4, "stored twice": 4, "crashed": 5,
 }  # fmt: skip
@@ -76,6 +76,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
     reply: str = ""  # the beginning of a receiver's latest reply
     account: str = ""  # the client's, if the channel is in another one
     trip: str = ""  # of its latest message
+    shared: int = 0  # of a sender's core messages, those that a stream's lane counts too
     subscriptions: int = 0  # the most that a receiver had to one pattern at once, outside queue groups
     is_partial: bool = False  # its counts are lower bounds
 
@@ -101,6 +102,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
         self.problems = dict(Counter(self.problems) + Counter(other.problems))
         self.origins = dict([*(self.origins | other.origins).items()][-MAX_INTERESTS:])
         self.count += other.count
+        self.shared += other.shared
         self.replies += other.replies
         self.subscriptions = max(self.subscriptions, other.subscriptions)
         if other.t >= self.t:
@@ -158,6 +160,16 @@ class Channel(msgspec.Struct, omit_defaults=True):
     def sent(self) -> int:
         """The number of messages from all its senders."""
         return sum(edge.count for edge in self.senders.values())
+
+    @property
+    def shared(self) -> int:
+        """The number of a subject's messages that also went to a stream."""
+        return sum(edge.shared for edge in self.senders.values())
+
+    @property
+    def arrived(self) -> int:
+        """The number of a subject's messages that reached a receiver; too high if receipts had no ids."""
+        return sum(edge.count for edge in self.receivers.values()) - self.repeats
 
     @property
     def last_used(self) -> float:
@@ -233,6 +245,11 @@ class Client(Worker[Item]):
     receiver_rank: int = 0
     era: int = 0  # of its latest activity
     arrival: str = ""  # the latest trip to it
+
+    def list_unused(self) -> list[Interest]:
+        """Return its subscriptions that have received nothing: the open ones, or all of an ended program."""
+        has_ended = self.status in ("exited", "crashed")
+        return [i for i in self.interests.values() if not i.count and (i.is_open or (has_ended and i.since))]
 
 
 class Trip(msgspec.Struct, omit_defaults=True):
@@ -351,6 +368,7 @@ class State(ViewState, kw_only=True):
             is_urgent = rank > NOTABLE.get(old.kind, 0) or news.kind == "crashed" or is_sequel
             if (old.kind, old.subject) == (news.kind, news.subject) and news.kind == "dropped":
                 news.count, is_urgent = 2, True  # its text no longer changes
+            is_urgent |= (old.kind, old.client) == (news.kind, news.client) and news.kind == "overflow"
             if is_urgent or news.t - old.t >= READING_TIME:
                 self.notice = news
         elif (
@@ -372,6 +390,7 @@ class State(ViewState, kw_only=True):
 
 def start(of: tuple[str, ...] = ()) -> State:
     """Return an empty state, limited to these streams, buckets, subjects, clients or `since=SECONDS`."""
-    times = {each: float(match[1]) for each in of if (match := re.fullmatch(r"since=(\d+\.?\d*)s?", each))}
+    found = filter(None, (re.fullmatch(r"since=(\d+\.?\d*)([smh]?)", each) for each in of))
+    times = {match[0]: float(match[1]) * {"m": 60, "h": 3600}.get(match[2], 1) for match in found}
     names = tuple(each for each in of if each not in times)
     return State(of=names, since=max(times.values(), default=0.0), _ledger=Ledger(history=100))

@@ -55,6 +55,11 @@ _TEXTS = {
         "They are stored, but not delivered yet.",
     ),
     "piling": ("buffer grows", "{Messages} have queued up at {client}.", "They wait in its own memory."),
+    "overflow": (
+        "buffer full",
+        "{client} dropped {messages}, because its buffer was full.",
+        "They arrived faster than it handled them.",
+    ),
     "outsider": (
         "extra copy",
         "{client} is outside the queue group, so it gets all {messages}.",
@@ -290,9 +295,8 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
     if not (exchange := choose_exchange(channels)):
         if state.is_partial:
             return f"No recent {plural} have been seen.", note or _PARTIAL
-        return (
-            (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} have been seen yet.", "")
-        )
+        seen = "were seen travelling in this period" if state.since else "have been seen yet"
+        return (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} {seen}.", "")
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
     headline, details = describe_exchange(options, exchange)
@@ -312,8 +316,10 @@ def _describe_rest(options: Options, channels: list[Channel], exchange: list[Cha
     """Return a sentence about the exchange's dropped messages, or else about another exchange, or ""."""
     if lossy := next((channel.last_dropped for channel in exchange if channel.last_dropped), None):
         return f"At least one {options.noun} on {short_name(lossy.subject, 30)} reached nobody."
-    if stream := next((channel.stream for channel in exchange if channel.stream), ""):
-        return f"{options.noun.capitalize()}s that also went to {short_name(stream, 30)} count in both lanes."
+    if both := next((channel for channel in exchange if channel.shared), None):
+        total = sum(channel.sent for channel in exchange)
+        which = "Some of them" if both.shared < total else f"The same {options.noun}{'s' * (total > 1)}"
+        return f"{which} also went to the stream {short_name(both.stream, 30)}."
     rest = [c for c in channels if not any(c is each or c.stream == each.name for each in exchange)]
     other = choose_exchange(rest)
     return f"Also, {describe_exchange(options, other)[0]}" if other else ""
@@ -356,8 +362,9 @@ def table(state: State) -> Table:
     def add_clients(parts: list[Part], key: str, channels: list[Channel], is_sender: bool) -> None:
         for part in (part for part in parts if key in part.ports or not plan.has_lanes):
             count = count_messages(part.clients, channels, is_sender)
-            counts = (count, 0, 0) if is_sender else (0, count, 0)
             is_first = next(iter(part.ports), key) == key
+            dropped = sum(c.discarded for c in part.clients if is_first and part.key == f"client/{c.name}")
+            counts = (count, 0, 0) if is_sender else (0, count, dropped)
             add(
                 part.key if is_first else f"line/{part.key}/{key}",
                 part.name,

@@ -84,6 +84,7 @@ def reset_counts(state: State) -> None:
         channel.senders, channel.receivers, channel.earlier = {}, {}, 0
     for client in state.clients.values():
         client.missed = client.discarded = 0
+        client.interests = {key: each for key, each in client.interests.items() if each.is_open}
     state.messages, state.trips, state.retired, state.numbered = {}, {}, {}, 0
     state.latest, state.notice = News(), News()
 
@@ -167,8 +168,8 @@ def _send_to_stream(state: State, message: Message, stream: str) -> None:
             if not message.is_received:
                 _retract(state, message, key)
                 message.is_core = message.is_request = False
-            elif key in state.channels:
-                state.channels[key].stream = stream
+            elif (channel := state.channels.get(key)) and (edge := channel.senders.get(message.client)):
+                channel.stream, edge.shared = stream, edge.shared + 1
         message.stream = ensure_stream(state, stream).name
         _send(state, message, f"stream/{stream}")
 
@@ -179,6 +180,7 @@ def _send_to_subject(state: State, message: Message) -> str:
     if not message.is_core:
         message.is_core = True
         _send(state, message, key)
+        state.channels[key].senders[message.client].shared += bool(message.stream)
         account = client_account(state, message.client)
         for name, patterns in state.away.items():
             client = state.clients.get(name)
