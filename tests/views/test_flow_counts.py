@@ -116,7 +116,7 @@ def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
     system = System().connect("w", "jobs", works=True)
     system.work("w", "started", id=system.publish("jobs", "w"), seconds=99)
     for _ in range(9):
-        system.add(Drop(client="w", why="slow consumer: the handler of jobs is too slow"))
+        system.add(Drop(client="w", why="slow consumer: the handler"))
         system.publish("jobs", "w", after=1)
         assert system.state.notice.kind == "overflow"
     assert mentions(read(system, "discarded/", options=EMBEDDED), 9) and "9" in system.column(4)

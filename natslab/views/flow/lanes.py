@@ -69,12 +69,14 @@ def is_subscribed(state: State, client: Client, channel: Channel) -> bool:
 def _list_idle(state: State) -> list[str]:
     """Return the names of the clients with a subscription that got nothing, and of workers without work."""
     served = {name for channel in state.channels.values() for name in channel.receivers}
-    return [
-        client.name
-        for client in state.clients.values()
-        if client.list_unused()
-        or (client.reports_work and client.name not in served and client.era >= state.first_era)
-    ]
+    has_drops = any(channel.dropped for channel in state.channels.values())
+
+    def is_idle(client: Client) -> bool:
+        if client.name in served:  # its other subscriptions matter only if they may be a mistake
+            return bool((has_drops or client.status) and client.list_unused())
+        return bool(client.list_unused()) or (client.reports_work and client.era >= state.first_era)
+
+    return [client.name for client in state.clients.values() if is_idle(client)]
 
 
 class _Side:
