@@ -10,6 +10,7 @@ from natslab.drawing.scene import NARROW
 from natslab.tape.event import Ack, Conn, Deliver, Drop, Leader, Link, Many, Pub, Recv, Store, Sub
 from natslab.views import flow
 from natslab.views.flow.channels import OTHERS, is_plumbing
+from natslab.views.flow.clients import SLOW_HANDLER
 from natslab.views.flow.state import MAX_INTERESTS
 from tests.kit.replicas import TAPE
 from tests.kit.wording import mentions
@@ -116,7 +117,7 @@ def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
     system = System().connect("w", "jobs", works=True)
     system.work("w", "started", id=system.publish("jobs", "w"), seconds=99)
     for _ in range(9):
-        system.add(Drop(client="w", why="slow consumer: the handler"))
+        system.add(Drop(client="w", why=SLOW_HANDLER))
         system.publish("jobs", "w", after=1)
         assert system.state.notice.kind == "overflow"
     assert mentions(read(system, "discarded/", options=EMBEDDED), 9) and "9" in system.column(4)

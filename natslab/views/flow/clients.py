@@ -16,6 +16,7 @@ from natslab.views.flow.channels import is_plumbing
 from natslab.views.flow.state import MAX_INTERESTS, MAX_MESSAGES, Client, Interest, Item, News, State
 
 PILE = 3  # messages in one client's buffer that are notable
+SLOW_HANDLER = "slow consumer: the handler"  # how the reason for a drop by a client's library begins
 _MAX_AWAY = 8
 _ORDERLY_CODES = (0, -2, -15)  # success, SIGINT and SIGTERM
 
@@ -135,7 +136,7 @@ def on_drop(state: State, event: Drop) -> None:
         remember(channel.removals, event.why or "cause unknown", True, MAX_INTERESTS)
         if event.why in ("purged", "deleted"):  # by a client, unlike an expiry
             channel.era = state.era
-    if event.client and not event.stream and event.why.startswith("slow consumer: the handler"):
+    if event.client and not event.stream and event.why.startswith(SLOW_HANDLER):
         client = state.ensure_client(event.client)
         client.discarded += event.count
         state.report(News("overflow", event.t, client.name))
