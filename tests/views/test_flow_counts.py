@@ -120,7 +120,7 @@ def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
         system.add(Drop(client="w", why=SLOW_HANDLER))
         system.publish("jobs", "w", after=1)
         assert system.state.notice.kind == "overflow"
-    assert mentions(read(system, "discarded/", options=EMBEDDED), 9) and "9" in system.column(4)
+    assert "9" in system.column(4)
 
 
 def test_throttled_gets_are_a_lower_bound():

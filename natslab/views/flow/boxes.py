@@ -74,9 +74,6 @@ def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
             yield rect(
                 f"slot/client/{part.name}", box.x + (box.w - width) / 2, box.y + HEAD, width, height, "none"
             )
-            if (count := part.clients[0].discarded) and not plan.is_stacked and box.x - plan.hub.right > 110:
-                text = f"dropped: {format_total(state, count)}"
-                yield label(f"discarded/{part.name}", box.x - 10, box.bottom - 22, text, "t12 w6 end halo")
     if plan.add:
         yield rect("slot/add", plan.add.x, plan.add.y, plan.add.w, plan.add.h, "none")
 
