@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import deque
 from typing import NamedTuple
 
@@ -13,6 +14,7 @@ from natslab.tape.event import Event, Mark
 MAX_COMMANDS = 5
 MAX_SIGNS = 40
 LOSS_GAP = 3.0  # seconds without a loss, after which the next one gets a sign
+_SETTING = re.compile(r"^(natslab shop (set |edit )?|nats consumer edit .*?(?=--))")  # what a sign leaves out
 
 
 class Sign(NamedTuple):
@@ -58,8 +60,8 @@ class Score:
                 self.signs.pop()
             return
         self.commands.append(command)
-        if event.text.startswith(("natslab shop ", "nats consumer edit ")):
-            name = event.text.split(" ", 2)[2].rpartition(" --")[2]
+        if _SETTING.match(event.text):
+            name = _SETTING.sub("", event.text).replace("--", "")
             self.signs.append(Sign(event.n, event.t, "•", name, command))
 
     def _on_loss(self, order: Order) -> None:

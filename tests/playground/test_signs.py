@@ -10,7 +10,9 @@ def test_only_a_setting_that_was_accepted_has_a_sign():
     for text in ("natslab shop set --rate 3", "natslab kill packer-1", "natslab shop set --rate x"):
         game.feed(Mark(what="run", text=text))
     game.feed(Mark(what="run", text="natslab shop set --rate x", ok=False))
-    assert [sign.name for sign in game.score.signs] == ["rate 3"]
+    game.feed(Mark(what="run", text="natslab shop edit packer-1 --time 6s"))
+    game.feed(Mark(what="run", text="nats consumer edit ORDERS packers -f --wait 2s"))
+    assert [sign.name for sign in game.score.signs] == ["rate 3", "packer-1 time 6s", "wait 2s"]
 
 
 def test_a_run_of_losses_has_one_sign():

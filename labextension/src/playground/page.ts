@@ -17,6 +17,13 @@ const INTERRUPTIONS: Record<Interruption, string> = {
   stopped: 'This playground has stopped.'
 };
 
+/** Show a command so that no line ends within a flag. */
+function showCommand(code: HTMLElement, command: string): void {
+  if (code.textContent !== command) {
+    code.replaceChildren(...command.split(/(--\S+)/).map((part, i) => (i % 2 ? h('span', {}, part) : part)));
+  }
+}
+
 export class Page {
   readonly el: HTMLElement;
 
@@ -127,7 +134,7 @@ export class Page {
     ['Each click runs a command.', ...(panel.commands.length ? panel.commands : [''])]
       .slice(-2)
       .forEach((command, i) => {
-        setText(this.commands[i], printable(command));
+        showCommand(this.commands[i], printable(command));
       });
   }
 

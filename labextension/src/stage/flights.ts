@@ -12,7 +12,7 @@ const MIN_TRAVEL_MS = 250; // the real duration is in the flight's title
 const MAX_TRAVEL_MS = 600;
 const MAX_SLOW_TRAVEL_MS = 4000; // in a slowed replay, and for `exact` flights
 const SLOW_PACE = 1.25; // how much longer a paced flight takes in a slowed replay
-const MAX_HEADWAY_MS = 200; // between paced dots, which otherwise follow each other without touching
+const MAX_HEADWAY_MS = 120; // between paced dots; with more, a steady eight a second would queue up out of sight
 const MAX_MOVING_DOTS = 60; // beyond this, new dots are placed without animation
 
 /** A flight and the element that draws it. */
