@@ -21,3 +21,9 @@ def test_a_run_of_losses_has_one_sign():
         game.t += gap * LOSS_GAP
         game.publish(number)
     assert [sign.name.split()[1] for sign in game.score.signs] == ["1", "4"]
+
+
+def test_level_1_marks_no_loss_because_it_begins_with_them():
+    game = Game(1)
+    game.publish(1)
+    assert game.counts == {"lost": 1} and not game.score.signs

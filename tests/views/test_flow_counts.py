@@ -204,3 +204,27 @@ def test_receivers_dot_turns_green_only_if_its_ack_can_arrive(leader, colour):
     )
     system.add(Ack(stream="S", consumer="c", seq=1, attempt=1, verb="ack", client="w"))
     assert system.dots("msg/client/w", EMBEDDED) == [(1, colour)]
+
+
+def test_pattern_becomes_a_lower_bound_when_a_subject_below_it_is_retired():
+    system = System()
+    for subject in ("home.orders", "home.*", *"abcdefghi"):
+        system.publish(subject, "w")
+    assert_counts(system.events)
+
+
+@pytest.mark.parametrize(("reply", "is_counted"), [("_INBOX.x", True), ("done.monday", False)])
+def test_replies_are_counted_only_where_they_have_no_lane_of_their_own(reply, is_counted):
+    system = System()
+    system.publish("job", "w", reply=reply)
+    assert bool(read(system, "subject/job/line")) == is_counted
+
+
+def test_lane_admits_that_a_matching_subscriber_got_nothing():
+    system = System().connect("w", "a").add(Pub(id="c/2/1", client="shop", subject="a"))
+    assert mentions(read(system, "subject/a/line"), 1)
+
+
+def test_rounded_count_is_a_lower_bound():
+    system = System().add(Many(client="shop", way="pub", subject="a", count=1732))
+    assert read(system, "line/sender", width=NARROW) == "1k+"

@@ -111,6 +111,10 @@ def _add_subject(state: State, account: str, subject: str) -> str:
         oldest = state.channels.pop(min(subjects, key=lambda k: (subjects[k].has_match, subjects[k].era)))
         remember(state.retired, oldest.name, True, MAX_CHANNELS)
         merge_channels(others, [oldest])
+        for channel in (each for each in subjects.values() if overlaps(each.name, oldest.name)):
+            channel.is_partial = True
+            for edge in (*channel.senders.values(), *channel.receivers.values()):
+                edge.is_partial = True
     state.era += 1
     state.channels.setdefault(key, _make_subject(state, account, subject)).era = state.era
     return key

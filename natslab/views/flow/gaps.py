@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from natslab._util.subjects import covers
 from natslab._util.text import format_int
 from natslab.views.flow.state import Channel, State
 
@@ -27,7 +28,7 @@ def list_gaps(state: State, channel: Channel) -> list[str]:
     # While messages are on their way, a difference comes and goes, and the lanes would jump.
     is_settled = state.mode == "paused" or state.now - channel.last_used >= _SETTLE_TIME
     if channel.kind == "subject":
-        count = _count_unaccounted(channel) if is_settled else 0
+        count = _count_unaccounted(state, channel) if is_settled else 0
         return [f"{format_int(count)} unaccounted for"] * (count > 0)
     stream, lines = state._ledger.streams.get(channel.name), []
     if channel.earlier:
@@ -39,9 +40,11 @@ def list_gaps(state: State, channel: Channel) -> list[str]:
     return lines
 
 
-def _count_unaccounted(channel: Channel) -> int:
+def _count_unaccounted(state: State, channel: Channel) -> int:
     """Return how many core messages were not seen to arrive or fail, unless the lane says so already."""
-    if channel.is_sampled or not (channel.receivers or channel.dropped):
+    patterns = (i.text for client in state.clients.values() for i in client.interests.values() if i.is_open)
+    has_end = channel.receivers or channel.dropped or any(covers(each, channel.name) for each in patterns)
+    if channel.is_sampled or not has_end:
         return 0
     refused = sum(edge.problems.get("refused", 0) for edge in channel.senders.values())
     return channel.sent - channel.arrived - refused - channel.dropped

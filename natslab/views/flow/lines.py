@@ -163,7 +163,7 @@ def _draw_count(pen: Pen, line: Line, is_partial: bool) -> None:
     (left, y), (right, _), n = line.points[0], line.points[-1], line.count
     text = format_int(n) + ("+" if is_partial else "×")
     if text_width(text, "t11") > right - left - 2:
-        text = f"{n // 1_000}k" if n < 1_000_000 else f"{n // 1_000_000}M"
+        text = f"{n // 1_000}k+" if n < 1_000_000 else f"{n // 1_000_000}M+"
     text = "same" if line.shared == n else text
     pen.label("count", (left + right) / 2, y - 6, text, "t11 ink2 middle", after=line.trip)
 

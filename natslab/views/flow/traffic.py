@@ -68,9 +68,9 @@ def on_publish(state: State, event: Pub) -> None:
     if stream := find_stream(state, event.client, subject):
         _send_to_stream(state, message, stream)
         return
-    message.is_request = bool(event.reply)
     if event.reply:
         remember(state.requests, event.reply, event.id, MAX_HELD)
+        message.is_request = is_inbox(state, event.reply)  # other replies have a lane of their own
     if not number:
         message.number = state.numbered = state.numbered + 1
     _send_to_subject(state, message)
