@@ -74,7 +74,7 @@ $(BIN)/pip:
 
 # A temporary uv halves the time. It ignores pip's settings, so pip does the work if they name an index, or if uv fails.
 $(LAB_STAMP): $(INSTALL_INPUTS) | $(BIN)/pip
-	@echo "Installing the course into $(VENV), which takes about a minute."
+	@echo "Installing the course into $(VENV), which takes a minute or two."
 	@{ ! $(BIN)/python -m pip config list | grep -qE '\.(index-url|no-index)=' && \
 	  $(PIP_INSTALL) --only-binary uv --upgrade --target $(VENV)/natslab-uv 'uv>=0.5' && \
 	  $(VENV)/natslab-uv/bin/uv pip install --no-cache --python $(BIN)/python --reinstall-package natslab -e '.[lab]'; \

@@ -153,11 +153,8 @@ def _check_unnoticed(book: OrderBook, change: Change) -> str:
     return ""
 
 
-def _explain_election(book: OrderBook, change: Change) -> str:
-    return (
-        f"The followers had lost contact with their leader, so a majority elected {book.outages.leader} "
-        f"(order {change.order.number} was the latest)."
-    )
+def _explain_election(book: OrderBook, _: Change) -> str:
+    return f"The followers had lost contact with their leader, so a majority elected {book.outages.leader}."
 
 
 def _check_stop(book: OrderBook, change: Change) -> str:
@@ -203,7 +200,7 @@ SHARE = (
         _check_rush,
     ),
     Rule(
-        "Make orders wait at a slow packer while another is idle",
+        "Slow a packer down until orders wait while another is idle",
         "With four packers and 3 orders a second, let one take 6 s.",
         "04#Sharing the work",
         "received",

@@ -258,8 +258,8 @@ class OrderBook:
         order.failures[Delivery(_get_key(job), job.attempt)] = packer.name
         order.is_abandoned |= job.state != "dropped"
         if not job.seq:
-            others = f" and {packer.died_with - 1} more" * (packer.died_with > 1)
-            cause = f"died while it held order {order.number}{others}"
+            others = f"{packer.died_with} orders, among them " * (packer.died_with > 1)
+            cause = f"died while it held {others}order {order.number}"
             if job.state == "dropped":
                 cause = f"had no room for order {order.number} in its buffer"
             order.mishap = f"{packer.name} {cause}, and core NATS keeps no copy."

@@ -106,7 +106,7 @@ def test_every_goal_is_reached_by_its_hint(monkeypatch):
         with playing(level) as playground:
             script = (play_deliver, play_share, play_acknowledge, play_replicate)[level - 1]
             script(playground, find_witness(playground))
-            assert all(re.search(r"[Oo]rders? \d+", goal.reason) for goal in playground.goals)
+            assert all(re.search(r"[Oo]rders? \d|elected n\d", goal.reason) for goal in playground.goals)
             assert [done for _, done in playground.build_panel().levels] == [n == level for n in (1, 2, 3, 4)]
 
     run_together(play, (1, 2, 3, 4))

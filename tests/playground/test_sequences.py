@@ -140,7 +140,7 @@ def check_goals(playground, witness, used, stored):
         ],
         [
             (require(fault, witness.taken - witness.retried), ()),
-            (require(fault), ()),
+            (require(fault, {1, 2, 3}), ()),  # an election names a server
             (require(fault, witness.retried), ()),
             (stored_twice, stored_twice),
             (require("ids" in used, witness.retried - stored_twice), ()),
@@ -150,7 +150,7 @@ def check_goals(playground, witness, used, stored):
         if certain:
             wait(playground, lambda index=index: playground.goals[index].met)
         if (goal := playground.goals[index]).met:
-            assert int(re.search(r"[Oo]rders? (\d+)", goal.reason)[1]) in possible, goal.reason
+            assert int(re.search(r"(?:[Oo]rders? |elected n)(\d+)", goal.reason)[1]) in possible, goal.reason
 
 
 def check(seeds, steps, monkeypatch, caplog):

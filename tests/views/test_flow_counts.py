@@ -228,3 +228,14 @@ def test_lane_admits_that_a_matching_subscriber_got_nothing():
 def test_rounded_count_is_a_lower_bound():
     system = System().add(Many(client="shop", way="pub", subject="a", count=1732))
     assert read(system, "line/sender", width=NARROW) == "1k+"
+
+
+@pytest.mark.parametrize(("delivered", "kind"), [(1, "full"), (10, "backlog")])
+def test_backlog_that_fills_a_limited_stream_has_its_own_headline(delivered, kind):
+    system = System().create()
+    for seq in range(1, 25):
+        system.store()
+        if seq <= delivered:
+            system.deliver("w", seq)
+    assert system.state.notice.kind == "backlog"
+    assert system.add(Drop(stream="S", seq=1, why="max_msgs")).store().state.notice.kind == kind

@@ -44,7 +44,7 @@ export class Board {
     this.past = h(
       'p',
       { class: 'pg-past', hidden: true },
-      'No new orders come, but work on the others goes on.',
+      'This is the past. Meanwhile, the shop takes no new orders.',
       ...replays,
       resume
     );

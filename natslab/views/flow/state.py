@@ -30,7 +30,7 @@ READING_TIME = 5.0  # seconds for which only a more important notice replaces an
 
 #: The kinds of news that become the headline, with their importance.
 NOTABLE = {
-    "backlog": 1, "piling": 1, "outsider": 3, "overflow": 3,
+    "backlog": 1, "piling": 1, "full": 2, "outsider": 3, "overflow": 3,
     "dropped": 2, "uneven": 2, "timeout": 2, "no responders": 2, "refused": 2, "redelivered": 3,
     "given up": 3, "elected": 3, "duplicate": 4, "stored twice": 4, "crashed": 5,
 }  # fmt: skip

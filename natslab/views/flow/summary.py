@@ -54,6 +54,11 @@ _TEXTS = {
         "{Messages} are waiting in {subject}.",
         "They are stored, but not delivered yet.",
     ),
+    "full": (
+        "stream full",
+        "{subject} reached its limit, and discarded its oldest {messages}.",
+        "A limit does not wait until they are delivered.",
+    ),
     "piling": ("buffer grows", "{Messages} have queued up at {client}.", "They wait in its own memory."),
     "overflow": (
         "buffer full",
@@ -270,7 +275,7 @@ def _describe_blocked(state: State, options: Options, group: raft.Group) -> tupl
     note = f"After {raft.TIMEOUT_MIN:g} to {raft.TIMEOUT_MAX:g} s of silence, a server asks for votes."
     if election := raft.open_election(group):
         note = f"{election.who} has asked for votes. {name} needs {needed} servers to agree."
-    return f"{cause} No {options.noun} is stored until there is a new one.", note
+    return f"{cause} No {options.noun} is stored until there is a new leader.", note
 
 
 def _name_all(clients: list[Client]) -> str:

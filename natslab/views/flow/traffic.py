@@ -447,9 +447,15 @@ def on_store(state: State, event: Store) -> None:
 def _report_backlog(state: State, event: Store) -> bool:
     """Report it if the stream's consumer has begun to deliver and is far behind; return whether it is."""
     consumer = choose_consumer(state, event.stream)
-    if consumer is None or not consumer.dseq or state._ledger.count_undelivered(consumer) < BACKLOG:
+    if (
+        consumer is None
+        or not consumer.dseq
+        or (waiting := state._ledger.count_undelivered(consumer)) < BACKLOG
+    ):
         return False
-    state.report(News("backlog", event.t, subject=event.stream, other=consumer.name))
+    has_hit_limit = ensure_stream(state, event.stream).removals.keys() & {"max_msgs", "max_bytes"}
+    is_full = has_hit_limit and state._ledger.ensure_stream(event.stream).messages - waiting < BACKLOG
+    state.report(News("full" if is_full else "backlog", event.t, subject=event.stream, other=consumer.name))
     return True
 
 
