@@ -1,4 +1,4 @@
-"""What the kernel's side of the playground's page sends, and what it holds back."""
+"""Panel updates and read-only views in the playground's page protocol."""
 
 import pytest
 
