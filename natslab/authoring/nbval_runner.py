@@ -118,7 +118,8 @@ def _test_questions(notebook: Any, name: str, timeout: int) -> list[tuple[str, s
     """Run a lesson's what-if questions until one cannot be run, and return the results for `_report`."""
     results: list[tuple[str, str, str]] = []
     try:
-        results += try_questions(notebook, name, timeout)
+        # The question itself is true, and the learner can restore the original, so the lesson still passes.
+        results += try_questions(notebook, name, timeout, later_cells="warn")
     except CommandError as e:
         results.append(("what-if questions", "they cannot be run", f"{e.what} {e.hint}"))
     return results

@@ -3,21 +3,32 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from typing import Any
+from typing import Any, Literal
 
 from natslab.authoring.front_end import FrontEnd, open_as_learner
+from natslab.errors import CommandError
+from natslab.learning.lesson_cells import LessonCell
+from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.what_if import Question, find_questions
 
 #: These come from a change that breaks the code. Any other error may be what the question is about.
 _BROKEN_CODE = ("SyntaxError", "IndentationError", "NameError", "AttributeError", "TypeError", "CommandError")
+_NEEDS_LEARNER = ("%%natslab check", "%natslab recall")
 
 
 def try_questions(
-    notebook: dict[str, Any], name: str, timeout: float, only: str = ""
+    notebook: dict[str, Any],
+    name: str,
+    timeout: float,
+    only: str = "",
+    *,
+    later_cells: Literal["skip", "warn", "fail"] = "fail",
 ) -> Iterator[tuple[str, str, str]]:
     """Yield the title, the outcome and the fault ("" if none) of each question, and of each control's values.
 
-    `only` selects those that contain this text. Raises CommandError for a malformed question or a timeout.
+    `only` selects those that contain this text. Unless `later_cells` is "skip", the rest of each question's
+    section runs too, and an error there is a warning in the outcome, or a fault. Raises CommandError for a
+    malformed question, or if its experiment times out.
     """
     if not find_questions(notebook):
         return
@@ -25,8 +36,12 @@ def try_questions(
         front_end.run("", "%load_ext natslab")
         for question in front_end.lesson.questions:
             for value in (question.values or ("",)) if only in question.text else ():
-                title = f"{question.label} is {value}" if value else question.text
-                yield f"what if {title}", *_try_question(front_end, question, value)
+                outcome, fault = _try_question(front_end, question, value)
+                if not fault and later_cells != "skip":
+                    fault = _finish_section(front_end, question)
+                    if fault and later_cells == "warn":
+                        outcome, fault = f"{outcome}\nWARNING: {fault}", ""
+                yield f"what if {question.describe(value)}", outcome, fault
 
 
 def _try_question(front_end: FrontEnd, question: Question, value: str) -> tuple[str, str]:
@@ -53,3 +68,29 @@ def _try_question(front_end: FrontEnd, question: Question, value: str) -> tuple[
     if question.result and not card.get("result"):
         return outcome, f"Its check fails: {card.get('failure') or 'the change makes no difference'}"
     return outcome or "it runs", ""
+
+
+def _list_later_cells(lesson: LessonCopy, question: Question) -> Iterator[LessonCell]:
+    """Yield the cells from a question's experiment to the end of its section, or to a task in it."""
+    experiment = lesson.cells[question.experiment]
+    for cell in lesson.cells.values():
+        if cell.section == experiment.section and cell.index > experiment.index:
+            if cell.role == "solution":  # what follows may fail while the task is unsolved
+                return
+            if cell.role != "outside" and not cell.source.lstrip().startswith(_NEEDS_LEARNER):
+                yield cell
+
+
+def _finish_section(front_end: FrontEnd, question: Question) -> str:
+    """Run on after a question with its change in place; return the first unexpected error, or ""."""
+    for cell in _list_later_cells(front_end.lesson, question):
+        request = front_end.send(cell.id)
+        try:
+            error = front_end.receive(request).error
+        except CommandError as e:
+            front_end.manager.interrupt_kernel()  # the next question needs the kernel
+            front_end.receive(request)
+            return f"After this change, the later cell {cell.id} does not end. {e.what}"
+        if error and not cell.may_fail:
+            return f"After this change, the later cell {cell.id} fails with {error}"
+    return ""

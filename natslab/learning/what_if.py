@@ -23,7 +23,8 @@ _QUESTION = re.compile(
     re.DOTALL,
 )
 _CONTROL = re.compile(
-    r"(?P<label>.+?) (?:is|are) (?P<values>`[^`]+`(?:, `[^`]+`)*) or (?:`(?P<last>[^`]+)`|any .+)\?"
+    r"(?P<before>.* |)(?<!`, )(?P<values>`[^`]+`(?:, `[^`]+`)*),? or "
+    r"(?:`(?P<last>[^`]+)`(?P<after>.*)|any .+)\?"
 )
 _HUNK = re.compile(r"(?P<old>(?:- .*\n)+)(?P<new>(?:\+(?: .*)?\n)*)")
 _RESULT = re.compile(r"^# result: *(.+)$", re.MULTILINE)
@@ -60,6 +61,11 @@ class Question:
     def expects_error(self) -> bool:
         """Whether the check reads `error`, which is what the experiment raised."""
         return re.search(r"\berror\b", _RESULT.sub("", self.check)) is not None
+
+    def describe(self, value: str = "") -> str:
+        """Return the question's text; that of a control has `value` in place of its list."""
+        match = _CONTROL.fullmatch(self.text) if value else None
+        return f"{match['before']}{value}{match['after'] or ''}" if match else self.text
 
     def apply(self, originals: dict[str, str], value: str = "") -> dict[str, str]:
         """Return the changed cells' sources by id; `value` is that of a control."""
@@ -134,14 +140,27 @@ def _parse_changes(text: str, diff: str, sources: dict[str, str]) -> tuple[Chang
 
 def _parse_control(text: str, changes: tuple[Change, ...]) -> dict[str, Any]:
     """Return the fields of a stepper's or a field's Question."""
-    match, (_, old, new) = _CONTROL.fullmatch(text), changes[0]
-    before, _, after = new.partition(SLOT)
-    values = [*re.findall("`([^`]+)`", match["values"]), *filter(None, [match["last"]])] if match else []
-    if not match or len(changes) > 1 or old not in [f"{before}{value}{after}" for value in values]:
+    if (match := _CONTROL.fullmatch(text)) is None:
         raise CommandError(
-            f"“What if {text}” must have one change, and list its values with the original among them.", _HINT
+            f"“What if {text}” has {SLOT} in its change, so it must list values, as in “`1`, `3` or `10`”, "
+            "and end with a question mark.",
+            _HINT,
         )
-    return {"label": match["label"], "values": tuple(values), "is_field": not match["last"]}
+    if len(changes) > 1:
+        raise CommandError(f"“What if {text}” has {len(changes)} changes, but {SLOT} allows only one.", _HINT)
+    _, old, new = changes[0]
+    before, _, after = new.partition(SLOT)
+    values = (*re.findall("`([^`]+)`", match["values"]), *filter(None, [match["last"]]))
+    if old not in [f"{before}{value}{after}" for value in values]:
+        raise CommandError(
+            f"“What if {text}” must list the original value: none of its values turns {new!r} into {old!r}.",
+            _HINT,
+        )
+    if match["after"]:
+        label = f"{match['before']}…{match['after']}"
+    else:
+        label = re.sub(r" (is|are)$", "", match["before"].strip())
+    return {"label": label, "values": values, "is_field": not match["last"]}
 
 
 def add_controls(notebook: dict[str, Any]) -> None:

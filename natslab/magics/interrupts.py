@@ -1,7 +1,7 @@
 """Two-line messages for interrupts outside a command's own wait, such as while its result is displayed.
 
 An interrupt during the wait raises Cancelled. Others surface in IPython's or the client library's code, where
-a traceback would not help a learner. The same hook adds advice to nats-py's error for a second ack.
+a traceback would not help a learner. The same hook explains timeouts and a second ack.
 """
 
 from __future__ import annotations
@@ -22,17 +22,24 @@ _MAGIC_CALL = re.compile(r"run_(?:line|cell)_magic\('(?:nats|js|natslab)'")
 _explanations: list[Callable[[], Cancelled | None]] = []
 
 
-def install(ip: Any) -> Callable[[], None]:
-    """Patch the shell to show interrupts without a traceback, and return a function that undoes this."""
+def install(ip: Any, on_timeout: Callable[[TimeoutError], None] | None = None) -> Callable[[], None]:
+    """Patch the shell to show interrupts without a traceback, and return a function that undoes this.
+
+    `on_timeout` may add to a TimeoutError before that is shown.
+    """
     original = ip.showtraceback
 
     def showtraceback(exc_tuple: Any = None, *args: Any, **options: Any) -> None:
         """Show the exception as IPython does, or a short Cancelled message if it is an interrupt."""
         _, error, trace = exc_tuple or sys.exc_info()
         _explain_second_ack(error)
+        if on_timeout and isinstance(error, TimeoutError):
+            with contextlib.suppress(Exception):  # the error itself must still be shown
+                on_timeout(error)
         cancelled = None if isinstance(error, Cancelled) else _as_cancelled(ip, error, trace)
         if isinstance(error, KeyboardInterrupt | asyncio.CancelledError):
-            cancelled = next((cause for find in _explanations if (cause := find())), cancelled)
+            for cause in filter(None, (find() for find in _explanations)):
+                cancelled, error.args = cause, (str(cause),)  # the kernel's reply quotes the original
         original(exc_tuple if cancelled is None else (Cancelled, cancelled, trace), *args, **options)
 
     def uninstall() -> None:

@@ -238,7 +238,7 @@ class Loaded:
         ip.input_transformers_cleanup.insert(0, self.cell_transformer)
         ip.ast_transformers += self._ast_transformers()
         ip.display_formatter.formatters["text/plain"].for_type(str, _print_redacted)
-        self._restore_interrupts = interrupts.install(ip)
+        self._restore_interrupts = interrupts.install(ip, self._explain_timeout)
         completer = getattr(ip, "Completer", None)
         if completer is not None and hasattr(completer, "custom_matchers"):
             self._matcher = _create_matcher(completer)
@@ -296,6 +296,15 @@ class Loaded:
         """Return whether this kernel's notebook is a lesson."""
         guide = self.rewinds.load_guide()
         return guide is not None and guide.lesson.is_lesson
+
+    def _explain_timeout(self, error: TimeoutError) -> None:
+        """Add the line that waited, and what is known of the lab, to a cell's error."""
+        self._wait_for_warm_up()
+        from natslab.magics.timeouts import explain_timeout
+
+        guide = self.rewinds.load_guide()
+        is_learners = guide is not None and guide.lesson.is_lesson and not guide.lesson.is_authors
+        explain_timeout(error, self.ip.user_ns, is_learners=is_learners)
 
     def _has_widgets(self) -> bool:
         """Return whether a user reads the running cell's output in a notebook."""

@@ -37,6 +37,19 @@ def test_a_question_a_stepper_and_a_field():
     assert field.apply(ORIGINALS, ">") == {"sub": "sub = %nats sub >"}
 
 
+@pytest.mark.parametrize(
+    ("text", "label", "title"),
+    [
+        ("`--count` becomes `1`, `2`, or `9`?", "`--count` becomes", "`--count` becomes 2"),
+        ("Ann sends `1`, `2` or `9` to `a`?", "Ann sends … to `a`", "Ann sends 2 to `a`"),
+        ("`1`, `2` or `9` are sent?", "… are sent", "2 are sent"),
+    ],
+)
+def test_a_stepper_takes_any_sentence(text, label, title):
+    (stepper,) = what_if.find_questions(lesson(STEPPER.replace("the count is `1`, `2` or `9`?", text)))
+    assert (stepper.label, stepper.values, stepper.describe("2")) == (label, ("1", "2", "9"), title)
+
+
 def test_a_copy_has_the_controls_and_takes_no_longer():
     notebook = lesson(QUESTION)
     (control,) = editions.learner_edition(notebook)["cells"][-1]["metadata"]["natslab"][what_if.CONTROLS_KEY]
@@ -55,7 +68,8 @@ def test_a_copy_has_the_controls_and_takes_no_longer():
         QUESTION.replace("- --count 1", "- earlier"),
         QUESTION.replace("- --count 1", "- a"),
         STEPPER.replace("`1`, ", ""),
-        STEPPER.replace(" is ", " becomes "),
+        STEPPER.replace(" or ", " and "),
+        STEPPER.replace("___\n", "___\n- sub a\n+ sub b\n"),
     ],
 )
 def test_malformed_questions_are_refused(text):

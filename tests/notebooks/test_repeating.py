@@ -30,9 +30,10 @@ def test_each_experiment_can_be_run_twice(name):
 
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("name", ASKING)
-def test_what_if_questions(name):
+@pytest.mark.parametrize("later_cells", ["skip", pytest.param("fail", marks=pytest.mark.soak)])
+def test_what_if_questions(name, later_cells):
     notebook = notebook_file.read(lessons.shipped() / name)
-    results = list(try_questions(notebook, name, TIMEOUT))
+    results = list(try_questions(notebook, name, TIMEOUT, later_cells=later_cells))
     assert len(results) >= len(find_questions(notebook))
     assert [result for result in results if result[2]] == []
 

@@ -19,14 +19,26 @@ UNKNOWN_CAUSE = "A cell may have been skipped, repeated, edited or added."
 
 
 class LatestClicks(weakref.WeakKeyDictionary["Lab", str]):
-    """For each lab of a session, the command of the latest button that changed it."""
+    """For each lab of a session, the command of the latest button or pushed fault that changed it."""
+
+
+class PushedFault(str):
+    """A command in `LatestClicks` that came from the teacher of a class."""
+
+
+def name_click(command: str) -> str:
+    """Return a phrase for a command in `LatestClicks`, such as "your click `%natslab kill n1`"."""
+    if isinstance(command, PushedFault):
+        return f"`%{command}`, which your teacher pushed"
+    return f"your click `%{command}`"
 
 
 def find_interference(session: Session) -> str:
     """Return a sentence about a click or a repeated cell that has changed the running lab; "" if none has."""
     clicked = session.state(LatestClicks).get(session.lab) if session.lab else None
     if clicked:
-        return f"A click changed the lab: `%{clicked}`."
+        source = "Your teacher" if isinstance(clicked, PushedFault) else "A click"
+        return f"{source} changed the lab: `%{clicked}`."
     return tasks.describe_rerun(session.cells(), current_edition())
 
 

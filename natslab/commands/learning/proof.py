@@ -71,6 +71,8 @@ def _describe_failure(error: Exception, trace: TracebackType | None) -> str:
         return f"{error.name} is not defined yet, because the cell that sets it has not run."
     frame, number = next(traceback.walk_tb(trace))
     line = linecache.getline(frame.f_code.co_filename, number).strip()
+    if isinstance(error, TimeoutError) and not str(error):
+        return f"`{line}` timed out."
     return f"{line} fails: {type(error).__name__}: {error}"
 
 

@@ -2,24 +2,28 @@
 
 from __future__ import annotations
 
+import ast
 import asyncio
 import contextlib
+import linecache
+import re
 import signal
 import sys
 import threading
 import time
 from collections.abc import Iterator
-from types import FrameType
+from types import CodeType, FrameType
 from typing import Any
 
 from natslab._system.signals import interrupt_main_thread
 from natslab.errors import Cancelled
+from natslab.magics.outlook import Outlook
 from natslab.session import Session
-from natslab.tape.event import Ack, Many, Pub, Recv, Store
 
 PATIENCE = 5.0  # seconds beyond twice the original's duration
-UNKNOWN_DURATION = 8.0  # seconds that are assumed if the original has not run; enough for an election
-IDLE = 3.0  # seconds without a message, after which nothing is under way
+UNKNOWN_DURATION = 8.0  # seconds that are assumed if the original has not run
+HORIZON = 120.0  # further seconds for the servers' timers; lessons set far longer ones that must not end
+_SLEEP = re.compile(r"\s*(await asyncio|time)\.sleep\(")
 _PERIOD = 0.25
 
 
@@ -47,7 +51,8 @@ def interruptible() -> Iterator[None]:
 class Watchdog:
     """Interrupts the current task if it is still in one of the author's lines after `limit` seconds.
 
-    It does not while messages are flowing. `error` then says what the cell was waiting for.
+    It does not during a single sleep, while messages are flowing, or before an election or an ack wait has
+    ended. Endless retries without a quorum get half the time. `error` names the line and the lab's faults.
     """
 
     def __init__(self, ip: Any, session: Session, source: str, original: str, limit: float) -> None:
@@ -55,6 +60,7 @@ class Watchdog:
         self._ip, self._session, self._limit = ip, session, limit
         self._lines, self._unchanged = source.lstrip("\n").splitlines(), set(original.splitlines())
         self._task, self._thread = asyncio.current_task(), threading.get_ident()
+        self._outlook: Outlook | None = None
         self._ended, self._lock = threading.Event(), threading.Lock()
 
     def __enter__(self) -> Watchdog:
@@ -72,19 +78,51 @@ class Watchdog:
         started = time.monotonic()
         while not self._ended.wait(_PERIOD):
             waited = time.monotonic() - started
-            if waited > self._limit and (line := self._find_line()) in self._unchanged and self._is_idle():
+            if waited > self._limit / 2 and (error := self._judge(waited)):
                 with self._lock:
                     if not self._ended.is_set():
-                        self.error = Cancelled(
-                            f"Stopped after {waited:.0f} s in `{line.strip()}`, because no more messages "
-                            "were arriving.",
-                            "After your change, what this line waits for may never happen.",
-                        )
+                        self.error = error
                         interrupt_main_thread(signal.SIGINT)
                 return
 
-    def _find_line(self) -> str:
-        """Return the cell's line that is blocking or awaiting; a line feed if that is unknown."""
+    def _judge(self, waited: float) -> Cancelled | None:
+        """Return the error with which to end the cell after `waited` seconds; None to let it go on."""
+        outlook = self._read_tape()
+        stack = self._list_stack()
+        line = self._find_line(stack)
+        if line not in self._unchanged:
+            return None
+        loop = next(filter(None, (_find_loop(*place) for place in stack)), None)
+        if loop is None and _SLEEP.match(linecache.getline(stack[0][0].co_filename, stack[0][1])):
+            return None
+        is_over, facts = waited > self._limit, "No lab is running."
+        if outlook:
+            now = outlook.tape.now()
+            if outlook.is_moving(now) or outlook.expects_change(now, now - waited + self._limit + HORIZON):
+                return None
+            if outlook.is_retrying(now):
+                if isinstance(loop, ast.For):  # its attempts are counted
+                    return None
+                is_over |= bool(loop and outlook.describe_lost_quorums()) and not self._has_other_tasks()
+            facts = outlook.describe(now, line)
+        if not is_over:
+            return None
+        return Cancelled(
+            f"Stopped after {waited:.0f} s in `{line.strip()}`, because no more messages were arriving.",
+            facts or "After your change, what this line waits for may never happen.",
+        )
+
+    def _read_tape(self) -> Outlook | None:
+        """Return the current outlook of the lab, which the cell may have replaced; None without a lab."""
+        if (lab := self._session.lab) is None:
+            return None
+        if self._outlook is None or self._outlook.tape is not lab.tape:
+            self._outlook = Outlook(lab.tape)
+        self._outlook.update()
+        return self._outlook
+
+    def _list_stack(self) -> list[tuple[CodeType, int]]:
+        """Return where the notebook's own code is blocking or awaiting, innermost first."""
         frames = []
         frame = sys._current_frames().get(self._thread)
         while frame is not None:
@@ -94,19 +132,27 @@ class Watchdog:
         while (frame := getattr(awaited, "cr_frame", None)) is not None:
             frames.insert(0, frame)
             awaited = awaited.cr_await
-        for frame in frames:
-            is_cell = frame.f_globals is self._ip.user_ns and frame.f_code.co_name.startswith(
-                ("<module", "<cell")
-            )
-            if is_cell and 0 < frame.f_lineno <= len(self._lines):
-                return self._lines[frame.f_lineno - 1]
+        return [(each.f_code, each.f_lineno or 0) for each in frames if each.f_globals is self._ip.user_ns]
+
+    def _find_line(self, stack: list[tuple[CodeType, int]]) -> str:
+        """Return the cell's line that is blocking or awaiting; a line feed if that is unknown."""
+        for code, number in stack:
+            if code.co_name.startswith(("<module", "<cell")) and 0 < number <= len(self._lines):
+                return self._lines[number - 1]
         return "\n"
 
-    def _is_idle(self) -> bool:
-        """Return whether no message has been sent, stored or acked for IDLE seconds."""
-        if (lab := self._session.lab) is None:
-            return True
-        recent = lab.tape.between(max(0, lab.tape.head - 500), lab.tape.head)
-        return not any(
-            isinstance(e, Pub | Many | Recv | Store | Ack) and e.t > lab.tape.now() - IDLE for e in recent
-        )
+    def _has_other_tasks(self) -> bool:
+        """Return whether the notebook's code also runs in the background, where it might repair the lab."""
+        tasks = asyncio.all_tasks(self._task.get_loop()) - {self._task} if self._task else ()
+        frames = (getattr(task.get_coro(), "cr_frame", None) for task in tasks)
+        return any(frame and frame.f_globals is self._ip.user_ns for frame in frames)
+
+
+def _find_loop(code: CodeType, number: int) -> ast.stmt | None:
+    """Return the innermost loop around a line of a cell; None if there is none, or its source is unknown."""
+    try:
+        tree = ast.parse("".join(linecache.getlines(code.co_filename)))
+    except SyntaxError:
+        return None
+    loops = [node for node in ast.walk(tree) if isinstance(node, ast.For | ast.AsyncFor | ast.While)]
+    return next((loop for loop in reversed(loops) if loop.lineno <= number <= (loop.end_lineno or 0)), None)
