@@ -23,6 +23,7 @@ from natslab.commands.learning.rewind import VARIABLE
 from natslab.errors import CommandError
 from natslab.learning import editions
 from natslab.learning.lesson_copy import LessonCopy
+from natslab.learning.lesson_page import PAGE_KEY
 
 
 @dataclass
@@ -32,6 +33,7 @@ class Reply:
     error: str = ""
     texts: list[str] = field(default_factory=list)
     your_run: dict[str, Any] = field(default_factory=dict)
+    edited_cells: list[str] = field(default_factory=list)  # the ids for Restore the original
 
 
 class FrontEnd:
@@ -40,14 +42,15 @@ class FrontEnd:
     def __init__(self, path: Path, manager: KernelManager, timeout: float) -> None:
         self.lesson, self.manager, self._timeout = LessonCopy(path), manager, timeout
         self.client = manager.blocking_client()
-        self.sources: dict[str, str] = {}  # by cell id, what was last requested
+        self.sources: dict[str, str] = {}  # the page, by cell id; any other cell shows its original
 
     def send(self, cell_id: str, source: str | None = None) -> str:
         """Request a run of a cell, by default with its original source, and return the request's id."""
         code = self.lesson.cells[cell_id].original if source is None else source
         self.sources[cell_id] = code
         content = {"code": code, "silent": False, "store_history": True, "stop_on_error": False}
-        request = self.client.session.msg("execute_request", content, metadata={"cellId": cell_id})
+        metadata = {"cellId": cell_id, PAGE_KEY: self.sources}
+        request = self.client.session.msg("execute_request", content, metadata=metadata)
         self.client.shell_channel.send(request)
         return str(request["header"]["msg_id"])
 
@@ -70,9 +73,9 @@ class FrontEnd:
                 reply.error = f"{content['ename']}: {content['evalue']}"
             elif message["msg_type"] in ("stream", "display_data", "update_display_data", "execute_result"):
                 reply.texts.append(content.get("text") or content.get("data", {}).get("text/plain", ""))
-                reply.your_run = (
-                    content.get("metadata", {}).get("natslab", {}).get("your_run", reply.your_run)
-                )
+                metadata = content.get("metadata", {}).get("natslab", {})
+                reply.your_run = metadata.get("your_run", reply.your_run)
+                reply.edited_cells = metadata.get("edited_cells", reply.edited_cells)
 
     def run(self, cell_id: str, source: str | None = None) -> Reply:
         """Run a cell, and return what it has shown."""

@@ -43,10 +43,11 @@ class LessonCopy:
         )
         self._index()
 
-    def refresh(self) -> None:
-        """Read the file again if it has been saved since."""
-        if self._read():
+    def refresh(self) -> bool:
+        """Read the file again if it has been saved since, and return whether it has."""
+        if is_new := self._read():
             self._index()
+        return is_new
 
     def _read(self) -> bool:
         """Load the notebook if it has changed, and return whether it has. A damaged file changes nothing."""

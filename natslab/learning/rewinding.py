@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
 
@@ -50,8 +51,8 @@ class History:
         self.runs[cell.id] = run
 
     def list_edits(self, lesson: LessonCopy, section: int) -> dict[str, str]:
-        """Return the sources of a section's cells that ran with an edit, by id."""
-        ids = {cell.id for cell in lesson.cells.values() if cell.section == section}
+        """Return the edits that have acted on the lab up to the end of a section, by cell id."""
+        ids = {cell.id for cell in lesson.cells.values() if cell.section <= section}
         return {name: run.source for name, run in self.runs.items() if run.is_edited and name in ids}
 
 
@@ -64,10 +65,16 @@ class Plan:
 
 
 def plan_start(
-    lesson: LessonCopy, history: History, target: LessonCell, *, only_reads: bool = False
+    lesson: LessonCopy,
+    history: History,
+    target: LessonCell,
+    edits: Mapping[str, str],
+    *,
+    only_reads: bool = False,
 ) -> Plan | None:
     """Return how to reach the state in which `target` begins; None if the lab is in it.
 
+    That state has just these `edits` to earlier cells, by id.
     A solution, and a cell that `only_reads`, work on the lab as it is, unless the learner has moved on.
     """
     if target.role == "passive" or ONLY_STOPS.fullmatch(target.original):
@@ -82,8 +89,11 @@ def plan_start(
     later = [cell for cell in ran if cell.index > target.index and cell.role in ("experiment", "solution")]
     if later or (target in ran and (is_exact or target.is_hidden)):
         return Plan("repeated", needed)
-    edited = {cell.section for cell in ran if history.runs[cell.id].is_edited}
-    if (edited | history.added) - {target.section}:
+    runs = {c.id: history.runs[c.id] for c in ran if c.index < target.index or c.section != target.section}
+    is_outdated = any(
+        edits.get(name) != (run.source if run.is_edited else None) for name, run in runs.items()
+    )
+    if is_outdated or history.added - {target.section}:
         return Plan("changed earlier", needed)
     has_failed = any(history.runs[cell.id].has_failed for cell in ran if cell != target)
     if history.is_broken or has_failed or (history.click and is_exact):

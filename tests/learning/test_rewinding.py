@@ -53,7 +53,13 @@ def plan(lesson, ran, target, only_reads=False, **fields):
     for name in ran.split():
         cell = lesson.cells[f"70-{name.rstrip('*!')}"]
         history.record(lesson, cell, Run("", name.endswith("*"), name.endswith("!")))
-    result = plan_start(lesson, history, lesson.cells[f"70-{target}"], only_reads=only_reads)
+    cell = lesson.cells[f"70-{target}"]
+    edits = {
+        name: ""
+        for name, run in history.runs.items()
+        if run.is_edited and lesson.section_of(name) == cell.section
+    }
+    result = plan_start(lesson, history, cell, edits, only_reads=only_reads)
     return result and f"{result.reason}: {' '.join(cell.id[3:] for cell in result.cells)}"
 
 

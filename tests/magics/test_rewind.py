@@ -113,7 +113,31 @@ def test_an_edit_starts_clean_and_holds_until_the_end_of_its_section(learner):
     learner.go("publish", "publish")
     assert learner.own(MEMBERS) == "6"
     assert "✓" not in learner.go("proof") and "It saw" not in learner.go("answer")
-    assert learner.go("later").endswith("3 3\n")
+    shown = learner.go("later")
+    assert shown.endswith("3 3\n") and "range(5)" in shown
+
+
+def test_an_edit_to_set_up_acts_from_its_run_until_it_is_undone(learner):
+    page, limit = learner.front_end.sources, "nc.max_payload == 2048"
+    learner.go("workers")
+    page["70-up"] = page["70-up"].replace("natslab up", "natslab up --max-payload 2k")
+    stopped = learner.run("publish")
+    assert "2k" in stopped.error and stopped.edited_cells == ["70-up"]
+    assert learner.own("nc.is_connected, 'audit' in globals()") == "(True, False)"
+
+    assert learner.front_end.run("70-up", page["70-up"]).edited_cells == ["70-up"]
+    assert learner.run("publish", "audit =", "1 / 0\naudit =").edited_cells == ["70-up", "70-publish"]
+    assert learner.run("publish").edited_cells == ["70-up"] and learner.own(limit) == "True"
+    assert "It saw" not in learner.go("answer") and "✓" not in learner.go("proof")
+
+    del page["70-up"]
+    assert learner.run("later").edited_cells == [] and learner.own(limit) == "False"
+
+
+def test_typing_during_an_experiment_does_not_disturb_its_proof(learner):
+    learner.go("publish")
+    learner.front_end.sources["70-publish"] += "\nprin"
+    assert "✓" in learner.go("proof")
 
 
 def test_a_skipped_prediction_does_not_fail_its_result(learner):

@@ -68,6 +68,8 @@ def test_a_random_walk_never_fails_in_the_authors_code(seed):
                 front_end.receive(request)
             log.append(source)
             reply = front_end.run(first.id, source)
+            assert set(reply.edited_cells) <= {cell.id for cell in edited}, log
+            is_changed |= bool(reply.edited_cells)  # an edit to set-up outlives its section
             faults = [] if is_changed else find_faults(first, reply)
             for cell in hidden if not reply.error or first.may_fail else ():
                 faults += find_faults(cell, front_end.run(cell.id), is_changed=is_changed)

@@ -11,6 +11,7 @@ import { experimentIndex, roleOf } from '../lesson/roles';
 import { isLesson } from '../panel/progress';
 import { h, setText } from '../stage/dom';
 import { IWorkbench } from '../tokens';
+import { reportPage } from './page';
 import { solutionIndex } from './plan';
 import { cellsOf, describeCell, foundNoLab, positionIn, resumeIndex, rewindTo } from './run';
 
@@ -157,13 +158,14 @@ export const resumePlugin: JupyterFrontEndPlugin<void> = {
   activate: ({ commands }: JupyterFrontEnd, workbench: IWorkbench, tracker: INotebookTracker, palette: ICommandPalette | null) => {
     const { trans } = workbench;
     const bars = new WeakMap<NotebookPanel, ResumeBar>();
-    const addBar = (panel: NotebookPanel): void => {
+    const extend = (panel: NotebookPanel): void => {
       const bar = new ResumeBar(panel, workbench);
       bars.set(panel, bar);
       panel.contentHeader.addWidget(bar);
+      reportPage(panel);
     };
-    tracker.forEach(addBar);
-    tracker.widgetAdded.connect((_, panel) => addBar(panel));
+    tracker.forEach(extend);
+    tracker.widgetAdded.connect((_, panel) => extend(panel));
 
     commands.addCommand(COMMANDS.resume, {
       label: trans.__('Resume here'),

@@ -12,6 +12,12 @@ import { isOriginal, isSolution } from './plan';
 /** Python that loads natslab, without the message that `%load_ext` prints if it is loaded already. */
 export const LOAD_ONCE = 'get_ipython().extension_manager.load_extension("natslab")';
 
+/** The content of a message that may be a note of the kernel. */
+interface NoteContent {
+  data?: Record<string, unknown>;
+  metadata?: { natslab?: { edited_cells?: string[] } };
+}
+
 /** Return a cell without its outputs, which may be large. */
 export function describeCell(cell: Cell): ICell {
   const { id, type, sharedModel, metadata } = cell.model;
@@ -93,9 +99,12 @@ export async function rewindTo(panel: NotebookPanel, target: number, onProgress:
   const code = `${LOAD_ONCE}\nawait __import__("natslab.magics.register", fromlist=["resume"]).resume(*__import__("json").loads(${request}))`;
   const kernel = sessionContext.session?.kernel;
   const future = kernel?.requestExecute({ code, store_history: false });
+  let unrunEdit: string | undefined;
   if (future) {
     future.onIOPub = message => {
-      const text = (message.content as { data?: Record<string, unknown> }).data?.['text/plain'];
+      const { data, metadata } = message.content as NoteContent;
+      const text = data?.['text/plain'];
+      unrunEdit ??= metadata?.natslab?.edited_cells?.[0];
       if (typeof text === 'string') {
         onProgress(text);
       }
@@ -103,6 +112,10 @@ export async function rewindTo(panel: NotebookPanel, target: number, onProgress:
   }
   const reply = kernel && future && (await waitForReply(kernel, future)).content;
   if (reply?.status !== 'ok') {
+    const index = content.widgets.findIndex(({ model }) => model.id === unrunEdit);
+    if (index >= 0) {
+      selectCell(panel, index); // there it can be run or restored
+    }
     throw new Error(reply && 'evalue' in reply ? reply.evalue : 'The kernel is not available.');
   }
   if (!panel.isDisposed) {

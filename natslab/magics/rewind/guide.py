@@ -15,17 +15,20 @@ import psutil
 from IPython.display import display
 
 import natslab
+from natslab._util.cell_titles import remove_title
+from natslab._util.text import join_names
 from natslab.commands.learning.rewind import RewindSetting
 from natslab.commands.learning.your_run import OriginalRuns, Outcome, YourRunCard, measure_outcomes
 from natslab.errors import Cancelled, LabError, NatslabError
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
-from natslab.learning.rewinding import Plan, Run, plan_start
+from natslab.learning.lesson_page import PAGE_KEY, LessonPage
+from natslab.learning.rewinding import ONLY_STOPS, Plan, Run, plan_start
 from natslab.learning.what_if import Question
 from natslab.magics.fence.fence import attribute_to
 from natslab.magics.rewind import watchdog
 from natslab.magics.rewind.lesson_files import FileReport
-from natslab.magics.rewind.notes import Note, describe_files, describe_refusals
+from natslab.magics.rewind.notes import Note, describe_files, describe_refusals, name_work
 from natslab.magics.rewind.rewinder import AFTERMATH, Rewinder
 from natslab.magics.rewind.shell import Shell
 from natslab.session import DEFAULT_SESSION
@@ -50,14 +53,17 @@ class Guide:
     def __init__(self, shell: Shell, path: str, loading: Any, earlier: set[psutil.Process]) -> None:
         self._shell, self._ip, self._session = shell, shell.ip, DEFAULT_SESSION
         self.lesson = LessonCopy(Path(path))
-        self._rewinder = Rewinder(shell, self._session, self.lesson)
+        self._page = LessonPage(self.lesson, shell.is_same_code)
+        self._rewinder = Rewinder(shell, self._session, self.lesson, self._page)
         self.replayed = self._rewinder.replayed
         self._section = 0  # of the latest cell
         self._diverged: set[int] = set()  # sections in which a hidden cell has failed after an added one
         info = getattr(loading, "info", None)
         if info and (cell := self.lesson.cells.get(getattr(info, "cell_id", ""))):
-            self._rewinder.sources[cell.id] = info.raw_cell
-            self._rewinder.adopt(cell, info.raw_cell, earlier, has_failed=not loading.success)
+            source = remove_title(info.raw_cell)
+            self._page.update(None, {cell.id: source})
+            self._page.record_run(cell, source)
+            self._rewinder.adopt(cell, source, earlier, has_failed=not loading.success)
 
     def close(self) -> None:
         """Remove its hooks from the kernel."""
@@ -65,22 +71,37 @@ class Guide:
 
     def must_wait(self, cell_id: str, source: str) -> bool:
         """Return whether `run` needs an event loop for this cell."""
-        self.lesson.refresh()
+        self._read_page({cell_id: source})
         cell = self.lesson.cells.get(cell_id)
         if cell is None or cell.role == "passive":
             return False
-        is_changed = self._rewinder.is_edited(cell, source) or self._rewinder.is_changed(cell.section)
-        return is_changed or self._plan(cell, source) is not None
+        return self._is_changed(cell, source) or self._plan(cell, source) is not None
+
+    def _read_page(self, sources: Mapping[str, str]) -> None:
+        """Update the page from the notebook's file and the current request, which runs `sources`."""
+        request = getattr(self._ip, "parent_header", None) or {}
+        self._page.update((request.get("metadata") or {}).get(PAGE_KEY), sources)
+
+    def _is_changed(self, cell: LessonCell, source: str) -> bool:
+        """Return whether a cell is edited, or its outcome may depend on what the learner has changed."""
+        follows_change = self._rewinder.is_changed(cell.section) and not ONLY_STOPS.fullmatch(source)
+        return follows_change or self._page.is_edited(cell, source)
 
     def _plan(self, cell: LessonCell, source: str) -> Plan | None:
         if not self._session.state(RewindSetting).is_on:
             return None
         self._rewinder.note_outside_changes()
-        return plan_start(self.lesson, self._rewinder.history, cell, only_reads=_only_reads(source))
+        history = self._rewinder.history
+        # A hidden cell is about the run before it, whatever has been typed since.
+        ran = history.list_edits(self.lesson, cell.section) if cell.is_hidden else None
+        only_reads = _only_reads(source) and _only_reads(history.runs.get(cell.id, Run("")).source)
+        return plan_start(
+            self.lesson, history, cell, self._page.select_edits(cell, ran), only_reads=only_reads
+        )
 
     async def run(self, cell_id: str, source: str, run_cell: RunCell, *, can_wait: bool) -> Any:
         """Run a cell, and return IPython's result. Unless it `can_wait`, this never suspends."""
-        self.lesson.refresh()
+        self._read_page({cell_id: source})
         if (cell := self.lesson.cells.get(cell_id)) is None:
             return await self._run_added(cell_id, source, run_cell)
         if cell.role == "passive":
@@ -101,7 +122,7 @@ class Guide:
                 await self._prepare(cell, source)
             except (NatslabError, Cancelled) as error:
                 return await self.fail(error, run_cell)
-            if not (self._rewinder.is_edited(cell, source) or self._rewinder.is_changed(cell.section)):
+            if not self._is_changed(cell, source):
                 return await self._run_tracked(cell, source, run_cell)
             if cell.is_hidden:
                 return await self._run_hidden(cell, source, run_cell)
@@ -117,10 +138,12 @@ class Guide:
 
         Raises LabError if that is impossible, and Cancelled after an interrupt.
         """
-        self.lesson.refresh()
+        self._read_page({})
         if (cell := self.lesson.find_next(cell_id)) is None:
             return
-        self._rewinder.sources |= solutions
+        self._rewinder.refuse_unrun_edits(cell)
+        for name in solutions.keys() & self.lesson.cells.keys():
+            self._page.record_run(self.lesson.cells[name], solutions[name])
         self._rewinder.note_outside_changes()
         plan = Plan("requested", self.lesson.find_needed(cell))
         if obstacle := self._rewinder.find_obstacle(plan, cell):
@@ -135,11 +158,27 @@ class Guide:
         """Rewind or catch up if the cell needs that, unless the cell cannot even be compiled."""
         if (plan := self._plan(cell, source)) is None or not self._shell.is_valid(source):
             return
+        self._rewinder.refuse_unrun_edits(cell)
         if obstacle := self._rewinder.find_obstacle(plan, cell):
             Note(self._ip).show(f"The lab was not rewound, because {obstacle}.")
             return
         self._diverged = self._diverged if plan.reason == "skipped" else set()
-        await self._rewinder.follow(plan, cell)
+        try:
+            await self._rewinder.follow(plan, cell)
+        except (NatslabError, Cancelled):
+            self._show_edits(self._list_edits(cell, source))
+            raise
+
+    def _list_edits(self, cell: LessonCell, source: str) -> dict[str, str]:
+        """Return the edits under which a cell runs, including its own, by cell id."""
+        edits = self._rewinder.history.list_edits(self.lesson, cell.section)
+        edits.pop(cell.id, None)
+        return edits | ({cell.id: source} if self._page.is_edited(cell, source) else {})
+
+    def _show_edits(self, edits: Mapping[str, str]) -> None:
+        """Name the edits that are in force, if any, in a note that lets the workbench restore them."""
+        if names := [name_work(self.lesson.cells[name], source) for name, source in edits.items()]:
+            Note(self._ip).show(f"With {join_names(names)}.", edits)
 
     def _is_comparable(self, section: int) -> bool:
         """Return whether the lesson's predictions and proofs apply to a section as it has run."""
@@ -171,7 +210,8 @@ class Guide:
         rewinder = self._rewinder
         if cell.role == "experiment":
             await rewinder.ask_skipped_predictions(cell)
-        run = Run(source, rewinder.is_edited(cell, source))
+        run = Run(source, self._page.is_edited(cell, source))
+        self._page.record_run(cell, source)
         is_excused = cell.may_fail or run.is_edited or cell.role in ("solution", "outside")
         with rewinder.track(cell, run):
             if cell.is_hidden:
@@ -180,7 +220,6 @@ class Guide:
                 with rewinder.watch(cell, run):
                     result = await run_cell(None)
             run.has_failed = not (result.success or is_excused or rewinder.is_changed(cell.section))
-        rewinder.sources[cell.id] = source
         return result
 
     @contextlib.contextmanager
@@ -223,7 +262,9 @@ class Guide:
 
     async def _run_changed(self, cell: LessonCell, source: str, run_cell: RunCell) -> Any:
         """Run a visible cell that is edited, or follows an edit, and show its outcome."""
+        edits, has_card = self._list_edits(cell, source), False
         if cell.role != "experiment":
+            self._show_edits(edits)
             return await self._run_tracked(cell, source, run_cell)
         self._rewinder.keep_originals()
         started = time.time()
@@ -235,11 +276,16 @@ class Guide:
         is_interrupted = not isinstance(result.error_in_exec, Exception | None) and dog.error is None
         if result.error_before_exec is None and not is_interrupted:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
-                await self._show_outcome(cell, started, dog.error or result.error_in_exec)
+                has_card = await self._show_outcome(cell, started, dog.error or result.error_in_exec)
+        if edits.keys() - {cell.id} or not has_card:  # the cell's own edit is in sight
+            self._show_edits(edits)
         return result
 
-    async def _show_outcome(self, cell: LessonCell, started: float, error: BaseException | None) -> None:
-        """Display the card of a changed run, with a question's answer if it has just those changes."""
+    async def _show_outcome(self, cell: LessonCell, started: float, error: BaseException | None) -> bool:
+        """Display the card of a changed run, and return whether there is one.
+
+        It has a question's answer if the lab has had just that question's changes.
+        """
         yours = Outcome()
         if (lab := self._session.lab) is not None:
             end = lab.tape.now() + AFTERMATH
@@ -256,14 +302,18 @@ class Guide:
         original = self._session.state(OriginalRuns).get(cell.id) if lab else None  # nothing was counted
         result = question.result if question and not failure else ""
         card = YourRunCard(yours, original.outcome if original else None, result)
-        if not card.is_empty or failure:
-            metadata = {
-                "natslab": {"your_run": card.json() | {"failure": failure, "has_original": bool(original)}}
-            }
-            display(card, metadata=metadata)  # type: ignore[no-untyped-call]
+        if card.is_empty and not failure:
+            return False
+        metadata: dict[str, object] = {
+            "your_run": card.json() | {"failure": failure, "has_original": bool(original)}
+        }
+        if edits := self._rewinder.history.list_edits(self.lesson, cell.section):
+            metadata["edited_cells"] = [*edits]
+        display(card, metadata={"natslab": metadata})  # type: ignore[no-untyped-call]
+        return True
 
     def _find_question(self, cell: LessonCell) -> Question | None:
-        """Return the question about this cell whose changes are exactly those that its section has had."""
+        """Return the question about this cell whose changes are exactly those that the lab has had."""
         history = self._rewinder.history
         edits = history.list_edits(self.lesson, cell.section)
         for question in self.lesson.questions if not (history.added or history.click) else ():

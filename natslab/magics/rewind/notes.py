@@ -5,7 +5,7 @@ from __future__ import annotations
 import itertools
 import re
 import time
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -31,12 +31,16 @@ class Note:
         self._id, self._is_shown = f"natslab-note-{next(_display_ids)}", False
         self._created = time.monotonic()
 
-    def show(self, text: str) -> None:
-        """Show `text`, which may have Markdown's inline code, in place of the previous one."""
+    def show(self, text: str, edited_cells: Collection[str] = ()) -> None:
+        """Show `text`, which may have Markdown's inline code, in place of the previous one.
+
+        The workbench offers to restore the cells whose ids are `edited_cells`.
+        """
         text = escape_line(redact(text))
         page = f'<p class="{self._classes}" style="opacity:.72">{inline_markdown(text)}</p>'
         data = {"text/plain": text, "text/html": page}
-        self._publisher.publish(data, transient={"display_id": self._id}, update=self._is_shown)
+        metadata = {"natslab": {"edited_cells": [*edited_cells]}} if edited_cells else {}
+        self._publisher.publish(data, metadata, transient={"display_id": self._id}, update=self._is_shown)
         self._is_shown = True
 
     def show_progress(self, done: int, total: int) -> None:
@@ -52,15 +56,17 @@ class Report:
     Attributes
     ----------
     cause: a sentence on why catching up became a rewind.
-    originals: the lesson's own visible cells that it ran, each as from `quote`.
-    repeated: the learner's edits and solutions that it ran, each as from `name_work`.
+    experiments: the experiments that it ran, each as from `quote`.
+    solutions: the learner's solutions that it ran, each as from `name_work`.
+    dropped: the edits on the page that it did not apply, each as from `name_work`.
     removed: phrases for the streams and programs that no cell of the lesson had added.
     remarks: sentences about what it left out.
     """
 
     cause: str = ""
-    originals: list[str] = field(default_factory=list)
-    repeated: list[str] = field(default_factory=list)
+    experiments: list[str] = field(default_factory=list)
+    solutions: list[str] = field(default_factory=list)
+    dropped: list[str] = field(default_factory=list)
     removed: list[str] = field(default_factory=list)
     remarks: list[str] = field(default_factory=list)
     files: FileReport = field(default_factory=FileReport)
@@ -101,29 +107,27 @@ def describe_rewind(plan: Plan, before: History, report: Report) -> str:
 
     `before` is the history that it ended.
     """
-    originals, ran = report.originals, report.repeated
-    cells = pluralize(len(originals), "earlier cell")
+    experiments, ran = report.experiments, report.solutions
     if plan.reason == "skipped":
-        if originals:
-            names = join_names(originals) if len(originals) < 3 else f"{originals[0]} to {originals[-1]}"
-            ran = [f"{cells} that this one needs ({names})", *ran]
-        return f"First ran {join_names(ran)}." if ran else ""
-    if report.cause:
-        text = f"{report.cause} So the lab was rewound, and the lesson's variables were set again."
-    elif plan.reason == "changed earlier":
-        text = "The lab was rewound, so this section begins as the lesson intends."
+        cells = experiments if len(experiments) < 2 else [pluralize(len(experiments), "earlier cell")]
+        sentences = [_list_after("First ran", [*cells, *ran])]
     else:
-        text = "The lab was rewound to the start of this experiment."
-    if originals or ran:
-        text += f" That ran {join_names([cells, *ran] if originals else ran)}."
-    dropped = [f"your click `%{before.click}`"] if before.click else []
-    if before.added:
-        dropped.append("the changes made by your own cells")
-    if dropped:
-        text += f" It undid {join_names(dropped)}."
-    if report.removed:
-        text += f" It removed {join_names(report.removed)}."
-    return text
+        undone = [f"your click `%{before.click}`"] if before.click else []
+        if before.added:
+            undone.append("the changes made by your own cells")
+        sentences = [
+            report.cause,
+            "Lab rewound.",
+            _list_after("Ran", ran),
+            _list_after("Undid", undone),
+            _list_after("Removed", report.removed),
+        ]
+    return " ".join(filter(None, [*sentences, _list_after("This part runs without", report.dropped)]))
+
+
+def _list_after(start: str, phrases: list[str]) -> str:
+    """Return a sentence that ends with a list; "" if that is empty."""
+    return f"{start} {join_names(phrases)}." if phrases else ""
 
 
 def describe_refusals(subject: str, refusals: list[str]) -> list[str]:

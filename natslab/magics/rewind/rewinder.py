@@ -22,6 +22,7 @@ from natslab.errors import Cancelled, LabError
 from natslab.learning.destinations import OutsideLesson, list_destinations
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
+from natslab.learning.lesson_page import LessonPage
 from natslab.learning.rewinding import History, Plan, Run
 from natslab.magics.rewind.leftovers import Leftovers
 from natslab.magics.rewind.notes import (
@@ -64,21 +65,15 @@ class Rewinder:
     durations: by cell id, the seconds of the latest unedited run.
     """
 
-    def __init__(self, shell: Shell, session: Session, lesson: LessonCopy) -> None:
+    def __init__(self, shell: Shell, session: Session, lesson: LessonCopy, page: LessonPage) -> None:
         self._shell, self._ip, self._session, self._lesson = shell, shell.ip, session, lesson
-        self.history = History()
+        self._page, self.history = page, History()
         self.replayed: list[tuple[int, str]] = []
         self.durations: dict[str, float] = {}
-        self.sources: dict[str, str] = {}  # by cell id, what the learner last ran
         self._leftovers, self.safeguards = Leftovers(self._ip.user_ns), Safeguards(self._ip, session, lesson)
         self._lab: object = None  # the one that the lesson's latest cell left
         self._lessons_own: weakref.WeakSet[Any] = weakref.WeakSet()  # labs and attached systems
         self._periods: dict[str, _Period] = {}  # of the unedited runs, by cell id
-
-    def is_edited(self, cell: LessonCell, source: str) -> bool:
-        """Return whether `source` is a learner's change to one of the lesson's experiments."""
-        is_editable = cell.role in ("experiment", "outside") and not self._lesson.is_authors
-        return is_editable and not self._shell.is_same_code(source, cell.original)
 
     def is_changed(self, section: int) -> bool:
         """Return whether a section's run differs from the author's, by an edit or by an added cell."""
@@ -93,7 +88,7 @@ class Rewinder:
 
     def adopt(self, cell: LessonCell, source: str, earlier: set[psutil.Process], *, has_failed: bool) -> None:
         """Record the cell that loaded natslab, which ran unwatched. `earlier` processes preceded it."""
-        run, servers = Run(source, self.is_edited(cell, source), has_failed), self.safeguards.servers
+        run, servers = Run(source, self._page.is_edited(cell, source), has_failed), self.safeguards.servers
         with servers.track(is_learners=run.is_edited, names_store=self._leaves_lab(source), earlier=earlier):
             if self._session.lab is not None:
                 servers.add_lab(self._session.lab)
@@ -144,8 +139,8 @@ class Rewinder:
             return f"you have attached {attached.name}"
         if lab is not None and lab.fleet.store is not None and lab not in self._lessons_own:
             return "it keeps its data in a folder that you named"
-        experiments = (cell for cell in plan.cells if cell.role == "experiment")
-        if any(self._leaves_lab(self._choose_source(cell, target)) for cell in experiments):
+        sources = self._page.choose_sources(target)
+        if any(self._leaves_lab(sources[cell.id]) for cell in plan.cells if cell.role == "experiment"):
             return "your change to an earlier cell may reach a NATS or a store of your own"
         return ""
 
@@ -156,10 +151,27 @@ class Rewinder:
             named and named - list_destinations(cell.original for cell in self._lesson.cells.values())
         )
 
-    def _choose_source(self, cell: LessonCell, target: LessonCell) -> str:
-        """Return the code that stands for a cell on the way to `target`. An edit holds within its section."""
-        is_own = cell.role == "solution" or cell.section == target.section or self._lesson.is_authors
-        return self.sources.get(cell.id, cell.source) if is_own else cell.original
+    def refuse_unrun_edits(self, target: LessonCell) -> None:
+        """Raise LabError, and offer to restore them, if the way to a cell has edits that have never run."""
+        cells, edits = self._lesson.cells, self._page.select_edits(target)
+        if unrun := [name for name in edits if not self._page.has_run(cells[name], edits[name])]:
+            names = join_names([name_work(cells[name], edits[name]) for name in unrun])
+            Note(self._ip).show("Nothing has run.", unrun)
+            raise LabError(
+                f"This cell comes after {names}, which this kernel has not run.",
+                "Run the edited code first, or restore the original.",
+            )
+
+    def _name_dropped(self, plan: Plan, target: LessonCell, before: History) -> list[str]:
+        """Return phrases for the edits above a cell that a plan takes out of the lab, or passes over."""
+        edits, kept = self._page.list_edits(), self._page.select_edits(target)
+        passed = {cell.id for cell in plan.cells if cell.role == "experiment"}
+        return [
+            name_work(cell, edits[name])
+            for name, cell in self._lesson.cells.items()
+            if name in edits and name not in kept and cell.index < target.index
+            if name in passed or name in before.runs
+        ]
 
     async def follow(self, plan: Plan, target: LessonCell) -> None:
         """Carry out a plan, and say so. Raises LabError if a cell fails, and Cancelled after an interrupt."""
@@ -180,6 +192,7 @@ class Rewinder:
                     report = Report(cause=error.what, files=report.files)
                     await self._run_plan(plan, target, note, report)
             self.history.is_broken = False
+            report.dropped = self._name_dropped(plan, target, before)
             text = describe_rewind(plan, before, report)
         except (KeyboardInterrupt, asyncio.CancelledError):
             raise Cancelled(
@@ -190,8 +203,8 @@ class Rewinder:
                 f"The rewind stopped: {e}.", "To go on without it, run: %natslab rewind off"
             ) from None
         finally:
-            if self.history.is_broken and report.repeated:
-                text += f" It ran {join_names(report.repeated)}."
+            if self.history.is_broken and report.solutions:
+                text += f" It ran {join_names(report.solutions)}."
             if text := " ".join([text, *report.remarks, *describe_files(report.files)]).strip():
                 note.show(text)
 
@@ -202,14 +215,15 @@ class Rewinder:
             await self._start_over()
         steps = [cell for cell in plan.cells if cell.role != "outside"]
         picture = [cell for cell in steps if cell.source.startswith("%natslab picture")][-1:]
+        sources = self._page.choose_sources(target)
         for done, cell in enumerate(steps):
             note.show_progress(done, len(steps))
-            source = self._choose_source(cell, target)
+            source = sources[cell.id]
             if cell.role == "passive":
                 await self._replay_passive(cell, is_last_picture=cell in picture)
             elif edited := self.safeguards.files.find_edited_target(source):
                 report.files.kept.add(edited)
-                self.history.record(self._lesson, cell, Run(source, self.is_edited(cell, source)))
+                self.history.record(self._lesson, cell, Run(source, self._page.is_edited(cell, source)))
             elif cell.role == "solution" and self._leaves_lab(source):
                 report.remarks.append(
                     f"It left out {name_work(cell, source)}, which may reach a NATS of your own."
@@ -262,13 +276,13 @@ class Rewinder:
 
     async def _replay(self, cell: LessonCell, source: str, report: Report, *, is_catching_up: bool) -> None:
         """Run a cell of the lesson again, confined. Raises LabError if the rewind cannot go on after it."""
-        run = Run(source, self.is_edited(cell, source), has_failed=True)
+        run = Run(source, self._page.is_edited(cell, source), has_failed=True)
         is_work = run.is_edited or (cell.role == "solution" and source.strip() != cell.original.strip())
         name = name_work(cell, source) if is_work else f"the cell {quote(source)}"
-        if is_work:
-            report.repeated.append(name)
-        elif cell.role == "experiment":
-            report.originals.append(quote(source))
+        if cell.role == "experiment":
+            report.experiments.append(quote(source))
+        elif is_work:
+            report.solutions.append(name)
         with self.track(cell, run):
             with self.safeguards.confine(source, report.files) as refusals:
                 failure = await self._run_again(cell, run)
@@ -286,8 +300,8 @@ class Rewinder:
                     f"{hint} To run cells on the lab as it is, run: %natslab rewind off",
                 )
             run.has_failed = False
-        if refusals and is_work:  # the remark names it
-            report.repeated.pop()
+        if refusals and is_work and cell.role == "solution":  # the remark names it
+            report.solutions.pop()
         report.remarks += describe_refusals(name, refusals)
         await asyncio.sleep(0)  # as between two cells, callbacks and an interrupt get their turn
 
