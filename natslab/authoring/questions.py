@@ -53,7 +53,7 @@ def _try_question(front_end: FrontEnd, question: Question, value: str) -> tuple[
         for cell in lesson.find_needed(last)
         if cell.section == last.section and cell.role == "experiment"
     ]
-    # The kernel remembers the previous question's changes until the originals have run again.
+    # As the button does, this first takes back the section's other changes.
     stale = {
         name for name, source in front_end.sources.items() if source != lesson.originals.get(name, source)
     }

@@ -14,6 +14,7 @@ from natslab._util.redaction import redact
 from natslab._util.text import join_names, pluralize
 from natslab.commands.common.context import mask_credentials
 from natslab.commands.learning.card import inline_markdown
+from natslab.commands.learning.interference import name_click
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.rewinding import History, Plan
 from natslab.magics.rewind.lesson_files import FileReport
@@ -112,7 +113,7 @@ def describe_rewind(plan: Plan, before: History, report: Report) -> str:
         cells = experiments if len(experiments) < 2 else [pluralize(len(experiments), "earlier cell")]
         sentences = [_list_after("First ran", [*cells, *ran])]
     else:
-        undone = [f"your click `%{before.click}`"] if before.click else []
+        undone = [name_click(before.click)] if before.click else []
         if before.added:
             undone.append("the changes made by your own cells")
         sentences = [

@@ -37,6 +37,7 @@ from natslab.magics.rewind.notes import (
 from natslab.magics.rewind.safeguards import Safeguards
 from natslab.magics.rewind.shell import Shell
 from natslab.magics.rewind.watchdog import PATIENCE, UNKNOWN_DURATION, Watchdog
+from natslab.magics.timeouts import describe_timeout
 from natslab.session import Session
 from natslab.tape.tape import Tape
 
@@ -321,6 +322,8 @@ class Rewinder:
         except Exception as e:
             self._session.cell_errors[source.strip()] = f"{type(e).__name__}: {getattr(e, 'what', '')}"
             if not (cell.may_fail or is_learners):  # those errors the learner sees at their own cells
+                if isinstance(e, TimeoutError):
+                    return f"TimeoutError: {' '.join(describe_timeout(e, self._ip.user_ns))}"
                 return f"{type(e).__name__}: {getattr(e, 'what', e)}"
         return ""
 
