@@ -35,7 +35,7 @@ class Browser:
 
     def fetch_scene(self):
         self.messages.clear()
-        self.send("hello", stage="a")
+        self.send("hello", stage="a", simple=True)
         return self.latest("scene")["scene"]
 
 
