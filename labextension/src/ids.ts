@@ -10,6 +10,7 @@ export const COMMANDS = {
   section: 'natslab:open-section',
   playground: 'natslab:open-playground',
   resume: 'natslab:resume',
+  machinery: 'natslab:show-hidden-code',
   step: 'natslab:run-step',
   download: 'natslab:download-work',
   restore: 'natslab:restore-work',

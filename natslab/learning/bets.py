@@ -120,12 +120,16 @@ class Answer:
             f"This run measured {join_names(self.seen)}, {place} the expected range of {low:g} to {high:g}."
         )
 
-    def verdict(self) -> str:
-        """Return the guess, if any, and the result: "You predicted 1. The server sent 5."."""
+    def describe_guess(self) -> str:
+        """Return a sentence with the learner's guess; "" without one."""
         guess = join_names(
             [f'"{choice}"' if " " in choice and "`" not in choice else choice for choice in self.bet.guess]
         )
-        return f"You predicted {guess}. {self.describe_result()}" if guess else self.describe_result()
+        return f"You predicted {guess}." if guess else ""
+
+    def verdict(self) -> str:
+        """Return the guess, if any, and the result: "You predicted 1. The server sent 5."."""
+        return f"{self.describe_guess()} {self.describe_result()}".lstrip()
 
     def explanations(self) -> list[str]:
         """Return up to two explanations: of the wrong choices or, without any, of the actual result.

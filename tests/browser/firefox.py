@@ -62,8 +62,9 @@ class Page:
         self.wait(find, selector, text).click()
 
     def read_until(self, cell_id):
-        """Press Shift+Enter until the cell with this id is selected."""
-        while (cell := self.evaluate(ACTIVE))["id"] != cell_id:
+        """Press Shift+Enter until the cell with this id is selected, or has been passed."""
+        end = self.evaluate("id => lesson.content.widgets.findIndex(({ model }) => model.id === id)", cell_id)
+        while (cell := self.evaluate(ACTIVE))["index"] < end:
             self.evaluate("() => lesson.content.activeCell.node.focus({ preventScroll: true })")
             self.driver.switch_to.active_element.send_keys("\ue008\ue007")  # WebDriver's Shift and Enter
             self.wait(f"index => ({ACTIVE})().index > index", cell["index"])
@@ -114,7 +115,7 @@ def check_lesson(page, jupyter, name):
     page.wait_for(f"{stage}[data-view={view}][data-mode=live]")
     page.check_pane("live")
 
-    page.click(".natslab-strip button", "Replay")
+    page.click(".natslab-replay", "Replay")
     page.wait_for_text(f"{PANE} .nl-step-status", "Step 1 ")
     page.wait_for(f"{stage}[data-mode=paused]")
     first = page.evaluate("css => document.querySelector(css).textContent", sentence)
@@ -123,7 +124,7 @@ def check_lesson(page, jupyter, name):
     page.wait("(css, old) => document.querySelector(css).textContent !== old", sentence, first)
     page.check_pane("replay")
 
-    page.click(".jp-Cell.jp-mod-active .natslab-what-if > button:first-of-type", "")
+    page.click(".natslab-what-if > button:first-of-type", "")
     outcomes = """() => lesson.content.widgets.flatMap(({ model }) => model.outputs?.toJSON() ?? [])
       .map(output => output.metadata?.natslab?.your_run).find(run => run?.result || run?.failure)"""
     assert page.wait(outcomes)["failure"] == ""

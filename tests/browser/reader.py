@@ -10,6 +10,8 @@ from tests.browser.jupyter import LESSONS, close_notebook, open_notebook
 
 LAPTOP, MONITOR = (1366, 768), (1920, 1080)
 PANE = "#natslab-pane"
+CARD = ".natslab-result-card"
+TESTED = f"{CARD} .natslab-tested"
 CELL_TIMEOUT = 600_000  # ms; some cells explore a program
 
 ACTIVE = """() => {

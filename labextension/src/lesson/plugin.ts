@@ -1,55 +1,42 @@
-// The plugin that presents a notebook as a lesson: labels, prediction cards, and one Shift+Enter for each experiment.
+// The plugin that presents a notebook as a lesson: labels, predictions, result cards, and one Shift+Enter for each experiment.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 import { COMMANDS } from '../ids';
+import { ResultCards } from '../result/cards';
 import { cellsOf, describeCell, isUnscored } from '../resume/run';
 import { IWorkbench } from '../tokens';
-import { addControls } from '../what-if/controls';
 import { Edits } from '../what-if/edits';
 import { addLabel } from './label';
 import { Prediction } from './prediction';
 import { holdsLesson, isCopy } from './recognition';
-import { answerIndex, roleOf } from './roles';
+import { answerIndex, isCollapsed, roleOf } from './roles';
 import { RunMonitor } from './run-monitor';
 import { Stepper } from './stepper';
 
 export const STEPPING_CLASS = 'natslab-stepping';
 
-/** Give a lesson's present and future cells their labels, cards and controls. */
-function decorateCells(panel: NotebookPanel, stepper: Stepper, { trans, links }: IWorkbench): void {
+const roleOfCell = (cell: Cell) => roleOf(describeCell(cell));
+const isMachinery = (cell: Cell): boolean => !['code', 'text'].includes(roleOfCell(cell));
+
+/** Give a lesson's present and future cells their labels and, in a learner's copy, which has `edits`, their predictions. */
+function decorateCells(panel: NotebookPanel, stepper: Stepper, edits: Edits | null, { trans, links }: IWorkbench): void {
   const { content } = panel;
   const decorated = new WeakSet<Cell>();
-  const roleOfCell = (cell: Cell) => roleOf(describeCell(cell));
-  const isCollapsed = ({ model }: Cell): boolean => !!(model.getMetadata('jupyter') as { source_hidden?: boolean } | undefined)?.source_hidden;
-  const isMachinery = (cell: Cell): boolean => !['code', 'text'].includes(roleOfCell(cell));
-
-  const createPrediction = (cell: Cell): Prediction => {
-    const place = (): string => {
-      const all = content.widgets.filter(other => roleOfCell(other) === 'predict');
-      return trans.__('%1 of %2', all.indexOf(cell) + 1, all.length);
-    };
-    return new Prediction(cell, trans, place, () => links.linkFor(panel)?.phase === 'live' && stepper.submitGuess(cell));
-  };
-  const edits = new Edits(panel, trans, cell => stepper.repeat(cell, cell));
+  const createPrediction = (cell: Cell): Prediction => new Prediction(cell, trans, () => links.linkFor(panel)?.phase === 'live' && stepper.submitGuess(cell));
   const decorate = (): void => {
-    // An author's edition collapses nothing, and a copy from an earlier release collapses less.
-    const isLearners = isCopy(panel) || content.widgets.some(cell => isCollapsed(cell) && isMachinery(cell));
     for (const cell of content.widgets) {
       if (decorated.has(cell)) {
         continue;
       }
       decorated.add(cell);
-      if (isLearners) {
-        const host = { notebook: content, edits, trans, run: stepper.repeat.bind(stepper) };
-        runInBackground(cell.ready.then(() => (cell.isDisposed ? undefined : cell instanceof CodeCell ? edits.decorate(cell) : addControls(cell, host))));
-      }
       if (!(cell instanceof CodeCell)) {
         continue;
       }
-      if (isLearners && isMachinery(cell)) {
+      runInBackground(cell.ready.then(() => cell.isDisposed || edits?.decorate(cell)));
+      if (edits && isMachinery(cell)) {
         cell.syncCollapse = false; // neither this nor a look at the source changes the file
         cell.inputHidden = true;
         if (roleOfCell(cell) === 'predict') {
@@ -83,19 +70,35 @@ export const lessonPlugin: JupyterFrontEndPlugin<void> = {
   activate: (app: JupyterFrontEnd, workbench: IWorkbench, tracker: INotebookTracker) => {
     const { commands } = app;
     const steppers = new WeakMap<NotebookPanel, Stepper>();
+    const cards = new WeakMap<NotebookPanel, ResultCards>();
     const present = async (panel: NotebookPanel): Promise<void> => {
       await panel.context.ready;
       if (!panel.isDisposed && holdsLesson(panel)) {
         const stepper = new Stepper(panel, new RunMonitor(panel, workbench.trans));
         steppers.set(panel, stepper);
         panel.content.addClass(STEPPING_CLASS);
-        decorateCells(panel, stepper, workbench);
+        // An author's edition collapses nothing, and a copy from an earlier release collapses less.
+        const isLearners = isCopy(panel) || panel.content.widgets.some(cell => isCollapsed(describeCell(cell)) && isMachinery(cell));
+        const edits = isLearners ? new Edits(panel) : null;
+        decorateCells(panel, stepper, edits, workbench);
+        if (edits) {
+          cards.set(panel, new ResultCards(panel, { edits, trans: workbench.trans, run: stepper.repeat.bind(stepper) }));
+          stepper.completeOtherRuns();
+        }
         followResults(panel, stepper);
       }
     };
     tracker.forEach(panel => runInBackground(present(panel)));
     tracker.widgetAdded.connect((_, panel) => runInBackground(present(panel)));
 
+    const currentCards = (): ResultCards | undefined => (tracker.currentWidget ? cards.get(tracker.currentWidget) : undefined);
+    commands.addCommand(COMMANDS.machinery, {
+      label: workbench.trans.__("Show the lesson's tests and hidden code"),
+      describedBy: { args: null },
+      isEnabled: () => !!currentCards(),
+      isToggled: () => !!currentCards()?.showsMachinery,
+      execute: () => currentCards()?.toggleMachinery()
+    });
     commands.addCommand(COMMANDS.step, {
       label: workbench.trans.__('Run the experiment and advance'),
       describedBy: { args: null },

@@ -28,11 +28,10 @@ export class Prediction {
   readonly node: HTMLElement;
   private question: Question | null = null;
 
-  /** `place` returns a text such as "2 of 3". `onChoice` is called after the learner has changed the guess. */
+  /** `onChoice` is called after the learner has changed the guess. */
   constructor(
     private cell: Cell,
     private trans: TranslationBundle,
-    private place: () => string,
     private onChoice: () => void
   ) {
     const lifetime = new AbortController();
@@ -105,19 +104,16 @@ export class Prediction {
     if (!question) {
       return;
     }
-    const instructions = {
-      one: trans.__('Choose one answer.'),
-      several: trans.__('Select every answer that applies.'),
-      order: trans.__('Select the options in the order that you expect.'),
-      number: trans.__('Type a number.')
+    const prompts = {
+      one: trans.__('Guess:'),
+      several: trans.__('Guess all that apply:'),
+      order: trans.__('Guess the order:'),
+      number: trans.__('Guess a number:')
     };
-    const isComplete = this.guess.length > 0 && (question.kind === 'one' || question.kind === 'number');
-    const advice = this.isJudged ? trans.__('The result is below.') : isComplete ? trans.__('Run the experiment to find out.') : instructions[question.kind];
     keepFocus(node, () =>
       node.replaceChildren(
-        h('p', { class: 'nl-what' }, h('strong', {}, trans.__('Prediction')), h('em', {}, `${this.place()} · ${advice}`)),
-        h('p', { class: 'nl-main' }, ...renderInline(`${question.setting} ${question.question}`)),
-        h('ul', { class: 'nl-options' }, ...this.renderControls(question).map(control => h('li', {}, control)))
+        h('p', { class: 'nl-main' }, ...renderInline(`${question.setting} `), h('strong', {}, ...renderInline(question.question))),
+        h('ul', { class: 'nl-options' }, h('li', { class: 'nl-soft' }, prompts[question.kind]), ...this.renderControls(question).map(control => h('li', {}, control)))
       )
     );
   }

@@ -32,18 +32,33 @@ export function answerIndex(cells: ICell[], index: number): number {
   return cells.findIndex((cell, i) => i > index && roleOf(cell) === 'answer' && nameOf(cell) === nameOf(cells[index]));
 }
 
+/** Return whether a learner has inserted this cell above an experiment's hidden cells, which take no room. */
+function isInserted(cells: ICell[], index: number): boolean {
+  const hasLessonId = ({ id }: ICell): boolean => /^\d\d-/.test(String(id));
+  const next = hasLessonId(cells[index]) ? undefined : cells.slice(index).find(cell => hasLessonId(cell) || isCollapsed(cell));
+  return !!next && hasLessonId(next) && isCollapsed(next) && FOLLOWERS.includes(roleOf(next));
+}
+
+/** Return whether a cell is saved with its source hidden. */
+export function isCollapsed({ metadata }: ICell): boolean {
+  return !!(metadata.jupyter as { source_hidden?: boolean } | undefined)?.source_hidden;
+}
+
 /**
  * Return the indexes of the cells that run together with the cell at `start`: the pictures, results and proofs up to the
  * next heading, prediction, task or other code. A task's check runs only with its solution.
  */
 export function followersOf(cells: ICell[], start: number): number[] {
   const followers: number[] = [];
-  if (['text', 'predict'].includes(roleOf(cells[start]))) {
+  if (['text', 'predict'].includes(roleOf(cells[start])) || isInserted(cells, start)) {
     return followers;
   }
   let isInTask = isSolution(cells[start]);
   for (let i = start + 1; i < cells.length; i++) {
     const role = roleOf(cells[i]);
+    if (isInserted(cells, i)) {
+      continue;
+    }
     if (FOLLOWERS.includes(role) || (role === 'check' && isInTask)) {
       followers.push(i);
       isInTask &&= role !== 'check';
@@ -56,6 +71,6 @@ export function followersOf(cells: ICell[], start: number): number[] {
 
 /** Return the index of the experiment that the cell at `index` runs together with; `index` itself if there is none. */
 export function experimentIndex(cells: ICell[], index: number): number {
-  const start = cells.slice(0, index + 1).map(roleOf).lastIndexOf('code');
+  const start = cells.slice(0, index + 1).map((cell, i) => roleOf(cell) === 'code' && !isInserted(cells, i)).lastIndexOf(true);
   return start >= 0 && followersOf(cells, start).includes(index) ? start : index;
 }

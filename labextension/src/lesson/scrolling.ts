@@ -48,12 +48,24 @@ export function revealAtTop(notebook: Notebook, find: () => Element): void {
   holdScroll(notebook, view => find().getBoundingClientRect().top - view.top - MARGIN, notebook.node);
 }
 
-/** Scroll until the end of a cell's code is on screen with its output, and with as much of the code as fits. */
+/** Keep `element` where it is on the screen while the cells above it change their size. */
+export function keepInPlace(notebook: Notebook, element: Element): void {
+  const { top } = element.getBoundingClientRect();
+  holdScroll(notebook, () => element.getBoundingClientRect().top - top);
+}
+
+/** Return where a cell's result card begins on the screen; Infinity if it has none. */
+function findCardTop({ node }: Cell): number {
+  return node.querySelector('.natslab-result-card')?.getBoundingClientRect().top ?? Infinity;
+}
+
+/** Show a cell's card with as much of its code as fits. If that allows, the card's buttons stay under the pointer. */
 export function revealOutcome(notebook: Notebook, cell: Cell): void {
+  const before = cell.node.getBoundingClientRect().bottom;
   holdScroll(notebook, view => {
     const { top, bottom } = cell.node.getBoundingClientRect();
-    const code = cell.inputArea?.node.getBoundingClientRect().bottom ?? top;
-    return Math.min(Math.max(top - MARGIN - view.top, bottom + MARGIN - view.bottom), code - CODE_CONTEXT - view.top);
+    const withCode = Math.min(bottom - before, top - view.top);
+    return Math.min(Math.max(withCode, bottom - view.bottom), Math.min(findCardTop(cell), bottom) - MARGIN - view.top);
   });
 }
 
@@ -66,7 +78,7 @@ export function revealOutput(notebook: Notebook, cell: Cell): void {
   });
 }
 
-/** Scroll towards `next`, but only as far as the output of `current` stays on screen, or text that has not been seen yet. */
+/** Scroll towards `next`, but only as far as the result of `current` stays on screen, or text that has not been seen yet. */
 export function revealStep(notebook: Notebook, current: Cell, next: Cell): void {
   const isText = current.model.type !== 'code';
   const wasRead = isText && current.node.getBoundingClientRect().bottom <= notebook.outerNode.getBoundingClientRect().bottom;
@@ -78,6 +90,9 @@ export function revealStep(notebook: Notebook, current: Cell, next: Cell): void 
     const cell = current.node.getBoundingClientRect();
     const code = isText || current.inputHidden ? undefined : current.inputArea?.node.getBoundingClientRect();
     const keptTop = wasRead ? Math.min(cell.bottom, top) : Math.max(cell.top, code ? code.bottom - CODE_CONTEXT : cell.top);
-    return Math.min(Math.max(wanted, 0), keptTop - view.top);
+    const cardTop = findCardTop(current);
+    // After a long output, the card matters more than the code.
+    const toCard = cardTop < Infinity ? Math.min(cell.bottom - view.bottom, cardTop - view.top) : -Infinity;
+    return Math.max(toCard, Math.min(Math.max(wanted, 0), keptTop - view.top));
   });
 }

@@ -4,10 +4,12 @@ import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 import { idPrefixOf, ranAsExpected } from '../panel/progress';
+import { FOLDED_CLASS } from '../result/cards';
+import { RESULT_ROLES } from '../result/groups';
 import { isOriginal, isSolution } from '../resume/plan';
 import { cellsOf, describeCell } from '../resume/run';
 import type { Prediction } from './prediction';
-import { answerIndex, followersOf, roleOf } from './roles';
+import { answerIndex, experimentIndex, followersOf, roleOf } from './roles';
 import type { RunMonitor } from './run-monitor';
 import { revealOutcome, revealStep } from './scrolling';
 
@@ -34,18 +36,31 @@ async function runQuietly({ content, sessionContext }: NotebookPanel, cell: Cell
   return ranAsExpected(await success, tags);
 }
 
-/** Clear a picture, a result or a proof whose experiment has failed, because it would pass for the result of that run. */
+/** Clear a hidden cell whose experiment runs again, because its output would pass for the result of that run. */
 function clearEarlierResult(cell: Cell): void {
-  if (cell instanceof CodeCell && !cell.isDisposed && ['picture', 'answer', 'proves'].includes(roleOf(describeCell(cell)))) {
-    cell.model.outputs.clear();
+  if (cell instanceof CodeCell && !cell.isDisposed && !isRunning(cell) && RESULT_ROLES.includes(roleOf(describeCell(cell)))) {
+    cell.model.clearExecution();
   }
 }
 
-/** Runs the cells of one lesson, one at a time: a kernel discards only the requests that it has received before an error. */
+const isRunning = (cell: Cell): boolean => cell instanceof CodeCell && cell.model.executionState === 'running';
+const isDue = (cell: Cell): boolean => cell instanceof CodeCell && cell.model.executionCount === null;
+
+/** Cells that are sent to the kernel at once. A cell is left out if `isNeeded` returns false when their turn comes. */
+interface Batch {
+  cells: Cell[];
+  isNeeded?: (cell: Cell) => boolean;
+  isSuperseded?: boolean;
+  predatesOutage?: boolean;
+}
+
+/**
+ * Runs the cells of one lesson. An experiment's hidden cells wait for its reply, because a kernel discards only the
+ * requests that it has received before an error.
+ */
 export class Stepper {
   readonly predictions = new WeakMap<Cell, Prediction>();
-  /** The running cell and those that wait. A cell is left out if `isNeeded` returns false when its turn comes. */
-  private queue: { cell: Cell; isNeeded?: () => boolean; isSuperseded?: boolean; predatesOutage?: boolean }[] = [];
+  private queue: Batch[] = []; // the first is running
   private followers: Cell[] = []; // of the latest experiment; the selection skips them
   private selected: Cell | null = null; // by the latest step
 
@@ -73,8 +88,44 @@ export class Stepper {
     } else {
       this.enqueueStep(start);
     }
-    const next = widgets.slice(start + 1).find(later => !this.followers.includes(later));
-    this.select(cell, next ?? widgets[widgets.length - 1]);
+    this.selectNext(cell);
+  }
+
+  /** From now on, also run an experiment's hidden cells after Ctrl+Enter or the toolbar's button, or it would get no card. */
+  completeOtherRuns(): void {
+    const { panel } = this;
+    const { content } = panel;
+    NotebookActions.executionScheduled.connect((_, { notebook, cell }) => {
+      if (notebook === content && roleOf(describeCell(cell)) === 'code') {
+        this.listFollowers(cell).forEach(clearEarlierResult);
+      }
+    }, panel);
+    NotebookActions.executed.connect((_, { notebook, cell, success }) => {
+      if (notebook !== content || cell.isDisposed || this.queue.length || isDue(cell) || !ranAsExpected(success, cell.model.getMetadata('tags'))) {
+        return;
+      }
+      const experiment = content.widgets[experimentIndex(cellsOf(panel), content.widgets.indexOf(cell))];
+      const missing = this.listFollowers(cell).filter(isDue);
+      if (missing.length && !isDue(experiment) && !isSolution(describeCell(experiment)) && !content.widgets.some(other => other !== cell && isRunning(other))) {
+        this.followers = this.listFollowers(experiment);
+        this.enqueue(missing);
+        if (content.mode === 'command' && this.followers.some(follower => follower === content.activeCell)) {
+          this.selectNext(experiment);
+        }
+      }
+    }, panel);
+  }
+
+  private listFollowers(cell: Cell): Cell[] {
+    const { widgets } = this.panel.content;
+    return followersOf(cellsOf(this.panel), widgets.indexOf(cell)).map(i => widgets[i]);
+  }
+
+  /** Select the first cell below `cell` that needs the learner. */
+  private selectNext(cell: Cell): void {
+    const { widgets } = this.panel.content;
+    const isDone = (later: Cell): boolean => this.followers.includes(later) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
+    this.select(cell, widgets.slice(widgets.indexOf(cell) + 1).find(later => !isDone(later)) ?? widgets[widgets.length - 1]);
   }
 
   /** Run the experiments from `first` to `last` after a button has changed them, and show the last. The selection stays. */
@@ -98,21 +149,17 @@ export class Stepper {
     const { widgets } = this.panel.content;
     const cells = cellsOf(this.panel);
     // The result needs its prediction in the kernel, even if the learner has skipped that.
-    widgets.slice(0, start).forEach((earlier, i) => {
-      const prediction = this.predictions.get(earlier);
-      if (prediction && roleOf(cells[start]) === 'code' && answerIndex(cells, i) > start) {
-        this.enqueue(earlier, () => !prediction.sendGuess());
-      }
-    });
-    this.followers = followersOf(cells, start).map(i => widgets[i]);
-    [widgets[start], ...this.followers].forEach(member => this.enqueue(member));
+    const asked = widgets.filter((cell, i) => i < start && this.predictions.has(cell) && roleOf(cells[start]) === 'code' && answerIndex(cells, i) > start);
+    this.followers = this.listFollowers(widgets[start]);
+    this.enqueue([...asked, widgets[start]], cell => !asked.includes(cell) || !this.predictions.get(cell)?.sendGuess());
+    this.enqueue(this.followers);
   }
 
   /** Pass the guess of a `predict` cell to the kernel, so that a class sees the vote; this runs the cell if necessary. */
   submitGuess(cell: Cell): void {
     const prediction = this.predictions.get(cell);
     if (prediction && !prediction.sendGuess()) {
-      this.enqueue(cell, () => !prediction.isJudged && !prediction.sendGuess());
+      this.enqueue([cell], () => !prediction.isJudged && !prediction.sendGuess());
     }
   }
 
@@ -130,8 +177,8 @@ export class Stepper {
     revealStep(content, current, next);
   }
 
-  private enqueue(cell: Cell, isNeeded?: () => boolean): void {
-    if (this.queue.push({ cell, isNeeded }) === 1) {
+  private enqueue(cells: Cell[], isNeeded?: Batch['isNeeded']): void {
+    if (this.queue.push({ cells, isNeeded }) === 1) {
       runInBackground(this.runQueue());
     }
   }
@@ -144,15 +191,15 @@ export class Stepper {
     try {
       while (this.queue.length) {
         const [entry] = this.queue;
-        const { cell, isNeeded } = entry;
-        const isDue = !cell.isDisposed && (isNeeded?.() ?? true);
-        const hasFailed = isDue && (!(await runQuietly(this.panel, cell)) || this.monitor.isLost(cell));
+        const cells = entry.cells.filter(cell => !cell.isDisposed && (entry.isNeeded?.(cell) ?? true));
+        const successes = await Promise.all(cells.map(cell => runQuietly(this.panel, cell)));
+        const failed = cells.find((cell, i) => !successes[i] || this.monitor.isLost(cell));
         this.queue.shift();
-        if (hasFailed && !entry.isSuperseded) {
-          this.queue.forEach(waiting => clearEarlierResult(waiting.cell));
-          this.queue = this.monitor.isLost(cell) ? this.queue.filter(waiting => !waiting.predatesOutage) : [];
+        if (failed && !entry.isSuperseded) {
+          this.queue.forEach(waiting => waiting.cells.forEach(clearEarlierResult));
+          this.queue = this.monitor.isLost(failed) ? this.queue.filter(waiting => !waiting.predatesOutage) : [];
           if (!this.queue.length) {
-            this.stopAt(cell);
+            this.stopAt(failed);
           }
         }
       }

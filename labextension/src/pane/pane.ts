@@ -13,11 +13,12 @@ import { hasPictures } from '../lesson/recognition';
 import { roleOf } from '../lesson/roles';
 import { natsIcon } from '../panel/icons';
 import { ranAsExpected } from '../panel/progress';
-import { cellsOf } from '../resume/run';
+import { cellsOf, describeCell } from '../resume/run';
 import { h } from '../stage/dom';
 import { asksForDetail, cueAt, findStart, isExperiment, selectionLeads, type Cue } from './cues';
+import type { PictureInfo } from './picture-info';
 import { hasOriginalRun, RunSwitch } from './runs';
-import { lastPictureOf, type PictureInfo } from './strip';
+import { lastPictureOf } from './strip';
 
 const FIRST_CUE: Cue = { view: 'flow', of: [], detail: false };
 const OLDER_FIRST_CUE: Cue = { ...FIRST_CUE, view: 'routing' }; // for a kernel whose natslab has no flow view
@@ -217,7 +218,7 @@ export class LessonPane extends Panel {
       this.runs.offer(cell);
     }
     const picture = cell.isDisposed ? null : lastPictureOf(cell);
-    if (this.running) {
+    if (this.running && isExperiment(describeCell(this.running))) {
       this.onStarted(this.running);
     } else if (picture) {
       // The kernel has resolved its expressions and account names.

@@ -17,7 +17,7 @@ import { cellsOf } from '../resume/run';
 import { openStorage } from '../stage/storage';
 import { IWorkbench } from '../tokens';
 import { LessonPane } from './pane';
-import { PictureStrip } from './strip';
+import { paneHosts, PictureStrip } from './strip';
 
 const SVG_MIME = 'image/svg+xml';
 const CLOSED_KEY = 'natslab:pane-closed';
@@ -235,6 +235,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       const svg = rendermime.getFactory(SVG_MIME);
       if (svg) {
         const host = { changed, pane: () => (pane?.isVisible && pane.lesson?.context === context ? pane : null) };
+        paneHosts.set(context, host);
         const createRenderer: typeof svg.createRenderer = options => new PictureStrip(svg.createRenderer(options), host, trans);
         rendermime.addFactory({ ...svg, createRenderer }, rendermime.getRank(SVG_MIME));
       }

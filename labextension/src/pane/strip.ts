@@ -1,4 +1,4 @@
-// Renders a static picture in a lesson. While the pane has its lab, it shrinks to its headline; the saved output is unchanged.
+// Renders a static picture. While the pane has its lab, it shrinks to its headline; the saved output is unchanged.
 
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
@@ -6,16 +6,7 @@ import type { TranslationBundle } from '@jupyterlab/translation';
 import type { ISignal } from '@lumino/signaling';
 import { Panel, Widget } from '@lumino/widgets';
 import { h } from '../stage/dom';
-
-/** What the kernel stores under `natslab` in the metadata of a picture's output; see natslab/playback/view.py. */
-export interface PictureInfo {
-  view: string;
-  of: string[];
-  title: string;
-  headline: string;
-  tape: number; // the start time of its lab
-  n: number; // the event that it shows
-}
+import { pictureInfo, type PictureInfo } from './picture-info';
 
 /** What a picture needs from its notebook's pane. */
 export interface StripHost {
@@ -24,10 +15,8 @@ export interface StripHost {
   pane(): { tape: number; replay(picture: PictureInfo): void } | null;
 }
 
-function pictureInfo({ metadata }: IRenderMime.IMimeModel): PictureInfo | null {
-  const info = metadata.natslab as Partial<PictureInfo> | undefined;
-  return typeof info?.headline === 'string' && Array.isArray(info.of) ? (info as PictureInfo) : null;
-}
+/** The host of each notebook, by its document context. Notebook 7 has none. */
+export const paneHosts = new WeakMap<object, StripHost>();
 
 /** Return the last picture among a cell's outputs, or null. */
 export function lastPictureOf(cell: Cell): PictureInfo | null {

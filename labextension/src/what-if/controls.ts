@@ -1,21 +1,17 @@
 // The buttons, steppers and fields that stand for a cell of what-if questions. Each changes the visible code, and runs it.
 
 import type { Cell } from '@jupyterlab/cells';
-import type { Notebook } from '@jupyterlab/notebook';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { renderInline } from '../lesson/prediction';
 import { codeOf, removeTitle } from '../lesson/title';
-import { beginsSection } from '../resume/plan';
-import { describeCell } from '../resume/run';
 import { h } from '../stage/dom';
-import { ownEvents, type Edits } from './edits';
+import type { Edits } from './edits';
 import { applyQuestion, findValue, readQuestions, setValue, type Question } from './questions';
 
 const FIELDS_KEY = 'natslab-fields'; // in a cell's metadata: the value that each field last wrote, by its label
 
 /** What the controls need from their lesson. */
 export interface ControlsHost {
-  notebook: Notebook;
   edits: Edits;
   trans: TranslationBundle;
   /** Run the experiments from `first` to `last`. */
@@ -25,59 +21,27 @@ export interface ControlsHost {
 /** A control's element, and a function that makes it agree with the code. */
 type Control = [HTMLElement, () => void];
 
-/**
- * Draw the controls of a Markdown cell that has questions, in place of its text. Once the learner has changed
- * something, a second set stands below the experiment's code, where it is on screen together with the outcome.
- */
-export async function addControls(cell: Cell, host: ControlsHost): Promise<void> {
-  const { edits } = host;
-  const questions = readQuestions(cell.model.getMetadata('natslab'), edits.originals);
-  const experiment = questions.length ? edits.find(questions[0].experiment) : undefined;
-  if (!experiment) {
-    return;
-  }
-  const [inText, atCode] = [createRow(questions, cell, host), createRow(questions, cell, host)];
-  const reveal = (): void => {
-    atCode.hidden &&= !listSection(questions[0], host).some(other => edits.isChanged(other));
-  };
-  atCode.hidden = true;
-  reveal();
-  edits.changed.connect(reveal, cell);
-  inText.addEventListener('click', () => {
-    const [here, there] = [inText, atCode].map(row => [...row.querySelectorAll<HTMLElement>('button, input')]);
-    there[here.findIndex(control => control === document.activeElement && control.localName === 'button')]?.focus({
-      preventScroll: true
-    });
-  });
-  inText.addEventListener('dblclick', event => event.stopPropagation()); // it would open the Markdown editor
-  cell.node.classList.add('natslab-asks');
-  cell.node.querySelector('.jp-Cell-header')?.append(inText);
-  await experiment.ready;
-  experiment.node.querySelector('.jp-Cell-outputWrapper')?.before(atCode);
-  cell.disposed.connect(() => atCode.remove());
+/** The controls of one cell's questions, for the card of the cell with the id `experiment`. */
+export interface Controls {
+  experiment: string;
+  elements: HTMLElement[];
 }
 
-/** Return a row with the controls of these questions, which follows the code for as long as `owner` exists. */
-function createRow(questions: Question[], owner: Cell, host: ControlsHost): HTMLElement {
-  const { edits, trans } = host;
+/** Return the controls of a cell's questions, which follow the code for as long as it exists; null if it has none. */
+export function createControls(cell: Cell, host: ControlsHost): Controls | null {
+  const { edits } = host;
+  const questions = readQuestions(cell.model.getMetadata('natslab'), edits.originals);
+  if (!questions.length) {
+    return null;
+  }
   const controls = [
     ...questions.filter(({ values }) => !values).map(question => createButton(question, host)),
     ...questions.filter(({ values }) => values).map(question => createValueControl(question, host))
   ];
-  const title = h('strong', {}, trans.__('What if\u2026'));
-  const row = h('div', { class: 'natslab-what-if', role: 'group', 'aria-label': trans.__('What if') }, title);
   const update = (): void => controls.forEach(([, redraw]) => redraw());
-  row.append(...controls.map(([element]) => element));
-  ownEvents(row);
-  edits.changed.connect(update, owner);
+  edits.changed.connect(update, cell);
   update();
-  return row;
-}
-
-/** Return the cells of a question's section, up to its experiment; none if that has been deleted. */
-function listSection({ experiment }: Question, { notebook: { widgets } }: ControlsHost): Cell[] {
-  const above = widgets.slice(0, widgets.findIndex(({ model }) => model.id === experiment) + 1);
-  return above.slice(above.map(cell => beginsSection(describeCell(cell))).lastIndexOf(true) + 1);
+  return { experiment: questions[0].experiment, elements: controls.map(([element]) => element) };
 }
 
 /** Return a button that gives the section exactly a question's changes, or takes them back. */
@@ -86,13 +50,13 @@ function createButton(question: Question, host: ControlsHost): Control {
   const sources = applyQuestion(question, edits.originals);
   const button = h('button', { type: 'button' }, ...renderInline(question.text));
   const isApplied = (): boolean =>
-    listSection(question, host).every(cell => {
+    edits.listSection(question.experiment).every(cell => {
       const wanted = sources[cell.model.id];
       return wanted === undefined ? !edits.isChanged(cell) : codeOf(cell) === wanted;
     });
   button.addEventListener('click', () => {
     const wanted = isApplied() ? {} : sources;
-    const section = listSection(question, host);
+    const section = edits.listSection(question.experiment);
     const affected = section.filter(cell => edits.isChanged(cell) || cell.model.id in wanted);
     affected.forEach(cell => edits.replace(cell, wanted[cell.model.id] ?? edits.originals[cell.model.id]));
     host.run(affected[0], section[section.length - 1]);

@@ -4,14 +4,12 @@ import { StateField, type Extension } from '@codemirror/state';
 import { Decoration, EditorView, type DecorationSet } from '@codemirror/view';
 import type { Cell } from '@jupyterlab/cells';
 import type { NotebookPanel } from '@jupyterlab/notebook';
-import type { TranslationBundle } from '@jupyterlab/translation';
 import { Signal } from '@lumino/signaling';
 import { roleOf } from '../lesson/roles';
 import { codeOf, findTitleLine } from '../lesson/title';
 import { idPrefixOf, sourceOf } from '../panel/progress';
-import { isOriginal, isSolution } from '../resume/plan';
+import { beginsSection, isOriginal, isSolution } from '../resume/plan';
 import { cellsOf, describeCell } from '../resume/run';
-import { h } from '../stage/dom';
 import { findChangedRanges, type Sources } from './questions';
 import { readSavedEdits, writeSavedEdits } from './saved-edits';
 
@@ -37,34 +35,13 @@ function setCode({ model: { sharedModel } }: Cell, code: string): void {
   sharedModel.setSource(findTitleLine(sharedModel.getSource()) + code);
 }
 
-/** Keep JupyterLab from taking the keys that operate a control, and from moving the selection on a click. */
-export function ownEvents(node: HTMLElement): void {
-  node.addEventListener('keydown', event => {
-    const isTyping = event.target instanceof HTMLInputElement && event.key !== 'Escape';
-    if ((isTyping || [' ', 'Enter'].includes(event.key)) && !(event.key === 'Enter' && event.shiftKey)) {
-      event.stopPropagation();
-    }
-  });
-  node.addEventListener('mousedown', event => {
-    if (event.target instanceof HTMLButtonElement) {
-      event.preventDefault();
-      event.stopPropagation();
-    }
-  });
-}
-
 /** The originals of a learner's copy of a lesson, and the edits to them. */
 export class Edits {
   readonly originals: Sources;
   /** Emitted when the source of an experiment has changed. */
   readonly changed = new Signal<this, void>(this);
 
-  /** `run` runs a cell that a button has changed. */
-  constructor(
-    private panel: NotebookPanel,
-    private trans: TranslationBundle,
-    private run: (cell: Cell) => void
-  ) {
+  constructor(private panel: NotebookPanel) {
     // A copy from an earlier release is taken as it is found, as the kernel does.
     const cells = cellsOf(panel);
     const own = cells.filter(
@@ -77,6 +54,13 @@ export class Edits {
   /** Return the cell with this id, unless it has been deleted. */
   find(id: string): Cell | undefined {
     return this.panel.content.widgets.find(({ model }) => model.id === id);
+  }
+
+  /** Return the cells of a section up to the one with this id; none if that has been deleted. */
+  listSection(id: string): Cell[] {
+    const { widgets } = this.panel.content;
+    const above = widgets.slice(0, widgets.findIndex(({ model }) => model.id === id) + 1);
+    return above.slice(above.map(cell => beginsSection(describeCell(cell))).lastIndexOf(true) + 1);
   }
 
   /** Return whether a cell is an experiment that differs from its original. */
@@ -101,48 +85,35 @@ export class Edits {
     }
   }
 
-  /** Give a rendered experiment its highlighting, and its line with Restore the original. */
+  /** Return the learner's other versions of a cell, which buttons have replaced. */
+  listSaved(cell: Cell): string[] {
+    return readSavedEdits(cell.model).filter(edit => edit !== codeOf(cell));
+  }
+
+  /** Give a cell its next saved version. The present edit goes last, so that further calls reach every one. */
+  bringBack(cell: Cell): void {
+    const [next, ...others] = this.listSaved(cell);
+    if (next !== undefined) {
+      writeSavedEdits(cell.model, this.isTyped(cell) ? [...others, codeOf(cell)] : others);
+      setCode(cell, next);
+      cell.model.deleteMetadata(BUTTON_KEY);
+    }
+  }
+
+  /** Highlight the changes to a rendered experiment. */
   decorate(cell: Cell): void {
     const { model, node } = cell;
     const original = this.originals[model.id];
     if (original === undefined || isSolution(describeCell(cell))) {
       return;
     }
-    const { trans } = this;
-    const label = h('span', {}, trans.__('Changed'));
-    const restore = h('button', { type: 'button' }, trans.__('Restore the original'));
-    const undo = h('button', { type: 'button' });
-    const listOtherEdits = (): string[] => readSavedEdits(model).filter(edit => edit !== codeOf(cell));
-    const line = h('p', { class: 'natslab-edit' }, label, restore, undo);
     const update = (): void => {
-      const [isChanged, saved] = [this.isChanged(cell), listOtherEdits().length];
-      const hadFocus = line.contains(document.activeElement);
+      const isChanged = this.isChanged(cell);
       node.classList.toggle('natslab-changed', isChanged);
-      label.hidden = restore.hidden = !isChanged;
-      undo.hidden = !saved;
-      undo.textContent = trans._n('Bring back my edit', 'Bring back my edit (%1 saved)', saved);
-      line.hidden = restore.hidden && undo.hidden;
-      if (hadFocus) {
-        ([restore, undo].find(button => !button.hidden) ?? node).focus({ preventScroll: true });
-      }
       if (isChanged && !this.metadata[ORIGINALS_KEY]) {
         this.panel.context.model.setMetadata('natslab', { ...this.metadata, [ORIGINALS_KEY]: this.originals });
       }
     };
-    restore.addEventListener('click', () => {
-      this.replace(cell, original);
-      this.run(cell);
-    });
-    undo.addEventListener('click', () => {
-      // The present edit goes last, so that further clicks reach every saved one.
-      const [next, ...others] = listOtherEdits();
-      writeSavedEdits(model, this.isTyped(cell) ? [...others, codeOf(cell)] : others);
-      setCode(cell, next);
-      model.deleteMetadata(BUTTON_KEY);
-      this.run(cell);
-    });
-    ownEvents(line);
-    node.querySelector('.jp-Cell-inputWrapper')?.after(line);
     cell.editor?.injectExtension(highlightChanges(original));
     model.sharedModel.changed.connect((_, { sourceChange }) => {
       if (sourceChange) {

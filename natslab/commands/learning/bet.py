@@ -119,10 +119,11 @@ class BetCard(Card):
         """Return the HTML of the question and options; a live, answered card adds verdict and reasons."""
         bet, answer, mark = self.bet, self.answer, ""
         if answer is not None and live:
-            intro, headline = bet.text, answer.verdict()
+            intro, headline = bet.text, answer.describe_result()
             if bet.guess:
                 outcome, state = ("Correct.", "right") if answer.right else ("Incorrect.", "wrong")
                 mark = f'<strong class="nl-outcome nl-{state}">{outcome}</strong> '
+                mark += f'<span class="nl-guess">{inline_markdown(answer.describe_guess())}</span> '
             footer = _paragraphs_html(answer.describe_band(), *answer.explanations())
         else:
             intro, headline = bet.setting, bet.question

@@ -11,9 +11,16 @@ from playwright.sync_api import expect
 from natslab.authoring.outputs import KERNEL_METADATA
 from natslab.learning import editions, progress
 from tests.browser import without_pane
+from tests.browser.reader import CARD, TESTED
 from tests.browser.workbench.test_access import AXE, serious_violations
 
 CONTENT = "window.jupyterapp.shell.currentWidget.content"
+RECORD_REQUESTS = """() => {
+  window.traffic = '';
+  jupyterapp.shell.currentWidget.sessionContext.session.kernel.anyMessage.connect((_, { msg }) => {
+    traffic += { execute_request: '>', execute_reply: '<' }[msg.header.msg_type] ?? '';
+  });
+}"""
 CELLS = [
     "%load_ext natslab\nimport os, time",
     "%%natslab predict copies\nHow many `<b>` copies?\n- 1\n- 5",
@@ -51,12 +58,15 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
     def has_run(index):
         return page.evaluate(f"i => {CONTENT}.widgets[i].model.executionCount !== null", index)
 
-    expect(page.locator(".natslab-label:visible")).to_have_count(6)
+    expect(page.locator(".natslab-label:visible")).to_have_count(2)
     expect(page.locator(".jp-InputPlaceholder:visible")).to_have_count(0)
     expect(cell(1).locator("code")).to_have_text("<b>")
+    assert [cell(i).bounding_box()["height"] for i in (3, 4)] == [0, 0]
+    lesson.command("natslab:show-hidden-code")
     expect(cell(4)).not_to_contain_text("Spoiler")
     cell(4).locator(".natslab-source").press("Enter")
-    expect(cell(4)).to_contain_text("Spoiler")
+    expect(cell(4).get_by_text("Spoiler")).to_be_visible()
+    lesson.command("natslab:show-hidden-code")
 
     five = cell(1).locator(".natslab-prediction [data-say='5']")
     five.click()  # natslab is not loaded yet
@@ -66,9 +76,9 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
     lesson.run(0)
     cell(2).locator(".cm-content").click()
     page.keyboard.press("Shift+Enter")
-    expect(cell(4)).to_contain_text("✓")
+    expect(cell(2).locator(TESTED)).to_be_in_viewport()
     expect(five).to_be_disabled()
-    expect(cell(2).locator(".cm-content")).to_be_in_viewport()
+    assert serious_violations(page, CARD) == []
     wait_until_selected(5)
     assert not has_run(5)
 
@@ -85,7 +95,7 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
     page.keyboard.press("Shift+Enter")
     cell(8).locator(".cm-content").click()
     (folder / "go").touch()
-    expect(cell(7).locator(".nl-right")).to_be_visible()
+    expect(cell(6).locator(".nl-right")).to_be_visible()
     assert [(r.id, r.said) for r in progress.read_records(folder)] == [("copies", "5"), ("typed", "42")]
     page.keyboard.type("1/0")
     page.keyboard.press("Shift+Enter")
@@ -98,39 +108,62 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
     assert lesson.faults == []
 
 
-def test_only_a_proof_that_holds_is_green(folder, notebook):
-    bodies = ["assert True", "import unittest\nraise unittest.SkipTest('Not here.')\nassert True"]
-    sources = ["%load_ext natslab\nprint(1)", *(f"%%natslab proves It is so.\n{body}" for body in bodies)]
-    cells = [new_code_cell(source, id=f"01-{i}") for i, source in enumerate(sources)]
+def open_copy(folder, notebook, sources):
+    cells = [new_code_cell(source, id=f"00-{i}") for i, source in enumerate(sources)]
     edition = editions.learner_edition(new_notebook(cells=cells, metadata=KERNEL_METADATA))
-    nbformat.write(edition, folder / "01-proofs.ipynb")
-    lesson = notebook(f"{folder.name}/01-proofs.ipynb")
-    lesson.cell(0).locator(".cm-content").click()
-    lesson.page.keyboard.press("Shift+Enter")
-    plain, held, skipped = (lesson.cell(i).locator(".jp-OutputArea pre") for i in range(3))
-    expect(skipped).to_contain_text("Not here.")
-    color = plain.evaluate("element => getComputedStyle(element).color")
-    expect(skipped).to_have_css("color", color)
-    expect(held).not_to_have_css("color", color)
+    nbformat.write(edition, folder / "00-copy.ipynb")
+    return notebook(f"{folder.name}/00-copy.ipynb")
+
+
+def test_a_card_hides_no_proof_that_was_skipped_or_is_false(folder, notebook):
+    skip = "import unittest\nraise unittest.SkipTest('Not here.')\nassert True"
+    proofs = [f"%%natslab proves It is so.\n{body}" for body in ("assert True", skip, "assert 1 == 2")]
+    lesson = open_copy(folder, notebook, ["%load_ext natslab", *proofs, "1"])
+    lesson.run(0)  # as with Ctrl+Enter
+    held, skipped, false = (lesson.cell(i).locator(".jp-OutputArea pre") for i in (1, 2, 3))
+    expect(false).to_be_visible()
+    expect(skipped).to_be_visible()
+    expect(lesson.page.locator(CARD)).to_contain_text("It is so.")
+    expect(held).to_be_hidden()
+    expect(lesson.page.locator(TESTED)).to_be_hidden()
+
+
+def test_one_key_takes_two_round_trips_and_the_run_button_completes_the_card_too(folder, notebook):
+    lesson = open_copy(folder, notebook, [*CELLS[:2], "n = 5", *CELLS[3:5], CELLS[4], "1"])
+    page, experiment = lesson.page, lesson.cell(2)
+    lesson.run(0)
+    page.evaluate(RECORD_REQUESTS)
+    experiment.locator(".cm-content").click()
+    page.keyboard.press("Shift+Enter")
+    expect(page.locator(TESTED)).to_be_visible()
+    page.wait_for_function("traffic.length >= 10")
+    assert page.evaluate("traffic") == ">><<>>><<<"
+
+    experiment.locator(".cm-content").fill("n = 6")
+    lesson.command("notebook:run-cell-and-select-next")
+    expect(experiment.locator(".natslab-edited")).to_be_visible()
+    expect(page.locator(CARD)).not_to_contain_text("5")
+    page.wait_for_function(f"{CONTENT}.activeCellIndex === 6")
 
 
 def test_pictures_have_their_own_buttons_only_without_the_pane(folder, own_page, notebook):
     (folder / without_pane.NAME).write_text(json.dumps(without_pane.build_lesson()))
     lesson = notebook(f"{folder.name}/{without_pane.NAME}")
     page, picture = lesson.page, lesson.cell(3)
-    strip, buttons = picture.locator(".natslab-strip"), picture.locator(".nl-picture-buttons")
+    replay, buttons = lesson.cell(2).locator(".natslab-replay"), picture.locator(".nl-picture-buttons")
     count_outputs = f"() => {CONTENT}.widgets[3].model.outputs.length"
     lesson.run(0)
     expect(page.locator("#natslab-pane .nl")).to_be_visible()
     lesson.run(3)
-    expect(strip).to_be_visible()
+    expect(replay).to_be_visible()
     assert page.evaluate(count_outputs) == 1
 
     page.evaluate("() => [...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()")
     lesson.run(3)
     expect(buttons).to_be_visible()
+    expect(replay).to_be_hidden()
     lesson.command("natslab:pane")
-    expect(strip).to_be_visible()
+    expect(replay).to_be_visible()
     expect(buttons).to_be_hidden()
 
 
@@ -140,7 +173,7 @@ def test_a_title_is_not_an_edit_and_survives_restoring(folder, notebook):
     page, labelled, text = lesson.page, lesson.cell(7), f"{CONTENT}.widgets[7].model.sharedModel"
     original = page.evaluate(f"{text}.getSource()")
     labelled.locator(".natslab-source").click()
-    restore = labelled.locator(".natslab-edit button").first
+    restore = labelled.locator(".natslab-link").first
     expect(labelled.locator(".cm-line").first).to_be_visible()
     expect(restore).to_be_hidden()
     page.evaluate(f"source => {text}.setSource(source)", original.replace("content", "mine"))

@@ -9,7 +9,7 @@ from natslab._util.cell_titles import remove_title
 from natslab.learning import progress
 from natslab.learning.lesson_copy import LessonCopy
 from tests.browser.jupyter import READY, running
-from tests.browser.reader import ACTIVE, ERRORS, FINISHED, PANE, reading
+from tests.browser.reader import ACTIVE, CARD, ERRORS, FINISHED, PANE, TESTED, reading
 from tests.kit.front_end import change_a_number, list_steps
 
 SLOW = 60_000  # milliseconds, for what starts a kernel
@@ -78,8 +78,8 @@ def learner(request, browser, jupyter):
 def test_cells_can_be_skipped_and_repeated_even_in_a_new_kernel(learner):
     for _ in range(2):
         learner.step("15-09")
-        expect(learner.cell("15-11")).to_contain_text("✓")
-        expect(learner.cell("15-09").locator(".natslab-note")).to_be_visible()
+        expect(learner.cell("15-09").locator(TESTED)).to_be_visible()
+        expect(learner.cell("15-09").locator(f"{CARD} .natslab-note")).to_be_visible()
         assert learner.page.evaluate(ERRORS) == []
     expect(learner.bar).to_be_hidden()
 
@@ -90,8 +90,8 @@ def test_click_before_an_experiment_does_not_make_the_prediction_wrong(learner, 
     learner.page.locator(PANE).get_by_role("button", name="ack message 1").click()
     expect(learner.page.locator(PANE)).to_contain_text("ack ORDERS billing 1")
     learner.step("15-09")
-    expect(learner.cell("15-09").locator(".natslab-note")).to_contain_text("ack ORDERS billing 1")
-    expect(learner.cell("15-10a").locator(".nl-right")).to_be_visible()
+    expect(learner.cell("15-09").locator(f"{CARD} .natslab-note")).to_contain_text("ack ORDERS billing 1")
+    expect(learner.cell("15-09").locator(".nl-right")).to_be_visible()
     assert [(r.said, r.right) for r in progress.read_records(jupyter.docs / "reader")] == [("0", True)]
 
 
@@ -100,7 +100,7 @@ def test_later_sections_work_after_a_task_was_reset(learner):
     learner.step("04-01", "04-05", "04-try1", "04-try3")
     learner.go_back(learner.cell("04-try4").get_by_role("button", name="Reset this task"), "04-try3")
     learner.step("04-25")  # needs the workers of the first section
-    expect(learner.cell("04-27")).to_contain_text("✓")
+    expect(learner.cell("04-25").locator(TESTED)).to_be_visible()
 
 
 @pytest.mark.parametrize("learner", ["04-queue-groups.ipynb"], indirect=True)
@@ -109,7 +109,7 @@ def test_a_question_changes_the_code_and_compares_the_runs(learner):
     experiment, pane = learner.cell("04-05"), learner.page.locator(PANE)
     original = learner.source("04-05")
     learner.step("04-01", "04-05")
-    question = learner.cell("04-07-what-if").get_by_role("button", name="fifth")
+    question = learner.cell("04-05").get_by_role("button", name="fifth")
     question.press("Enter")
     expect(experiment.get_by_role("row", name="subscriptions")).to_have_text("subscriptions45")
     expect(question).to_have_attribute("aria-pressed", "true")
@@ -118,10 +118,10 @@ def test_a_question_changes_the_code_and_compares_the_runs(learner):
     pane.get_by_role("button", name="Original").click()
     expect(pane).not_to_contain_text("w5")
     expect(pane).to_contain_text("w4")
-    expect(learner.cell("04-08").locator(".natslab-note")).to_be_visible()
+    expect(experiment.locator(".natslab-edited")).to_be_visible()
 
     question.press("Enter")
-    expect(learner.cell("04-08")).to_contain_text("✓")
+    expect(learner.cell("04-05").locator(TESTED)).to_be_visible()
     expect(pane.get_by_role("button", name="Original")).to_be_hidden()
     assert learner.source("04-05") == original and learner.page.evaluate(ERRORS) == []
 
@@ -132,12 +132,12 @@ def test_a_stepper_keeps_an_edit_and_restoring_can_be_undone(learner):
     experiment, original = learner.cell("04-05"), learner.source("04-05")
     edited = original.replace("--as w1", "--as ann")
     learner.edit("04-05", edited)
-    learner.cell("04-07-what-if").get_by_role("button", name="Increase").press("Space")
+    learner.cell("04-05").get_by_role("button", name="Increase").press("Space")
     expect(experiment.get_by_role("row", name="published")).to_contain_text("100")
     assert learner.source("04-05") == edited.replace("--count 12", "--count 100")
 
     experiment.get_by_role("button", name="Restore the original").press("Enter")
-    expect(learner.cell("04-08")).to_contain_text("✓")
+    expect(learner.cell("04-05").locator(TESTED)).to_be_visible()
     assert learner.source("04-05") == original
     learner.page.keyboard.press("Enter")  # the focus has moved to the button that undoes it
     expect(experiment.get_by_role("row", name="published")).to_contain_text("100")
@@ -146,22 +146,22 @@ def test_a_stepper_keeps_an_edit_and_restoring_can_be_undone(learner):
 
 @pytest.mark.parametrize("learner", ["24-raft-and-replicas.ipynb"], indirect=True)
 def test_a_stepper_runs_its_new_value_although_the_previous_one_fails(learner):
-    learner.step("24-01")
-    question, experiment = learner.cell("24-count1-what-if"), learner.cell("24-count0")
-    question.get_by_role("button", name="Decrease").press("Space")  # two replicas, of which one is killed
-    question.get_by_role("button", name="Increase").press("Space")
-    expect(learner.cell("24-count1")).to_contain_text("✓", timeout=SLOW)
+    learner.step("24-01", "24-count0")
+    experiment = learner.cell("24-count0")
+    experiment.get_by_role("button", name="Decrease").press("Space")  # two replicas, of which one is killed
+    experiment.get_by_role("button", name="Increase").press("Space")
+    expect(learner.cell("24-count0").locator(TESTED)).to_be_visible(timeout=SLOW)
     expect(experiment).not_to_contain_text("quorum")
 
     experiment.get_by_role("button", name="Decrease").press("Space")
     expect(experiment).to_contain_text("quorum", timeout=SLOW)
-    expect(learner.cell("24-count1")).not_to_contain_text("✓")
+    expect(experiment.locator(TESTED)).to_be_hidden()
 
 
 @pytest.mark.parametrize("learner", ["04-queue-groups.ipynb"], indirect=True)
 def test_the_originals_result_does_not_stay_below_a_failed_edit(learner):
     learner.step("04-01", "04-05")
-    result = learner.page.locator(".jp-OutputArea-output", has_text="distributed at random")
+    result = learner.page.locator(CARD, has_text="distributed at random")
     expect(result).to_have_count(1)
     learner.edit("04-05", "%js stream info NOPE")
     learner.step("04-05")
@@ -177,10 +177,10 @@ def test_a_question_works_in_notebook_7(browser, tmp_path):
     ):
         learner = Learner(lesson)
         learner.step("04-01", "04-05")
-        learner.cell("04-07-what-if").get_by_role("button", name="fifth").press("Enter")
+        learner.cell("04-05").get_by_role("button", name="fifth").press("Enter")
         expect(learner.cell("04-05").get_by_role("row", name="subscriptions")).to_have_text("subscriptions45")
         learner.cell("04-05").get_by_role("button", name="Restore the original").press("Enter")
-        expect(learner.cell("04-08")).to_contain_text("✓")
+        expect(learner.cell("04-05").locator(TESTED)).to_be_visible()
         assert lesson.faults == []
 
 
@@ -202,7 +202,7 @@ def act(learner, action, cell, r):
         learner.reload()
     elif action != "run":
         buttons = {
-            "ask": page.locator(".natslab-asks .natslab-what-if button"),
+            "ask": page.locator(".natslab-what-if button"),
             "restore": page.get_by_role("button", name="Restore the original"),
             "click": page.locator(f"{PANE} button[data-act]:enabled"),
         }[action].filter(visible=True)
@@ -237,4 +237,4 @@ def test_a_random_walk_loses_no_edit_and_shows_no_wrong_verdict(learner, jupyter
         assert not failed & {cell.id for cell in hidden + [first] * (not is_changed)}, log
         proof = next((cell for cell in hidden if cell.role == "proof"), None)
         if proof and first.id not in failed:
-            assert ("✓" in learner.cell(proof.id).inner_text()) != is_changed, log
+            assert ("✓" in learner.cell(proof.id).text_content()) != is_changed, log

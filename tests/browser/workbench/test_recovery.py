@@ -51,7 +51,7 @@ def step(lesson, index):
 
 
 def enter_value(lesson, value):
-    field = lesson.cell(3).locator(".natslab-what-if input")
+    field = lesson.cell(1).locator(".natslab-what-if input")
     field.fill(value)
     field.press("Enter")
 
@@ -115,12 +115,13 @@ def test_lesson_goes_on_after_a_lost_connection(lesson, folder):
 @pytest.mark.gate
 def test_field_replaces_its_whole_value_and_every_edit_comes_back(lesson):
     code = lesson.cell(1).locator(".cm-content")
+    step(lesson, 1)
     for value in ("orders eu", "a,b)", "two"):
         enter_value(lesson, value)
         expect(code).to_have_text(EXPERIMENT.replace("one", value))
-        expect(lesson.cell(3).locator("input")).to_have_value(value)
+        expect(lesson.cell(1).locator("input")).to_have_value(value)
 
-    restore, bring_back = lesson.cell(1).locator(".natslab-edit button").all()
+    restore, bring_back = lesson.cell(1).locator(".natslab-link").all()
     for edit in "1", "2", "3":
         code.fill(edit)
         restore.click()

@@ -1,0 +1,182 @@
+// Gives each experiment of a learner's lesson its card, and folds away the cells and outputs that the card stands for.
+
+import { CodeCell, type Cell } from '@jupyterlab/cells';
+import type { NotebookPanel } from '@jupyterlab/notebook';
+import { runInBackground } from '../background';
+import { roleOf, type Role } from '../lesson/roles';
+import { keepInPlace } from '../lesson/scrolling';
+import { paneHosts } from '../pane/strip';
+import { cellsOf } from '../resume/run';
+import { createControls, type Controls, type ControlsHost } from '../what-if/controls';
+import { ResultCard, type CardActions } from './card';
+import { groupCells } from './groups';
+import { combine, listEditedCells, readCell, type Output } from './outputs';
+
+export const FOLDED_CLASS = 'natslab-folded';
+const MACHINERY_CLASS = 'natslab-shows-machinery';
+
+const outputsOf = ({ model: { outputs } }: CodeCell): Output[] =>
+  Array.from({ length: outputs.length }, (_, i) => outputs.get(i));
+const isRunning = ({ model }: CodeCell): boolean => model.executionState === 'running';
+
+/** Keeps the cards of one notebook in step with its cells. It changes nothing that is saved. */
+export class ResultCards {
+  private cards = new Map<Cell, ResultCard>();
+  private controls = new WeakMap<Cell, Controls | null>(); // of every cell that is being followed
+  private asked = new WeakSet<Cell>(); // experiments whose questions have appeared
+  private frame = 0;
+
+  constructor(
+    private panel: NotebookPanel,
+    private host: ControlsHost
+  ) {
+    panel.content.addClass('natslab-has-cards');
+    panel.content.modelContentChanged.connect(this.schedule, panel);
+    paneHosts.get(panel.context)?.changed.connect(this.schedule, panel);
+    panel.disposed.connect(() => this.cards.forEach(card => card.dispose()));
+    this.update();
+  }
+
+  /** Whether proofs, measurements and the links to hidden code are on the page. */
+  get showsMachinery(): boolean {
+    return this.panel.content.hasClass(MACHINERY_CLASS);
+  }
+
+  /** Show or hide the machinery, without moving `anchor` on the screen. */
+  toggleMachinery(anchor = this.panel.content.activeCell?.node): void {
+    if (anchor) {
+      keepInPlace(this.panel.content, anchor);
+    }
+    this.panel.content.toggleClass(MACHINERY_CLASS);
+    this.update();
+  }
+
+  private schedule = (): void => {
+    this.frame ||= requestAnimationFrame(() => {
+      this.frame = 0;
+      if (!this.panel.isDisposed) {
+        this.update();
+      }
+    });
+  };
+
+  private get pane() {
+    return paneHosts.get(this.panel.context)?.pane();
+  }
+
+  private update(): void {
+    const { widgets } = this.panel.content;
+    const cells = cellsOf(this.panel);
+    const roles = cells.map(roleOf);
+    widgets.filter(cell => !this.controls.has(cell)).forEach(cell => this.follow(cell));
+    const groups = groupCells(cells).map(group => group.map(i => ({ cell: widgets[i] as CodeCell, role: roles[i] })));
+    const folded = new Set<Cell>(groups.flatMap(group => this.updateGroup(group)));
+    widgets.forEach((cell, i) => {
+      const isEmptyReview = roles[i] === 'recall' && !(cell as CodeCell).model.outputs.length;
+      cell.toggleClass(FOLDED_CLASS, folded.has(cell) || isEmptyReview || !!this.controls.get(cell));
+    });
+    for (const cell of this.cards.keys()) {
+      if (!groups.some(([first]) => first.cell === cell)) {
+        this.removeCard(cell);
+      }
+    }
+  }
+
+  private follow(cell: Cell): void {
+    const controls = createControls(cell, this.host);
+    this.controls.set(cell, controls);
+    cell.toggleClass('natslab-asks', !!controls);
+    if (cell instanceof CodeCell) {
+      cell.model.stateChanged.connect(this.schedule, cell);
+      cell.model.outputs.changed.connect(this.schedule, cell);
+      runInBackground(cell.ready.then(this.schedule));
+    }
+  }
+
+  /** Draw the card of an experiment and its hidden cells, and return those that have nothing else to show. */
+  private updateGroup(group: { cell: CodeCell; role: Role }[]): Cell[] {
+    const [{ cell: first }] = group;
+    const tape = this.pane?.tape ?? 0;
+    const members = group.map(({ cell, role }) => ({ cell, ...readCell(role, outputsOf(cell), tape) }));
+    for (const { cell, parts } of members) {
+      cell.outputArea.widgets.forEach((output, i) => output.toggleClass('natslab-in-card', !!parts[i]));
+    }
+    const hasRun = first.model.executionCount !== null;
+    if (hasRun || this.host.edits.isChanged(first)) {
+      this.asked.add(first); // any earlier, a question could give the prediction away
+    }
+    const questions = this.asked.has(first) ? this.listQuestions(first) : [];
+    const hasOutcome = questions.length > 0 || members.some(({ role }) => !['code', 'measure'].includes(role));
+    const state = {
+      result: combine(members),
+      isRunning: hasOutcome && members.some(({ cell }) => isRunning(cell)),
+      questions,
+      canRestore: this.listCauses(first).length > 0,
+      savedEdits: this.host.edits.listSaved(first).length,
+      showsMachinery: this.showsMachinery
+    };
+    const hasParts = members.some(({ parts }) => parts.some(Boolean));
+    if (hasParts || state.isRunning || questions.length || state.canRestore || state.savedEdits) {
+      this.ensureCard(first)?.update(state);
+    } else {
+      this.removeCard(first);
+    }
+    // A hidden cell without an experiment keeps its label until it runs.
+    const isCovered = (cell: CodeCell): boolean => cell !== first || hasRun || isRunning(cell);
+    return members
+      .filter(({ cell, role, parts }) => role !== 'code' && parts.every(Boolean) && isCovered(cell))
+      .map(({ cell }) => cell);
+  }
+
+  private listQuestions({ model }: Cell): HTMLElement[] {
+    return this.panel.content.widgets.flatMap(cell => {
+      const controls = this.controls.get(cell);
+      return controls?.experiment === model.id ? controls.elements : [];
+    });
+  }
+
+  /** Return the edited cells on which an experiment's card depends: its own, and those that have affected its run. */
+  private listCauses(experiment: CodeCell): Cell[] {
+    const { edits } = this.host;
+    const ids = [experiment.model.id, ...listEditedCells(outputsOf(experiment))];
+    return this.panel.content.widgets.filter(cell => ids.includes(cell.model.id) && edits.isChanged(cell));
+  }
+
+  private restore(experiment: CodeCell): void {
+    const { edits } = this.host;
+    const causes = this.listCauses(experiment);
+    causes.forEach(cell => edits.replace(cell, edits.originals[cell.model.id]));
+    // The kernel's rewind repeats those of earlier sections, whose outputs would still be the edit's.
+    const section = edits.listSection(experiment.model.id);
+    causes.filter(cell => !section.includes(cell)).forEach(cell => (cell as CodeCell).model.outputs.clear());
+    this.host.run(section.find(cell => causes.includes(cell)) ?? experiment, experiment);
+  }
+
+  /** Return the card below a cell; undefined until JupyterLab has drawn the cell. */
+  private ensureCard(cell: CodeCell): ResultCard | undefined {
+    if (!this.cards.has(cell) && !cell.isPlaceholder()) {
+      const actions: CardActions = {
+        replay: picture => this.pane?.replay(picture),
+        restore: () => this.restore(cell),
+        bringBack: () => {
+          this.host.edits.bringBack(cell);
+          this.host.run(cell, cell);
+        },
+        toggleMachinery: () => this.toggleMachinery(card.node)
+      };
+      const card = new ResultCard(actions, this.panel.content.rendermime.sanitizer, this.host.trans);
+      this.cards.set(cell, card);
+      cell.node.append(card.node);
+    }
+    return this.cards.get(cell);
+  }
+
+  private removeCard(cell: Cell): void {
+    const card = this.cards.get(cell);
+    if (card?.node.contains(document.activeElement)) {
+      cell.node.focus({ preventScroll: true });
+    }
+    card?.dispose();
+    this.cards.delete(cell);
+  }
+}
