@@ -16,9 +16,9 @@ from tests.browser.workbench.test_access import AXE, serious_violations
 
 CONTENT = "window.jupyterapp.shell.currentWidget.content"
 RECORD_REQUESTS = """() => {
-  window.traffic = '';
+  const marks = new Map(), signs = { execute_request: '>', execute_reply: '<' };
   jupyterapp.shell.currentWidget.sessionContext.session.kernel.anyMessage.connect((_, { msg }) => {
-    traffic += { execute_request: '>', execute_reply: '<' }[msg.header.msg_type] ?? '';
+    window.traffic = [...marks.set(msg.header.msg_id, signs[msg.header.msg_type]).values()].join('');
   });
 }"""
 CELLS = [
