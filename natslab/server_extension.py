@@ -2,6 +2,7 @@
 
 `GET natslab/work?folder=F` returns the zip file, and `POST natslab/work?folder=F&name=N` restores the zip
 file in its body. `GET natslab/search?folder=F&question=Q` searches the lessons.
+`GET natslab/progress?folder=F` returns the lessons that were begun, abridged.
 `GET natslab/editions?folder=F` lists the outdated copies, and `POST natslab/editions?folder=F&name=N` resets
 one of them. `GET natslab/start/F` redirects to the playground or the course page. F is relative to Jupyter's
 root, and no kernel is needed. `PUT natslab/temporary-kernels/ID` ends a kernel once its page is gone.
@@ -111,15 +112,28 @@ class SearchHandler(FolderHandler):
         await self.finish(json.dumps(await self._run(lambda folder, _: _search(question, folder))))
 
 
+class ProgressHandler(FolderHandler):
+    """Reports how far the learner has come in a folder's lessons."""
+
+    @web.authenticated
+    @authorized
+    async def get(self) -> None:
+        """Reply with `notebooks`, the result of `abridge_lessons`."""
+        self.set_header("Cache-Control", "no-store")
+        await self.finish(json.dumps({"notebooks": await self._run(lambda folder, _: _abridge(folder))}))
+
+
 class EditionsHandler(FolderHandler):
     """Lists the copies that have a newer edition, and replaces one."""
 
     @web.authenticated
     @authorized
     async def get(self) -> None:
-        """Reply with `outdated`, the file names of those copies."""
+        """Reply with `outdated`, the file names of those copies. Any `name` arguments limit the search."""
+        names = self.get_query_arguments("name") or None
+        outdated = await self._run(lambda folder, _: _list_outdated(folder, names))
         self.set_header("Cache-Control", "no-store")
-        await self.finish(json.dumps({"outdated": await self._run(lambda folder, _: _list_outdated(folder))}))
+        await self.finish(json.dumps({"outdated": outdated}))
 
     @web.authenticated
     @authorized
@@ -184,11 +198,18 @@ async def _shut_down_when_abandoned(kernels: Any, kernel_id: str) -> None:
         await ensure_async(kernels.shutdown_kernel(kernel_id))
 
 
-def _list_outdated(folder: Path) -> list[str]:
-    """Return the file names of the folder's copies that have a newer edition."""
+def _abridge(folder: Path) -> dict[str, dict[str, Any]]:
+    """Return the folder's abridged lessons, by file name."""
+    from natslab.learning.abridged import abridge_lessons
+
+    return abridge_lessons(folder)
+
+
+def _list_outdated(folder: Path, names: list[str] | None) -> list[str]:
+    """Return the file names of the folder's copies that have a newer edition, among `names` if given."""
     from natslab.learning.lessons import list_outdated
 
-    return list_outdated(folder)
+    return list_outdated(folder, names)
 
 
 def _renew(name: str, folder: Path) -> str | None:
@@ -252,6 +273,7 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
         [
             (f"{prefix}/work", WorkHandler),
             (f"{prefix}/search", SearchHandler),
+            (f"{prefix}/progress", ProgressHandler),
             (f"{prefix}/editions", EditionsHandler),
             (f"{prefix}/start(?:/(.*))?", StartHandler),
             (rf"{prefix}/temporary-kernels/([\w-]+)", TemporaryKernelHandler),

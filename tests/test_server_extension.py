@@ -80,7 +80,8 @@ def test_authorizer_decides_who_may_download_and_restore(tmp_path):
         assert status_of(jupyter, "folder=new", SAMPLE.read_bytes()) == 403
         assert not (jupyter.docs / "new").exists()
         queries = ("question=%22ttl", "question=ttl&deny", "folder=.hidden", "folder=..", "folder=%00")
-        assert [status_of(jupyter, query, route="search") for query in queries] == [200, 403, 400, 400, 400]
+        for route in ("search", "progress"):
+            assert [status_of(jupyter, query, route=route) for query in queries] == [200, 403, 400, 400, 400]
 
 
 @pytest.mark.soak

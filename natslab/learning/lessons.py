@@ -286,7 +286,7 @@ def stage_copies(
             if fresh is not None and digest == digest_notebook(fresh):
                 copied[name] = digest
                 continue
-            if copied.get(name) not in (digest, hashlib.sha256(content).hexdigest()):
+            if copied.get(name) not in (digest, hashlib.sha256(content).hexdigest()) or _has_run(content):
                 kept.append(name)
                 if _is_damaged(content):
                     problems.append(
@@ -390,6 +390,14 @@ def _read_content(path: Path) -> bytes:
         ) from None
 
 
+def _has_run(content: bytes) -> bool:
+    """Return whether a notebook records that a cell has run, even if its outputs were cleared."""
+    try:
+        return bool(notebook_file.cells_run(notebook_file.parse(content)))
+    except ValueError:
+        return False
+
+
 def _is_damaged(content: bytes) -> bool:
     """Return whether `content` cannot be parsed as a notebook."""
     try:
@@ -464,7 +472,7 @@ def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Pat
     """Return the file content of the learner's edition of `name`, one of the authors' editions `originals`.
 
     Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
-    plain copy would give away its solutions. The copy has time estimates, and its original name and
+    plain copy would give away its solutions. The copy has time estimates, its original name and its
     edition in the metadata.
     """
     original = originals[name]

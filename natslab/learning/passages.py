@@ -15,7 +15,8 @@ _MAX_ERROR_LENGTH = 300  # characters of one line of an output
 #: Folded text is a hint or an answer. Without an end tag, the rest of the cell is folded.
 _FOLD_TAG = re.compile(r"(<details\b|</details\s*>)", re.IGNORECASE)
 _NOT_SHOWN = re.compile(
-    r"<!--.*?(?:-->|\Z)|<(script|style)\b.*?(?:</\1>|\Z)|^\*\*Next:\*\*[^\n]*|^\*About \d+ min\b[^\n]*",
+    r"<!--.*?(?:-->|\Z)|<(script|style)\b.*?(?:</\1>|\Z)|^\*\*Next:\*\*[^\n]*"
+    r"|^\*About \d+ min\b[^\n]*|^\*Optional\*$",
     re.DOTALL | re.IGNORECASE | re.MULTILINE,
 )
 _FENCED = re.compile(r"^ *(```|~~~)[^\n]*\n(.*?)^ *\1", re.DOTALL | re.MULTILINE)

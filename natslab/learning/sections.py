@@ -1,6 +1,6 @@
 """The sections of a lesson: an estimate of their minutes, and which can be skipped.
 
-Minutes are derived from the cells, never stored with them. The rates are stated in docs/teaching.md.
+Minutes are derived from the cells, and no author writes them. The rates are stated in docs/teaching.md.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ STAGE_TIME = 900
 
 # A fenced block is matched too, so that a comment in it is not taken for a heading.
 _HEADING = re.compile(r"^(```|~~~)(?s:.*?)^\1|^#{1,2} +(?P<title>\S.*)$", re.MULTILINE)
-# The panel reads this line: labextension/src/panel/minutes.ts.
-_MINUTES_LINE = re.compile(r"\n\n\*About \d+ min\b.*\*\n")
+_OPTIONAL_LINE = "\n\n*Optional*\n"
+# Copies from earlier releases have their minutes in that place.
+_ADDED_LINE = re.compile(r"^(#{1,2} .*)\n\n\*(?:About \d+ min\b.*|Optional)\*\n", re.MULTILINE)
 
 
 @dataclass
@@ -50,7 +51,7 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
             parts[-1].code.append(number)
             parts[-1].seconds += _cell_seconds(cell)
         elif cell["cell_type"] == "markdown" and what_if.TAG not in tags_of(cell):  # those are optional
-            text, offset = _without_minutes(cell), 0
+            text, offset = _without_added_lines(cell), 0
             for heading in (match for match in _HEADING.finditer(text) if match["title"]):
                 parts[-1].seconds += WORD_TIME * _count_words(text[offset : heading.start()])
                 if parts[-1].title:
@@ -83,26 +84,28 @@ def needed_cells(notebook: dict[str, Any], target: int) -> list[int]:
 
 
 def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
-    """Return a copy of the lesson with a time estimate below each heading; the first also has the total."""
-    parts, cells = sections(notebook), copy.deepcopy(notebook["cells"])
-    total = sum(part.minutes for part in parts)
-    shortest = sum(part.minutes for part in parts if not part.skippable)
+    """Return a copy of the lesson with its sections' minutes in the metadata, and the optional ones labelled.
+
+    The panel shows those minutes: labextension/src/panel/minutes.ts.
+    """
+    parts, edition = sections(notebook), copy.deepcopy(notebook)
+    cells = edition["cells"]
     for number in {part.heading[0] for part in parts}:
-        cells[number]["source"] = _without_minutes(cells[number])
+        cells[number]["source"] = _without_added_lines(cells[number])
     for section in reversed(parts):  # so that the offsets of earlier headings in a cell stay valid
-        line = f"About {section.minutes} min" + (" · can be skipped" if section.skippable else "")
-        if section is parts[0] and len(parts) > 1:
-            line += f" for the introduction · {total} min for the whole lesson"
-            line += f", or {shortest} without the optional sections" if shortest < total else ""
-        number, end = section.heading
-        text = cells[number]["source"]
-        cells[number]["source"] = f"{text[:end]}\n\n*{line}*\n{text[end:]}"
-    return {**notebook, "cells": cells}
+        if section.skippable:
+            number, end = section.heading
+            text = cells[number]["source"]
+            cells[number]["source"] = text[:end] + _OPTIONAL_LINE + text[end:]
+    edition.setdefault("metadata", {}).setdefault("natslab", {})["sections"] = [
+        {"title": part.title, "minutes": part.minutes, "skippable": part.skippable} for part in parts
+    ]
+    return edition
 
 
-def _without_minutes(cell: dict[str, Any]) -> str:
-    """Return a cell's text without time estimates, which a lesson begun from a learner's copy would have."""
-    return _MINUTES_LINE.sub("", source_of(cell))
+def _without_added_lines(cell: dict[str, Any]) -> str:
+    """Return a cell's text without the lines that a learner's copy has below its headings."""
+    return _ADDED_LINE.sub(r"\1", source_of(cell))
 
 
 def _cell_seconds(cell: dict[str, Any]) -> float:

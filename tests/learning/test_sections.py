@@ -6,10 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-import pytest
-
-from natslab.learning import editions, lessons, sections
-from tests.kit.wording import mentions
+from natslab.learning import editions, lessons, outdated, sections
 
 
 def cell(kind: str, source: str, *tags: str) -> dict[str, Any]:
@@ -36,23 +33,36 @@ def test_section_extends_to_the_next_heading() -> None:
     ]
 
 
-def test_minutes_are_inserted_only_once(snapshot) -> None:
+def test_copy_stores_its_minutes_and_labels_only_optional_sections() -> None:
     made = sections.with_minutes(OWN)
-    first, second = (one["source"] for one in made["cells"][1:3])
-    assert mentions(first, "2 min", "6 min", 3)
-    assert mentions(second, "1 min", "3 min")
-    assert f"{first}\n{second}".replace("word ", "") == snapshot
+    assert [section["minutes"] for section in made["metadata"]["natslab"]["sections"]] == [2, 1, 3]
+    assert made["cells"][1] == OWN["cells"][1]
+    assert made["cells"][2]["source"].split()[360:] == [
+        "##",
+        "Gate",
+        "##",
+        "Your",
+        "turn",
+        "*Optional*",
+        "Park.",
+    ]
     assert sections.with_minutes(made) == made
 
 
-def test_new_estimates_update_only_unedited_copies(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_copies_with_minutes_below_headings_keep_their_work_and_edition(tmp_path: Path) -> None:
     mine = tmp_path / "mine"
-    untouched, changed = mine / "60-a.ipynb", mine / "61-b.ipynb"
-    for path in untouched, changed:
+    untouched, changed, cleared = paths = [mine / f"6{number}-a.ipynb" for number in range(3)]
+    for path in paths:
         (tmp_path / path.name).write_text(json.dumps(OWN))
     lessons.lay_out(tmp_path, mine)
-    changed.write_bytes(written := changed.read_bytes().replace(b"x = 1", b"x = 2"))
-    monkeypatch.setattr(sections, "TASK_TIME", 600)
-    assert lessons.lay_out(tmp_path, mine) == [changed.name]
-    assert b"About 10 min" in untouched.read_bytes()
-    assert changed.read_bytes() == written
+    fresh = untouched.read_bytes()
+    earlier = fresh.replace(b"*Optional*", b"*About 3 min*")
+    (mine / lessons.MANIFEST).write_text(
+        json.dumps({path.name: lessons.digest_notebook(earlier) for path in paths})
+    )
+    untouched.write_bytes(earlier)
+    changed.write_bytes(edited := earlier.replace(b"x = 1", b"x = 2"))
+    cleared.write_bytes(run := earlier.replace(b'"lesson":', b'"ran": ["62-x"], "lesson":'))
+    assert lessons.lay_out(tmp_path, mine) == [changed.name, cleared.name]
+    assert [path.read_bytes() for path in paths] == [fresh, edited, run]
+    assert not outdated.is_outdated(json.loads(edited), OWN)

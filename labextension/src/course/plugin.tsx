@@ -19,6 +19,7 @@ import { IWorkbench } from '../tokens';
 import { OUTLINE_FILE } from './outline';
 import { CoursePage, type PageProps } from './page';
 import { showSection, type Hit } from './search';
+import { keepSelections } from './selection';
 import { followTrack, TrackChoice } from './track';
 
 const FACTORY = 'NATS course';
@@ -130,6 +131,7 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
       runInBackground(followTrack(panel, track, app, trans));
       runInBackground(showRequestedPlace(panel));
     };
+    keepSelections(notebooks, app.restored);
     notebooks.forEach(addNavigation);
     notebooks.widgetAdded.connect((_, panel) => addNavigation(panel));
     const props: PageProps = {

@@ -50,15 +50,15 @@ async function requestSearch({ trans, services: { serverSettings } }: SearchProp
 }
 
 /**
- * Return the latest reply while the learner types. Only one request is under way at a time. The first has an empty
- * question, so that the server has built its index before it is needed.
+ * Return the latest reply while the learner types. Only one request is under way at a time. An empty question makes
+ * the server build its index from all lessons, and null requests nothing.
  */
-export function useSearch(props: SearchProps, question: string): Reply | null {
+export function useSearch(props: SearchProps, question: string | null): Reply | null {
   const { folder } = props.lessons;
   const [reply, setReply] = useState<(Reply & { folder: string }) | null>(null);
   const isBusy = useRef(false);
   useEffect(() => {
-    if (folder !== null && !isBusy.current && (reply?.question !== question || reply.folder !== folder)) {
+    if (folder !== null && question !== null && !isBusy.current && (reply?.question !== question || reply.folder !== folder)) {
       isBusy.current = true;
       void requestSearch(props, folder, question).then(received => {
         isBusy.current = false;

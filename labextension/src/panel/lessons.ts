@@ -1,8 +1,9 @@
 // Finds the lessons, and tracks the learner's progress in each: the cells that ran successfully, and the exercises.
 
+import { URLExt } from '@jupyterlab/coreutils';
 import { NotebookActions, type INotebookTracker, type NotebookPanel } from '@jupyterlab/notebook';
 import type { INotebookContent } from '@jupyterlab/nbformat';
-import type { Contents } from '@jupyterlab/services';
+import { ServerConnection, type Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
 import { OUTLINE_FILE, parseOutline, sortLessons, type LessonOutline, type Outline } from '../course/outline';
@@ -24,7 +25,7 @@ export interface Lesson {
   title: string;
   /** Missing if the folder's outline does not describe this lesson. */
   outline?: LessonOutline;
-  progress: Progress | null; // null until the notebook has been read
+  progress: Progress | null; // null if the notebook was not read, as when the learner has not begun it
   position: Position;
   exercises: Exercise[];
   sections: TimedSection[];
@@ -35,7 +36,7 @@ export interface Lesson {
 /** What is read from a lesson's notebook. */
 type LessonDetails = Pick<Lesson, 'title' | 'progress' | 'position' | 'exercises' | 'sections'>;
 
-/** Return the details of the lesson at `path`; without a notebook, those of a lesson that is still to be read. */
+/** Return the details of the lesson at `path`; without a notebook, those of a lesson that was not begun. */
 function readDetails(path: string, notebook?: INotebookContent): LessonDetails {
   const content = notebook ?? { cells: [], metadata: {} };
   return {
@@ -81,6 +82,14 @@ export class Lessons {
         }
       }
     });
+    tracker.widgetAdded.connect((_, { context }) => {
+      void context.ready.then(() => {
+        const notebook = isLesson(context.path) && this.readOpen(context.path);
+        if (notebook) {
+          this.updateLesson(context.path, notebook, '');
+        }
+      });
+    });
     contents.fileChanged.connect((_, { newValue, oldValue }) => {
       if (this.ready && [newValue, oldValue].some(file => file?.path && isLesson(file.path))) {
         void this.refresh();
@@ -93,7 +102,7 @@ export class Lessons {
     return this._changed;
   }
 
-  /** Find and list the lessons; concurrent calls share one search. Their progress is read later, one at a time. */
+  /** Find and list the lessons, with their progress; concurrent calls share one search. */
   async refresh(): Promise<void> {
     this.refreshing ??= this.listLessons().finally(() => (this.refreshing = null));
     return this.refreshing;
@@ -112,7 +121,7 @@ export class Lessons {
     await this.refresh();
   }
 
-  /** Return the lessons' folder without reading them, which keeps the server busy for seconds; null if there is none. */
+  /** Return the lessons' folder without listing them; null if there is none. */
   async locate(): Promise<string | null> {
     const { chosenFolder, contents } = this;
     const exists = chosenFolder !== null && (await contents.get(chosenFolder, { content: false }).catch(() => null));
@@ -134,7 +143,7 @@ export class Lessons {
     return first ? folderOf(first) : null;
   }
 
-  /** Update `folder`, `outline`, `list` and the mastery, queue the notebooks for reading, and emit `changed`. */
+  /** Update `folder`, `outline`, `list` and the mastery, and emit `changed`. */
   private async listLessons(): Promise<void> {
     this.folder = this.chosenFolder ?? (await this.findFolder()) ?? this.folder;
     if (this.folder !== null) {
@@ -144,24 +153,52 @@ export class Lessons {
         return; // the request failed: keep the previous list
       }
       const entries = listing.content as Contents.IModel[];
-      this.outline = entries.some(({ name }) => name === OUTLINE_FILE) ? parseOutline(await this.readText(OUTLINE_FILE)) : null;
+      const hasOutline = entries.some(({ name }) => name === OUTLINE_FILE);
+      const [text, abridged] = await Promise.all([hasOutline ? this.readText(OUTLINE_FILE) : '', this.requestAbridged(this.folder), this.loadMastery()]);
+      this.outline = parseOutline(text);
       const files = sortLessons(entries.filter(({ path }) => isLesson(path)), this.outline);
       this.list = files.map(({ path, name, last_modified }) => {
+        if (abridged) {
+          this.detailsByPath.set(path, { modified: '', details: readDetails(path, this.readOpen(path) ?? abridged[name]) });
+        }
         const details = this.detailsByPath.get(path)?.details ?? readDetails(path);
         const outline = this.outline?.lessons.find(({ file }) => file === name);
         const usedAt = this.ranAt.get(path) ?? Date.parse(last_modified);
         return { ...details, path, file: name, number: name.slice(0, 2), title: outline?.title ?? details.title, outline, usedAt };
       });
-      await this.loadMastery();
-      this.readQueue = this.readQueue.then(async () => {
-        // The latest first: that is where the learner continues.
-        for (const file of [...files].sort((a, b) => Date.parse(b.last_modified) - Date.parse(a.last_modified))) {
-          await this.readLesson(file);
-        }
-      });
+      if (!abridged) {
+        this.readInTurn(files);
+      }
     }
     this.ready = true;
     this._changed.emit();
+  }
+
+  /** Return the lessons that were begun, by file name, from natslab/learning/abridged.py; null if the request fails. */
+  private async requestAbridged(folder: string): Promise<Record<string, INotebookContent | undefined> | null> {
+    const settings = this.contents.serverSettings;
+    const url = URLExt.join(settings.baseUrl, 'natslab/progress') + URLExt.objectToQueryString({ folder });
+    try {
+      const response = await ServerConnection.makeRequest(url, {}, settings);
+      return response.ok ? ((await response.json()) as { notebooks: Record<string, INotebookContent> }).notebooks : null;
+    } catch {
+      return null;
+    }
+  }
+
+  /** Queue whole notebooks for reading, which is the only way to know the progress without the server extension. */
+  private readInTurn(files: Contents.IModel[]): void {
+    this.readQueue = this.readQueue.then(async () => {
+      // The latest first: that is where the learner continues.
+      for (const file of [...files].sort((a, b) => Date.parse(b.last_modified) - Date.parse(a.last_modified))) {
+        await this.readLesson(file);
+      }
+    });
+  }
+
+  /** Return the notebook at `path` with its unsaved changes, if it is open. */
+  private readOpen(path: string): INotebookContent | undefined {
+    return this.tracker.find(({ context }) => context.path === path && context.isReady)?.context.model.toJSON() as INotebookContent | undefined;
   }
 
   /** Return the text of a file in the lessons' folder; '' if it cannot be read. */
@@ -193,11 +230,9 @@ export class Lessons {
 
   /** Read a lesson's progress, exercises and sections, if it is open or its file has changed, and update the list. */
   private async readLesson({ path, last_modified }: Contents.IModel): Promise<void> {
-    const openPanel = this.tracker.find(panel => panel.context.path === path);
-    if (this.detailsByPath.get(path)?.modified !== last_modified || openPanel) {
-      const notebook = openPanel?.context.isReady
-        ? (openPanel.context.model.toJSON() as unknown)
-        : ((await this.contents.get(path, { content: true }).catch(() => null))?.content as unknown);
+    const opened = this.readOpen(path);
+    if (this.detailsByPath.get(path)?.modified !== last_modified || opened) {
+      const notebook: unknown = opened ?? (await this.contents.get(path, { content: true }).catch(() => null))?.content;
       if (notebook) {
         this.updateLesson(path, notebook as INotebookContent, last_modified);
       }

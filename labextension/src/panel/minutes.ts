@@ -1,4 +1,4 @@
-// Parses the durations that natslab/learning/sections.py writes below the headings in a learner's copy of a lesson.
+// Reads the durations that natslab/learning/sections.py writes into a learner's copy of a lesson.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
 import { sourceOf } from './progress';
@@ -11,8 +11,12 @@ export interface TimedSection {
 
 const TIMED_HEADING = /^#{1,2} +(.+)\n\n\*About (\d+) min( · can be skipped)?.*\*$/gm;
 
-/** Return the sections of a lesson that state their duration, in order. */
-export function findSections({ cells }: Pick<INotebookContent, 'cells'>): TimedSection[] {
+/** Return a copy's sections in order: from its metadata or, in a copy from an earlier release, from below its headings. */
+export function findSections({ cells, metadata }: Pick<INotebookContent, 'cells' | 'metadata'>): TimedSection[] {
+  const stored = (metadata as { natslab?: { sections?: unknown } }).natslab?.sections;
+  if (Array.isArray(stored)) {
+    return (stored as TimedSection[]).filter(section => typeof section?.title === 'string' && Number.isFinite(section.minutes));
+  }
   return cells
     .filter(cell => cell.cell_type === 'markdown')
     .flatMap(cell => [...sourceOf(cell).matchAll(TIMED_HEADING)])

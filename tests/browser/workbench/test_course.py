@@ -28,7 +28,11 @@ def folder(jupyter):
 
 
 def wait_until_selected(page, cell_id):
-    page.wait_for_function(f"id => {CURRENT}.content.activeCell?.model.id === id", arg=cell_id, timeout=SLOW)
+    page.wait_for_function(
+        f"id => window.jupyterapp && {CURRENT}?.content?.activeCell?.model.id === id",
+        arg=cell_id,
+        timeout=SLOW,
+    )
 
 
 @pytest.mark.gate
@@ -46,19 +50,27 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     ids = [cell.id for cell in notebook.cells]
 
     page = browser.new_page(viewport={"width": 1000, "height": 900})
+    urls = []
+    page.on("request", lambda request: urls.append(request.url))
     page.goto(f"{jupyter.url}/lab/tree/{folder.name}/{outline.FILE}?reset&token={jupyter.token}")
     course = page.locator(".natslab-course")
     titles, first_hour = course.locator(".nlc-title"), course.locator(".nlc-track").first
+    expect(first_hour).to_contain_text("1 of 3", timeout=SLOW)
+    expect(page.locator(".natslab-panel").get_by_test_id("lesson-01")).to_contain_text("20 of", timeout=SLOW)
+    expect(course.locator(".nlc-track")).to_have_count(3)
+    assert len(course.inner_text().split()) <= 250
+    assert [url for url in urls if re.search(r"\.ipynb\?.*content=1|natslab/(search|editions)", url)] == []
+    course.get_by_role("button", name=re.compile(r"All \d+ lessons")).click()
     expect(titles).to_have_count(len(list(folder.glob("*.ipynb"))), timeout=SLOW)
     expect(course.locator(".nlc-number")).to_have_text([name[:2] for name in lessons.catalogue()])
     expect(course.get_by_test_id(notebooks["33"].name)).to_contain_text("Decentralized JWT")
     expect(page.locator(".natslab-panel")).to_be_visible()
     expect(course.get_by_test_id(notebooks["03"].name)).to_contain_text("unsolved", timeout=SLOW)
-    expect(first_hour).to_contain_text("1 of 3", timeout=SLOW)
     first_hour.click()
     expect(titles).to_have_text(["Meet the lab", "Publish and subscribe", "Request and reply"])
     course.get_by_role("searchbox").fill("queue groups")  # searches outside the track too
     expect(course.locator(".nlc-results").get_by_test_id(notebooks["04"].name)).to_be_visible(timeout=SLOW)
+    course.get_by_role("searchbox").clear()
 
     expect(course.locator(".nlc-next")).to_contain_text("01")
     course.get_by_role("button", name="Continue").click()
@@ -83,7 +95,9 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     page.close()
 
 
-def test_search_result_opens_a_teachers_lesson_at_its_section(browser, jupyter, folder, tmp_path):
+def test_search_result_opens_a_teachers_lesson_at_a_section_that_survives_a_reload(
+    browser, jupyter, folder, tmp_path
+):
     own = skeleton.write_skeleton(tmp_path / "80-garage")
     notebook, filler = nbformat.read(own, as_version=4), "A line.\n\n" * 60
     text = f"{filler}## The `gate`\n\nA turnstile shows `<img src=x>`.\n\n{filler}"
@@ -106,6 +120,11 @@ def test_search_result_opens_a_teachers_lesson_at_its_section(browser, jupyter, 
     wait_until_selected(page, "80-gate")
     page.evaluate(READY)
     expect(page.locator(".jp-Notebook h2", has_text="The gate")).to_be_in_viewport(timeout=SLOW)
+    page.wait_for_url(re.compile(own.name))
+    page.reload()
+    wait_until_selected(page, "80-gate")
+    expect(page.locator(".jp-Cell.jp-mod-active")).to_be_in_viewport(timeout=SLOW)
+    page.evaluate(READY)
     page.evaluate(PUT_AWAY)
     page.close()
 

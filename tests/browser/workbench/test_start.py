@@ -113,7 +113,6 @@ def test_panel_finds_a_distributed_course_folder(
         )
         b = bench("hub.ipynb", ["1"])
         expect(b.panel.locator(".nlp-lesson .nlp-name")).to_have_text(["Request and reply", "Parking garage"])
-        expect(b.row("lesson-30").locator(".nlp-pip")).to_have_count(2)
         b.page.evaluate("async () => { await window.jupyterapp.commands.execute('natslab:open-lessons') }")
         b.page.wait_for_function(
             "p => window.jupyterapp.shell.currentWidget?.context?.path === p",

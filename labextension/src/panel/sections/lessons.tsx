@@ -43,7 +43,7 @@ function LessonItem({ lesson }: { lesson: Lesson }) {
   const progressText = !started ? '' : fraction === 1 ? trans.__('all cells run') : trans.__('%1 of %2 cells', progress.done, progress.total);
   const masteryLabels: Record<Mastery, string> = { sure: trans.__('correct'), shaky: trans.__('to review'), new: trans.__('new') };
   const isActive = links.panel?.context.path === path;
-  const minutes = sections.reduce((sum, section) => sum + section.minutes, 0);
+  const minutes = isActive ? sections.reduce((sum, section) => sum + section.minutes, 0) : 0;
   return (
     <li className="nlp-lesson" data-testid={`lesson-${number}`}>
       <button type="button" className="nlp-open" onClick={() => execute('docmanager:open', { path })} title={path}>
@@ -72,7 +72,7 @@ function LessonItem({ lesson }: { lesson: Lesson }) {
           {sections.map((section, i) => (
             <li key={i}>
               <span>
-                {section.title} {section.skippable && <em>{trans.__('can be skipped')}</em>}
+                {section.title} {section.skippable && <em>{trans.__('optional')}</em>}
               </span>
               <span className="nlp-right">{trans.__('%1 min', section.minutes)}</span>
             </li>
