@@ -190,7 +190,7 @@ function Contents(props: TrackProps & { selected?: Track; next?: Lesson }) {
   return (
     <div ref={top} className="nlc-contents">
       <div className="nlc-heading">
-        <h2>{tracks.length > 0 ? trans.__('Choose a track') : trans.__('Your lessons')}</h2>
+        <h2>{tracks.length > 0 ? trans.__('Choose a track') : trans._n('Your lesson', 'Your %1 lessons', list.length)}</h2>
         {tracks.length > FIRST_TRACKS && (
           <button type="button" className="nlc-link" aria-expanded={showsAllTracks} onClick={() => setShowsAllTracks(!showsAllTracks)}>
             {trans.__('All %1 tracks', tracks.length)}
