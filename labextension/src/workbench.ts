@@ -53,7 +53,7 @@ export const workbenchPlugin: JupyterFrontEndPlugin<IWorkbench> = {
       .then(loaded => settings.follow(loaded))
       .catch(() => undefined); // keep the defaults
     enableAutostart(workbench);
-    requestFailed.connect((_, message) => void Notification.error(message));
+    requestFailed.connect((_, message) => void Notification.error(message, { autoClose: 10_000 }));
     return workbench;
   }
 };

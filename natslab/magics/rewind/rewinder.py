@@ -157,7 +157,7 @@ class Rewinder:
         cells, edits = self._lesson.cells, self._page.select_edits(target)
         if unrun := [name for name in edits if not self._page.has_run(cells[name], edits[name])]:
             names = join_names([name_work(cells[name], edits[name]) for name in unrun])
-            Note(self._ip).show("Nothing has run.", unrun)
+            Note(self._ip).show("This cell did not run.", unrun)
             raise LabError(
                 f"This cell comes after {names}, which this kernel has not run.",
                 "Run the edited code first, or restore the original.",
