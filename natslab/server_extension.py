@@ -198,10 +198,17 @@ async def _shut_down_when_abandoned(kernels: Any, kernel_id: str) -> None:
         await ensure_async(kernels.shutdown_kernel(kernel_id))
 
 
+def _require_folder(folder: Path) -> None:
+    """Raise CommandError unless the lessons' folder exists."""
+    if not os.path.isdir(folder):
+        raise CommandError("The folder of the lessons no longer exists.", "Open the course page again.")
+
+
 def _abridge(folder: Path) -> dict[str, dict[str, Any]]:
     """Return the folder's abridged lessons, by file name."""
     from natslab.learning.abridged import abridge_lessons
 
+    _require_folder(folder)
     return abridge_lessons(folder)
 
 
@@ -226,8 +233,7 @@ def _search(question: str, folder: Path) -> dict[str, Any]:
     """Return the reply's fields. Excerpts are in pieces, because JavaScript counts characters differently."""
     from natslab.learning.search import search, split_excerpt
 
-    if not os.path.isdir(folder):
-        raise CommandError("The folder of the lessons no longer exists.", "Open the course page again.")
+    _require_folder(folder)
     problems: list[str] = []
     hits = search(question, folder, problems=problems)
     return {"hits": [{**vars(hit), "pieces": split_excerpt(hit)} for hit in hits], "problems": problems}
