@@ -13,6 +13,7 @@ from natslab.classroom import member, protocol, ticket
 from natslab.classroom import teacher as teacher_module
 from natslab.classroom.learner import Learner
 from natslab.commands.learning import attendance, bet
+from natslab.commands.learning.attendance import run_pushed_fault
 from natslab.learning import bets
 from natslab.loop import run
 from natslab.servers.process.ports import free_port
@@ -85,7 +86,7 @@ def join(teacher, tmp_path):
 
     def one(name, port=teacher.ticket.port, code=teacher.ticket.code):
         own = ticket.Ticket("127.0.0.1", port, code, secrets.token_hex(), time.time(), name)
-        learner = Learner(tmp_path / own.secret, own, go)
+        learner = Learner(tmp_path / own.secret, own, run_pushed_fault)
         run(learner.enter())
         joined.append(learner)
         until(lambda: any(person.joined == own.issued for person in teacher.roster.people().values()))

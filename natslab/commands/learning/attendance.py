@@ -77,10 +77,10 @@ def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
 
     if own_ticket.is_teacher:
         return Teacher(path, own_ticket)
-    return Learner(path, own_ticket, _run_pushed_fault)
+    return Learner(path, own_ticket, run_pushed_fault)
 
 
-def _run_pushed_fault(line: str) -> None:
+def run_pushed_fault(line: str) -> None:
     """Run a teacher's command, and note it like a click, so that the next experiment gets a rewound lab."""
     from natslab.commands.learning.interference import LatestClicks, PushedFault
 
