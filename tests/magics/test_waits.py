@@ -18,7 +18,7 @@ js = nc.jetstream()
 %js stream add JOBS --subjects jobs --defaults -q
 %nats pub jobs x --count 7 -J -q"""
 WAIT = """async def drained(stream):
-    natslab.current().settle()
+    natslab.current().settle(30)
     async with asyncio.timeout(0.1):
         await asyncio.Event().wait()
 
