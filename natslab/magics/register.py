@@ -300,7 +300,7 @@ class Loaded:
     def _explain_timeout(self, error: TimeoutError) -> None:
         """Add the line that waited, and what is known of the lab, to a cell's error."""
         self._wait_for_warm_up()
-        from natslab.magics.timeouts import explain_timeout
+        from natslab.magics.rewind.timeouts import explain_timeout
 
         guide = self.rewinds.load_guide()
         is_learners = guide is not None and guide.lesson.is_lesson and not guide.lesson.is_authors

@@ -36,8 +36,8 @@ from natslab.magics.rewind.notes import (
 )
 from natslab.magics.rewind.safeguards import Safeguards
 from natslab.magics.rewind.shell import Shell
+from natslab.magics.rewind.timeouts import describe_timeout
 from natslab.magics.rewind.watchdog import PATIENCE, UNKNOWN_DURATION, Watchdog
-from natslab.magics.timeouts import describe_timeout
 from natslab.session import Session
 from natslab.tape.tape import Tape
 

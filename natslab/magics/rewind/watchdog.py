@@ -17,7 +17,7 @@ from typing import Any
 
 from natslab._system.signals import interrupt_main_thread
 from natslab.errors import Cancelled
-from natslab.magics.outlook import Outlook
+from natslab.magics.rewind.outlook import Outlook
 from natslab.session import Session
 
 PATIENCE = 5.0  # seconds beyond twice the original's duration

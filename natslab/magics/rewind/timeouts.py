@@ -8,7 +8,7 @@ from typing import Any
 
 from natslab._util.escaping import escape_line
 from natslab._util.redaction import redact
-from natslab.magics.outlook import Outlook
+from natslab.magics.rewind.outlook import Outlook
 from natslab.session import DEFAULT_SESSION
 
 
