@@ -13,7 +13,7 @@ async function restoreSelection(panel: NotebookPanel, restored: Promise<void>): 
   sessionStorage.removeItem(keyOf(panel));
   const [navigation] = performance.getEntriesByType('navigation') as PerformanceNavigationTiming[];
   if (id && navigation?.type === 'reload' && !window.location.hash) {
-    await Promise.all([panel.context.ready, panel.revealed, restored]); // until then, scrolling does not last
+    await Promise.all([panel.context.ready, panel.revealed, restored]);
     const index = panel.content.widgets.findIndex(({ model }) => model.id === id);
     if (index > 0 && panel.content.activeCellIndex <= 0) {
       selectCell(panel, index);
