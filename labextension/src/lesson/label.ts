@@ -2,6 +2,7 @@
 
 import type { CodeCell } from '@jupyterlab/cells';
 import type { TranslationBundle } from '@jupyterlab/translation';
+import { outputsOf } from '../notebook/outputs';
 import { describeCell } from '../resume/run';
 import { h } from '../stage/dom';
 import type { Prediction } from './prediction';
@@ -63,7 +64,7 @@ export function addLabel(cell: CodeCell, prediction: Prediction | undefined, run
     }
     const role = roleOf(describeCell(cell));
     prediction?.setSource(role === 'predict' ? codeOf(cell) : '');
-    const outputs = Array.from({ length: model.outputs.length }, (_, i) => model.outputs.get(i));
+    const outputs = outputsOf(cell);
     const failed = outputs.some(({ type, data }) => type === 'error' || 'application/vnd.jupyter.stderr' in data);
     const explainsItself = outputs.length > 0 && !['code', 'measure', 'check'].includes(role) && !cell.outputHidden;
     const isRunning = model.executionState === 'running';

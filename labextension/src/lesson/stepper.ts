@@ -3,6 +3,7 @@
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
+import { isRunning } from '../notebook/outputs';
 import { idPrefixOf, ranAsExpected } from '../panel/progress';
 import { FOLDED_CLASS } from '../result/cards';
 import { RESULT_ROLES } from '../result/groups';
@@ -43,7 +44,6 @@ function clearEarlierResult(cell: Cell): void {
   }
 }
 
-const isRunning = (cell: Cell): boolean => cell instanceof CodeCell && cell.model.executionState === 'running';
 const isDue = (cell: Cell): boolean => cell instanceof CodeCell && cell.model.executionCount === null;
 
 /** Cells that are sent to the kernel at once. A cell is left out if `isNeeded` returns false when their turn comes. */

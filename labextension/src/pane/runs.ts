@@ -1,15 +1,16 @@
 // The switch with which the pane shows the original run of an edited experiment.
 
-import { CodeCell, type Cell } from '@jupyterlab/cells';
+import type { Cell } from '@jupyterlab/cells';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { Widget } from '@lumino/widgets';
+import { outputsOf } from '../notebook/outputs';
 import { h } from '../stage/dom';
 
 /** Return whether a cell's output compares an edited run with its original; see natslab/magics/rewind/guide.py. */
 export function hasOriginalRun(cell: Cell): boolean {
-  const outputs = cell instanceof CodeCell ? cell.model.outputs : null;
-  const last = outputs?.length ? outputs.get(outputs.length - 1).metadata.natslab : undefined;
-  return (last as { your_run?: { has_original?: unknown } } | undefined)?.your_run?.has_original === true;
+  return outputsOf(cell).some(
+    ({ metadata }) => (metadata.natslab as { your_run?: { has_original?: unknown } } | undefined)?.your_run?.has_original === true
+  );
 }
 
 /** Two buttons, Original and Your run. It is hidden while there is nothing to compare. */

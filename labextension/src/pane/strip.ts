@@ -1,10 +1,11 @@
 // Renders a static picture. While the pane has its lab, it shrinks to its headline; the saved output is unchanged.
 
-import { CodeCell, type Cell } from '@jupyterlab/cells';
+import type { Cell } from '@jupyterlab/cells';
 import type { IRenderMime } from '@jupyterlab/rendermime-interfaces';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import type { ISignal } from '@lumino/signaling';
 import { Panel, Widget } from '@lumino/widgets';
+import { outputsOf } from '../notebook/outputs';
 import { h } from '../stage/dom';
 import { pictureInfo, type PictureInfo } from './picture-info';
 
@@ -20,8 +21,7 @@ export const paneHosts = new WeakMap<object, StripHost>();
 
 /** Return the last picture among a cell's outputs, or null. */
 export function lastPictureOf(cell: Cell): PictureInfo | null {
-  const outputs = cell instanceof CodeCell ? Array.from({ length: cell.model.outputs.length }, (_, i) => cell.model.outputs.get(i)) : [];
-  return outputs.map(pictureInfo).filter(Boolean).pop() ?? null;
+  return outputsOf(cell).map(pictureInfo).filter(Boolean).pop() ?? null;
 }
 
 /** Wraps JupyterLab's SVG renderer, and adds the strip with Show here and Replay to natslab's pictures. */

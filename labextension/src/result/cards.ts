@@ -5,19 +5,16 @@ import type { NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 import { roleOf, type Role } from '../lesson/roles';
 import { keepInPlace } from '../lesson/scrolling';
+import { isRunning, outputsOf } from '../notebook/outputs';
 import { paneHosts } from '../pane/strip';
 import { cellsOf } from '../resume/run';
 import { createControls, type Controls, type ControlsHost } from '../what-if/controls';
 import { ResultCard, type CardActions } from './card';
 import { groupCells } from './groups';
-import { combine, listEditedCells, readCell, type Output } from './outputs';
+import { combine, listEditedCells, readCell } from './outputs';
 
 export const FOLDED_CLASS = 'natslab-folded';
 const MACHINERY_CLASS = 'natslab-shows-machinery';
-
-const outputsOf = ({ model: { outputs } }: CodeCell): Output[] =>
-  Array.from({ length: outputs.length }, (_, i) => outputs.get(i));
-const isRunning = ({ model }: CodeCell): boolean => model.executionState === 'running';
 
 /** Keeps the cards of one notebook in step with its cells. It changes nothing that is saved. */
 export class ResultCards {

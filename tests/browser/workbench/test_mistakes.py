@@ -169,6 +169,18 @@ def test_the_originals_result_does_not_stay_below_a_failed_edit(learner):
     expect(result).to_have_count(0)
 
 
+def test_a_later_card_restores_the_edit_that_changed_it(learner):
+    original, later = learner.source("15-09"), learner.cell("15-13")
+    learner.step("15-01", "15-09", "15-13")
+    learner.edit("15-09", original.replace("billing 5", "billing 4"))
+    learner.step("15-09", "15-13")
+    expect(learner.page.locator(PANE).get_by_role("button", name="Original")).to_be_visible()
+    later.get_by_role("button", name="Restore the original").click()
+    expect(later.locator(TESTED)).to_be_in_viewport()
+    expect(learner.page.locator(".natslab-edited")).to_have_count(0)
+    assert learner.source("15-09") == original
+
+
 def test_a_question_works_in_notebook_7(browser, tmp_path):
     pytest.importorskip("notebook")
     with (
@@ -233,6 +245,7 @@ def test_a_random_walk_loses_no_edit_and_shows_no_wrong_verdict(learner, jupyter
         assert sources == before or action in ("edit", "ask", "restore"), log
         edited = [cell for cell, source in sources.items() if remove_title(source) != cell.original]
         is_changed = any(cell.section == first.section and cell.index <= first.index for cell in edited)
+        is_changed |= bool(edited and learner.cell(first.id).get_by_role("button", name="Restore").count())
         failed = {error.partition(":")[0] for error in learner.page.evaluate(ERRORS)}
         assert not failed & {cell.id for cell in hidden + [first] * (not is_changed)}, log
         proof = next((cell for cell in hidden if cell.role == "proof"), None)
