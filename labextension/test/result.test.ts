@@ -25,12 +25,18 @@ test("a learner's cell below an experiment does not take its card", () => {
 test('a result is tested only if every proof has run and holds', () => {
   const holds = readCell('proves', [printed('\u2713 It is.\n')], 0);
   const others = [[printed('\u2713 So is this.'), printed('\n')], [], [printed('Not tried: It is.')]];
-  assert.deepEqual(others.map(outputs => combine([holds, readCell('proves', outputs, 0)]).isTested), [true, false, false]);
+  assert.deepEqual(
+    others.map(outputs => combine([holds, readCell('proves', outputs, 0)]).isTested),
+    [true, false, false]
+  );
   assert.equal(combine([readCell('code', [printed('\u2713 It is.')], 0)]).isTested, false);
 });
 
 test("a job's card, and a picture of another lab, stay in their cell", () => {
   const pictures = [1, 2].map(tape => output({}, { headline: 'H', of: [], tape }));
   const { parts } = readCell('code', [output({ [CARD_MIME]: { html: 'job' } }), ...pictures], 2);
-  assert.deepEqual(parts.map(part => part?.kind), [undefined, undefined, 'picture']);
+  assert.deepEqual(
+    parts.map(part => part?.kind),
+    [undefined, undefined, 'picture']
+  );
 });

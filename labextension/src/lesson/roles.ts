@@ -36,7 +36,7 @@ export function answerIndex(cells: ICell[], index: number): number {
 function isInserted(cells: ICell[], index: number): boolean {
   const hasLessonId = ({ id }: ICell): boolean => /^\d\d-/.test(String(id));
   const next = hasLessonId(cells[index]) ? undefined : cells.slice(index).find(cell => hasLessonId(cell) || isCollapsed(cell));
-  return !!next && hasLessonId(next) && isCollapsed(next) && FOLLOWERS.includes(roleOf(next));
+  return !!next && hasLessonId(next) && FOLLOWERS.includes(roleOf(next)) && cells.some(isCollapsed);
 }
 
 /** Return whether a cell is saved with its source hidden. */

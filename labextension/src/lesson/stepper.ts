@@ -98,6 +98,12 @@ export class Stepper {
     NotebookActions.executionScheduled.connect((_, { notebook, cell }) => {
       if (notebook === content && roleOf(describeCell(cell)) === 'code') {
         this.listFollowers(cell).forEach(clearEarlierResult);
+        for (const asked of this.listPredictions(cell)) {
+          const prediction = this.predictions.get(asked);
+          if (prediction?.guess.length && !prediction.isJudged && !isRunning(asked) && !prediction.sendGuess()) {
+            runInBackground(runQuietly(panel, asked)); // JupyterLab has not sent the experiment yet
+          }
+        }
       }
     }, panel);
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
@@ -114,6 +120,13 @@ export class Stepper {
         }
       }
     }, panel);
+  }
+
+  /** Return the predictions above an experiment whose results are below it. */
+  private listPredictions(experiment: Cell): Cell[] {
+    const { widgets } = this.panel.content;
+    const [cells, start] = [cellsOf(this.panel), widgets.indexOf(experiment)];
+    return roleOf(cells[start]) === 'code' ? widgets.filter((cell, i) => i < start && this.predictions.has(cell) && answerIndex(cells, i) > start) : [];
   }
 
   private listFollowers(cell: Cell): Cell[] {
@@ -147,9 +160,8 @@ export class Stepper {
   /** Enqueue the cell at `start` with the cells that belong to it. */
   private enqueueStep(start: number): void {
     const { widgets } = this.panel.content;
-    const cells = cellsOf(this.panel);
     // The result needs its prediction in the kernel, even if the learner has skipped that.
-    const asked = widgets.filter((cell, i) => i < start && this.predictions.has(cell) && roleOf(cells[start]) === 'code' && answerIndex(cells, i) > start);
+    const asked = this.listPredictions(widgets[start]);
     this.followers = this.listFollowers(widgets[start]);
     this.enqueue([...asked, widgets[start]], cell => !asked.includes(cell) || !this.predictions.get(cell)?.sendGuess());
     this.enqueue(this.followers);

@@ -9,7 +9,8 @@ import { h } from '../stage/dom';
 /** Return whether a cell's output compares an edited run with its original; see natslab/magics/rewind/guide.py. */
 export function hasOriginalRun(cell: Cell): boolean {
   return outputsOf(cell).some(
-    ({ metadata }) => (metadata.natslab as { your_run?: { has_original?: unknown } } | undefined)?.your_run?.has_original === true
+    ({ metadata }) =>
+      (metadata.natslab as { your_run?: { has_original?: unknown } } | undefined)?.your_run?.has_original === true
   );
 }
 

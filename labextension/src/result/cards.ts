@@ -1,12 +1,15 @@
 // Gives each experiment of a learner's lesson its card, and folds away the cells and outputs that the card stands for.
 
 import { CodeCell, type Cell } from '@jupyterlab/cells';
+import type { ICell } from '@jupyterlab/nbformat';
 import type { NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
-import { roleOf, type Role } from '../lesson/roles';
+import { isCollapsed, roleOf, type Role } from '../lesson/roles';
 import { keepInPlace } from '../lesson/scrolling';
 import { isRunning, outputsOf } from '../notebook/outputs';
 import { paneHosts } from '../pane/strip';
+import { idPrefixOf } from '../panel/progress';
+import { isOriginal } from '../resume/plan';
 import { cellsOf } from '../resume/run';
 import { createControls, type Controls, type ControlsHost } from '../what-if/controls';
 import { ResultCard, type CardActions } from './card';
@@ -14,6 +17,7 @@ import { groupCells } from './groups';
 import { combine, listEditedCells, readCell } from './outputs';
 
 export const FOLDED_CLASS = 'natslab-folded';
+const IN_CARD_CLASS = 'natslab-in-card';
 const MACHINERY_CLASS = 'natslab-shows-machinery';
 
 /** Keeps the cards of one notebook in step with its cells. It changes nothing that is saved. */
@@ -21,6 +25,7 @@ export class ResultCards {
   private cards = new Map<Cell, ResultCard>();
   private controls = new WeakMap<Cell, Controls | null>(); // of every cell that is being followed
   private asked = new WeakSet<Cell>(); // experiments whose questions have appeared
+  private owners = new Map<unknown, unknown>(); // by a hidden cell's id, that of its card's first cell
   private frame = 0;
 
   constructor(
@@ -66,10 +71,16 @@ export class ResultCards {
     const cells = cellsOf(this.panel);
     const roles = cells.map(roleOf);
     widgets.filter(cell => !this.controls.has(cell)).forEach(cell => this.follow(cell));
-    const groups = groupCells(cells).map(group => group.map(i => ({ cell: widgets[i] as CodeCell, role: roles[i] })));
+    const groups = this.listGroups(cells).map(group =>
+      group.map(i => ({ cell: widgets[i] as CodeCell, role: roles[i] }))
+    );
+    const grouped = new Set<Cell>(groups.flat().map(({ cell }) => cell));
     const folded = new Set<Cell>(groups.flatMap(group => this.updateGroup(group)));
     widgets.forEach((cell, i) => {
-      const isEmptyReview = roles[i] === 'recall' && !(cell as CodeCell).model.outputs.length;
+      const isEmptyReview = roles[i] === 'recall' && cell.inputHidden && !(cell as CodeCell).model.outputs.length;
+      if (cell instanceof CodeCell && !grouped.has(cell)) {
+        cell.outputArea.widgets.forEach(output => output.removeClass(IN_CARD_CLASS));
+      }
       cell.toggleClass(FOLDED_CLASS, folded.has(cell) || isEmptyReview || !!this.controls.get(cell));
     });
     for (const cell of this.cards.keys()) {
@@ -77,6 +88,22 @@ export class ResultCards {
         this.removeCard(cell);
       }
     }
+  }
+
+  /** Return `groupCells`, without the learner's own pictures and the cells whose experiment was deleted or moved. */
+  private listGroups(cells: ICell[]): number[][] {
+    const prefix = idPrefixOf(this.panel.context.path);
+    const belongs = (i: number, _: number, [first]: number[]): boolean => {
+      if (roleOf(cells[i]) === 'code') {
+        return true;
+      }
+      const owner = this.owners.get(cells[i].id) ?? cells[first].id;
+      this.owners.set(cells[i].id, owner);
+      return owner === cells[first].id && (isCollapsed(cells[i]) || isOriginal(cells, i, prefix));
+    };
+    return groupCells(cells)
+      .map(group => group.filter(belongs))
+      .filter(group => group.length);
   }
 
   private follow(cell: Cell): void {
@@ -96,7 +123,7 @@ export class ResultCards {
     const tape = this.pane?.tape ?? 0;
     const members = group.map(({ cell, role }) => ({ cell, ...readCell(role, outputsOf(cell), tape) }));
     for (const { cell, parts } of members) {
-      cell.outputArea.widgets.forEach((output, i) => output.toggleClass('natslab-in-card', !!parts[i]));
+      cell.outputArea.widgets.forEach((output, i) => output.toggleClass(IN_CARD_CLASS, !!parts[i]));
     }
     const hasRun = first.model.executionCount !== null;
     if (hasRun || this.host.edits.isChanged(first)) {
@@ -104,11 +131,17 @@ export class ResultCards {
     }
     const questions = this.asked.has(first) ? this.listQuestions(first) : [];
     const hasOutcome = questions.length > 0 || members.some(({ role }) => !['code', 'measure'].includes(role));
+    const causes = this.listCauses(first);
+    const isUndone = listEditedCells(outputsOf(first)).some(id => !causes.some(({ model }) => model.id === id));
+    const undone = {
+      ...combine([]),
+      notes: [this.host.trans.__('The code has changed since this run. Run it again.')]
+    };
     const state = {
-      result: combine(members),
+      result: isUndone ? undone : combine(members),
       isRunning: hasOutcome && members.some(({ cell }) => isRunning(cell)),
       questions,
-      canRestore: this.listCauses(first).length > 0,
+      canRestore: causes.length > 0,
       savedEdits: this.host.edits.listSaved(first).length,
       showsMachinery: this.showsMachinery
     };
@@ -118,8 +151,10 @@ export class ResultCards {
     } else {
       this.removeCard(first);
     }
-    // A hidden cell without an experiment keeps its label until it runs.
-    const isCovered = (cell: CodeCell): boolean => cell !== first || hasRun || isRunning(cell);
+    // A hidden cell that no experiment is going to run keeps its label.
+    const isPending = !hasRun || members.some(({ cell }) => outputsOf(cell).some(({ type }) => type === 'error'));
+    const isCovered = (cell: CodeCell): boolean =>
+      cell.model.executionCount !== null || isRunning(cell) || (cell !== first && isPending);
     return members
       .filter(({ cell, role, parts }) => role !== 'code' && parts.every(Boolean) && isCovered(cell))
       .map(({ cell }) => cell);
@@ -143,9 +178,7 @@ export class ResultCards {
     const { edits } = this.host;
     const causes = this.listCauses(experiment);
     causes.forEach(cell => edits.replace(cell, edits.originals[cell.model.id]));
-    // The kernel's rewind repeats those of earlier sections, whose outputs would still be the edit's.
-    const section = edits.listSection(experiment.model.id);
-    causes.filter(cell => !section.includes(cell)).forEach(cell => (cell as CodeCell).model.outputs.clear());
+    const section = edits.listSection(experiment.model.id); // the kernel's rewind repeats the earlier ones
     this.host.run(section.find(cell => causes.includes(cell)) ?? experiment, experiment);
   }
 

@@ -84,5 +84,7 @@ export function combine(cells: CellResult[]): Result {
 
 /** Return the ids of the cells whose edits the kernel has reported in these outputs. */
 export function listEditedCells(outputs: Output[]): unknown[] {
-  return outputs.flatMap(({ metadata }) => (metadata.natslab as { edited_cells?: unknown } | undefined)?.edited_cells ?? []);
+  return outputs.flatMap(
+    ({ metadata }) => (metadata.natslab as { edited_cells?: unknown } | undefined)?.edited_cells ?? []
+  );
 }

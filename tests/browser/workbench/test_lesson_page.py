@@ -146,6 +146,24 @@ def test_one_key_takes_two_round_trips_and_the_run_button_completes_the_card_too
     page.wait_for_function(f"{CONTENT}.activeCellIndex === 6")
 
 
+def test_ctrl_enter_keeps_a_guess_and_no_card_outlives_its_code(folder, notebook):
+    lesson = open_copy(folder, notebook, [*CELLS[:2], "n = 5", *CELLS[3:5], "n = 7", CELLS[4]])
+    page, code = lesson.page, lesson.cell(2).locator(".cm-content")
+    lesson.cell(1).locator("[data-say='5']").click()  # natslab is not loaded yet
+    lesson.run(0)
+    lesson.run(2)
+    expect(page.locator(f"{CARD} .nl-right")).to_be_visible()
+
+    code.fill("n = 6")
+    lesson.run(2)
+    expect(page.locator(".natslab-edited")).to_be_visible()
+    code.fill("n = 5")
+    expect(page.locator(".natslab-edited")).to_have_count(0)
+
+    page.evaluate(f"{CONTENT}.model.sharedModel.deleteCell(5)")
+    expect(page.locator(".natslab-label").last).to_be_visible()
+
+
 def test_pictures_have_their_own_buttons_only_without_the_pane(folder, own_page, notebook):
     (folder / without_pane.NAME).write_text(json.dumps(without_pane.build_lesson()))
     lesson = notebook(f"{folder.name}/{without_pane.NAME}")
