@@ -9,9 +9,9 @@ from natslab._util.subjects import covers
 from natslab.drawing.scene import NARROW
 from natslab.tape.event import Ack, Conn, Deliver, Drop, Leader, Link, Many, Pub, Recv, Store, Sub
 from natslab.views import flow
-from natslab.views.flow.channels import OTHERS, is_plumbing
+from natslab.views.flow.channels import OTHERS, is_plumbing, merge_channels
 from natslab.views.flow.clients import SLOW_HANDLER
-from natslab.views.flow.state import MAX_INTERESTS
+from natslab.views.flow.state import MAX_INTERESTS, Channel
 from tests.kit.replicas import TAPE
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart, grow_system
@@ -239,3 +239,12 @@ def test_backlog_that_fills_a_limited_stream_has_its_own_headline(delivered, kin
             system.deliver("w", seq)
     assert system.state.notice.kind == "backlog"
     assert system.add(Drop(stream="S", seq=1, why="max_msgs")).store().state.notice.kind == kind
+
+
+def test_lower_bound_stays_one_when_its_lane_is_merged():
+    system = System().connect("w", ">")
+    for subject in ("a.0", "b"):
+        system.publish(subject, "w")
+    system.add(Many(way="recv", client="w", sid=1, subject=">", count=500))
+    merged = merge_channels(Channel("subject", "a.*"), [system.state.channels["subject/a.0"]])
+    assert merged.receivers["w"].is_partial

@@ -103,6 +103,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
         self.origins = dict([*(self.origins | other.origins).items()][-MAX_INTERESTS:])
         self.count += other.count
         self.shared += other.shared
+        self.is_partial |= other.is_partial
         self.replies += other.replies
         self.subscriptions = max(self.subscriptions, other.subscriptions)
         if other.t >= self.t:
