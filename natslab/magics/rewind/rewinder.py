@@ -158,10 +158,7 @@ class Rewinder:
         if unrun := [name for name in edits if not self._page.has_run(cells[name], edits[name])]:
             names = join_names([name_work(cells[name], edits[name]) for name in unrun])
             Note(self._ip).show("This cell did not run.", unrun)
-            raise LabError(
-                f"This cell comes after {names}, which this kernel has not run.",
-                "Run the edited code first, or restore the original.",
-            )
+            raise LabError(f"This kernel has not run {names}.", "Run that first, or restore it.")
 
     def _name_dropped(self, plan: Plan, target: LessonCell, before: History) -> list[str]:
         """Return phrases for the edits above a cell that a plan takes out of the lab, or passes over."""

@@ -125,6 +125,7 @@ def test_a_card_hides_no_proof_that_was_skipped_or_is_false(folder, notebook):
     expect(skipped).to_be_visible()
     expect(lesson.page.locator(CARD)).to_contain_text("It is so.")
     expect(held).to_be_hidden()
+    expect(held).not_to_have_css("color", skipped.evaluate("element => getComputedStyle(element).color"))
     expect(lesson.page.locator(TESTED)).to_be_hidden()
 
 
