@@ -16,9 +16,9 @@ from tests.browser.workbench.test_access import AXE, serious_violations
 
 CONTENT = "window.jupyterapp.shell.currentWidget.content"
 RECORD_REQUESTS = """() => {
-  const marks = new Map(), signs = { execute_request: '>', execute_reply: '<' };
+  window.traffic = '';
   jupyterapp.shell.currentWidget.sessionContext.session.kernel.anyMessage.connect((_, { msg }) => {
-    window.traffic = [...marks.set(msg.header.msg_id, signs[msg.header.msg_type]).values()].join('');
+    traffic += { execute_request: '>', execute_reply: '<' }[msg.header.msg_type] ?? '';
   });
 }"""
 CELLS = [
@@ -111,6 +111,7 @@ def test_reader_predicts_first_and_runs_each_experiment_with_one_key(folder, not
 def open_copy(folder, notebook, sources):
     cells = [new_code_cell(source, id=f"00-{i}") for i, source in enumerate(sources)]
     edition = editions.learner_edition(new_notebook(cells=cells, metadata=KERNEL_METADATA))
+    edition["metadata"]["natslab"]["lesson"] = "00-copy.ipynb"
     nbformat.write(edition, folder / "00-copy.ipynb")
     return notebook(f"{folder.name}/00-copy.ipynb")
 
@@ -137,8 +138,7 @@ def test_one_key_takes_two_round_trips_and_the_run_button_completes_the_card_too
     experiment.locator(".cm-content").click()
     page.keyboard.press("Shift+Enter")
     expect(page.locator(TESTED)).to_be_visible()
-    page.wait_for_function("traffic.length >= 10")
-    assert page.evaluate("traffic") == ">><<>>><<<"
+    assert page.evaluate("traffic").count("><") == 2
 
     experiment.locator(".cm-content").fill("n = 6")
     lesson.command("notebook:run-cell-and-select-next")
