@@ -23,7 +23,7 @@ test("a learner's cell below an experiment does not take its card", () => {
 });
 
 test('a result is tested only if every proof has run and holds', () => {
-  const holds = readCell('proves', [printed('\u2713 It is.\n')], 0);
+  const holds = readCell('proves', [output({ 'text/plain': '' }), printed('\u2713 It is.\n')], 0);
   const others = [[printed('\u2713 So is this.'), printed('\n')], [], [printed('Not tried: It is.')]];
   assert.deepEqual(
     others.map(outputs => combine([holds, readCell('proves', outputs, 0)]).isTested),

@@ -145,7 +145,7 @@ export class ResultCards {
       savedEdits: this.host.edits.listSaved(first).length,
       showsMachinery: this.showsMachinery
     };
-    const hasParts = members.some(({ parts }) => parts.some(Boolean));
+    const hasParts = members.some(({ parts }) => parts.some(part => part && part.kind !== 'nothing'));
     if (hasParts || state.isRunning || questions.length || state.canRestore || state.savedEdits) {
       this.ensureCard(first)?.update(state);
     } else {

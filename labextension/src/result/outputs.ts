@@ -20,7 +20,7 @@ export type Part =
   | { kind: 'picture'; picture: PictureInfo }
   | { kind: 'claims'; claims: string[] }
   | { kind: 'note'; text: string }
-  | { kind: 'diverged' | 'buttons' };
+  | { kind: 'diverged' | 'nothing' };
 
 /** The outputs of one cell. A null part stays in the cell, as what the code prints and every error do. */
 export interface CellResult {
@@ -52,6 +52,9 @@ function readPart({ data, metadata }: Output, role: Role, tape: number): Part | 
     const claims = lines.filter(line => line.startsWith(CHECK_MARK)).map(line => line.slice(CHECK_MARK.length));
     return claims.length === lines.length ? { kind: 'claims', claims } : null;
   }
+  if (data['text/plain'] === '' && Object.keys(data).length === 1) {
+    return { kind: 'nothing' }; // the progress line of a wait that has ended
+  }
   const picture = pictureInfo({ metadata });
   return picture?.tape === tape ? { kind: 'picture', picture } : null;
 }
@@ -60,7 +63,7 @@ function readPart({ data, metadata }: Output, role: Role, tape: number): Part | 
 export function readCell(role: Role, outputs: Output[], tape: number): CellResult {
   const parts = outputs.map(output => readPart(output, role, tape));
   const isRedundant = (i: number): boolean => parts[i - 1]?.kind === 'picture' && BUTTONS_MIME in outputs[i].data;
-  return { role, parts: parts.map((part, i) => (isRedundant(i) ? { kind: 'buttons' } : part)) };
+  return { role, parts: parts.map((part, i) => (isRedundant(i) ? { kind: 'nothing' } : part)) };
 }
 
 /** Return the result of an experiment and its hidden cells. */
