@@ -1,4 +1,4 @@
-"""What the kernel takes a lesson's page to show, and how far an edit reaches."""
+"""The kernel tracks the code on the page of a lesson, and how far each edit reaches."""
 
 import json
 import operator

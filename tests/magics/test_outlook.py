@@ -1,4 +1,4 @@
-"""What a tape says to a cell that waits."""
+"""Progress and faults that a tape shows during a wait."""
 
 import itertools
 

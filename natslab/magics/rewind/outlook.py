@@ -1,4 +1,4 @@
-"""What a lab's tape says to a cell that waits: whether anything is under way, and what is out of order."""
+"""Read from a tape whether a waiting cell can expect progress, and which faults the lab has."""
 
 from __future__ import annotations
 

@@ -214,7 +214,7 @@ def test_learners_copy_shows_estimated_minutes(bench: Callable[..., Bench], jupy
     lesson, parts = bench("04-queue-groups.ipynb").row("lesson-04"), sections(book)
     expect(lesson).to_contain_text(f"about {sum(one.minutes for one in parts)} min", timeout=60_000)
     expect(lesson.get_by_label("Sections").get_by_role("listitem")).to_have_text(
-        [f"{one.title} {'optional' * one.skippable}{one.minutes} min" for one in parts]
+        [f"{part.title} {'optional' * part.skippable}{part.minutes} min" for part in parts]
     )
 
 
