@@ -11,6 +11,9 @@ import re
 PICTURE = "Picture: shows what the experiment did"
 DETAILED_PICTURE = "Picture in detail: shows what the experiment did"
 
+#: The beginnings of the collapsed cells that state how an experiment has ended.
+CONCLUSIONS = ("%%natslab answer", "%%natslab proves", "%%natslab check")
+
 _TITLE = re.compile(r"# @title ([^\r\n]*)\r?\n")
 
 

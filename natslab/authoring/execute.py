@@ -19,6 +19,7 @@ from natslab import frontend
 from natslab._util.files import LimitError, decode_text, load_json, read_bytes, rewriting
 from natslab._util.generated import add_checksum
 from natslab.authoring import kernels, nbval_marks
+from natslab.authoring.boundaries import announce_experiments
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
 from natslab.playback import html_page
@@ -183,6 +184,7 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
         config=kernels.kernel_config(),
         resources={"metadata": {"path": str(folder)}}, extra_arguments=["--IPKernelApp.log_level=40"],
     )  # fmt: skip
+    announce_experiments(client)
 
     async def call_in_kernel(function: Callable[[], None]) -> None:
         """Call a function of `html_page` in the kernel, leaving no cell behind."""

@@ -10,6 +10,7 @@ from typing import Any
 from natslab._util.files import rewriting
 from natslab._util.varying import FILE_VARIABLE
 from natslab.authoring import kernels, nbval_marks, rules
+from natslab.authoring.boundaries import announce_experiments
 from natslab.errors import CommandError
 from natslab.learning import editions, marks
 from natslab.playback import card, view
@@ -47,11 +48,13 @@ def run_cells(
 
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(notebook):
         try:
-            NotebookClient(
+            client = NotebookClient(
                 notebook, timeout=timeout, kernel_name="python3", store_widget_state=False,
                 resources={"metadata": {"path": folder}}, on_cell_execute=on_cell_start,
                 extra_arguments=["--IPKernelApp.log_level=40"], config=kernels.kernel_config(),
-            ).execute(env=os.environ | (env or {}))  # fmt: skip
+            )  # fmt: skip
+            announce_experiments(client)
+            client.execute(env=os.environ | (env or {}))
         except CellExecutionError as e:
             raise CommandError(f"{location} failed: {e.ename}: {' '.join(e.evalue.split())}", hint) from None
         except CellTimeoutError:

@@ -264,9 +264,9 @@ class Client(LabConnection):
         )
 
     async def drain(self) -> None:
-        """Drain and close as nats-py does, and report to the lab if messages are waiting for a handler."""
+        """Drain and close as nats-py does, and report to the lab how many messages wait for a handler."""
         pending = sum(sub.pending_msgs for sub in self._subs.values() if sub._cb is not None)
-        if pending and self._status == NatsClient.CONNECTED:
+        if self._status == NatsClient.CONNECTED:
             self.hub.flush_counts()
             data = {"pending_msgs": pending}
             self.hub.add_report(records.Note(at=time.time(), client=self.label, kind="drain", data=data))

@@ -55,6 +55,7 @@ class LessonCell:
     source: str
     original: str
     may_fail: bool  # the lesson shows its error on purpose
+    begins_experiment: bool = False
 
     @property
     def is_hidden(self) -> bool:

@@ -8,6 +8,7 @@ from typing import Any
 
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, notebook_file, what_if
+from natslab.learning.experiment_starts import find_experiment_starts
 from natslab.learning.lesson_cells import ORIGINALS_KEY, LessonCell, list_originals, role_of
 from natslab.learning.sections import needed_cells, sections
 
@@ -83,7 +84,7 @@ class LessonCopy:
             self.originals = list_originals({"cells": [*code.values()]})
         ids = [cell.get("id") for cell in notebook["cells"]]
         self._sections = {ids[i]: number for number, part in enumerate(sections(notebook)) for i in part.code}
-        self.cells = {}
+        self.cells, starts = {}, find_experiment_starts(notebook)
         for index, cell in code.items():
             name, source = cell["id"], notebook_file.source_of(cell)
             original = self.originals.get(name, source)
@@ -91,7 +92,7 @@ class LessonCopy:
             if name in self.originals or role in ("proof", "measure", "passive"):
                 may_fail = "raises-exception" in notebook_file.tags_of(cell)
                 self.cells[name] = LessonCell(
-                    name, index, self.section_of(name), role, source, original, may_fail
+                    name, index, self.section_of(name), role, source, original, may_fail, index in starts
                 )
         self.questions = []
         with contextlib.suppress(CommandError):  # the learner has edited one, or deleted its experiment

@@ -20,6 +20,7 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 from natslab._util import cell_titles
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
+from natslab.magics.boundaries import ConclusionWatcher
 from natslab.magics.cell_commands import CellCommands
 from natslab.magics.cell_output import OutputRecorder
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
@@ -219,6 +220,7 @@ class Loaded:
         shell = Shell(ip, self.needs, self.proofs.visit_Assert, print_warnings, interrupts.explained)
         self.rewinds = RewindHook(shell, self._connect_when_imported)
         self._hints = ObstacleHints(self._wait_for_warm_up, self._is_lesson)
+        self._conclusions = ConclusionWatcher(self._is_lesson)
         self.commands = CellCommands(self._is_lesson, self._has_widgets)
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
@@ -258,6 +260,7 @@ class Loaded:
         ip.events.register("pre_run_cell", self._wait_for_imports)
         ip.events.register("pre_run_cell", self._outputs.start)
         ip.events.register("post_run_cell", self._outputs.finish)
+        ip.events.register("pre_run_cell", self._conclusions.start_cell)
         ip.events.register("pre_run_cell", self._hints.start_cell)
         ip.events.register("post_run_cell", self._hints.finish_cell)
         ip.events.register("post_run_cell", self.commands.finish_cell)
@@ -437,6 +440,7 @@ class Loaded:
             ip.events.unregister("pre_run_cell", self._wait_for_imports)
             ip.events.unregister("pre_run_cell", self._outputs.start)
             ip.events.unregister("post_run_cell", self._outputs.finish)
+            ip.events.unregister("pre_run_cell", self._conclusions.start_cell)
             ip.events.unregister("pre_run_cell", self._hints.start_cell)
             ip.events.unregister("post_run_cell", self._hints.finish_cell)
             ip.events.unregister("post_run_cell", self.commands.finish_cell)

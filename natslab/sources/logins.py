@@ -257,12 +257,14 @@ class LoginSource:
             if user.get("exp"):
                 row["valid"] = [user.get(end, 0) - self._tape.started for end in ("iat", "exp")]
             users.append(row | _fault_field(chain.user_fault(user)))
-        accounts = []
+        accounts, names = [], {user["id"]: user["user"] for user in users}
         for key in dict.fromkeys([*chain.signed, *(user["issuer"] for user in users)]):
             pushed, signed = chain.pushed_account(key), chain.signed.get(key)
             name = (chain.account(key) or {}).get("name", "")
             stale = bool(pushed and signed and pushed["jti"] != signed.claims["jti"])
             row = {"id": key, "name": name, "kept": bool(pushed), "stale": stale, "own": name in (SYS, LAB)}
+            if revocations := signed and signed.nats.get("revocations"):
+                row["revoked"] = {user_key: names.get(user_key, "") for user_key in revocations}
             accounts.append(row | _fault_field(chain.account_fault(key)))
         operator = {"id": chain.operator["sub"], "name": chain.operator["name"]}
         return {"operator": operator, "accounts": accounts, "users": users}

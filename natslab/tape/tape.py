@@ -94,7 +94,7 @@ class Tape:
     cursor: the playback position that its views share.
     retained: whether `close` keeps the journal.
     secrets: what is masked in the events that are appended.
-    pictures: the events at which the latest static pictures were taken; a replay begins at one.
+    pictures: the latest events at which a picture was taken or an experiment began; a replay begins at one.
     outputs: the events at which the latest cells ended, with sentences about their output; not saved.
 
     Examples

@@ -13,6 +13,7 @@ import nbformat
 from nbclient import NotebookClient
 
 from natslab.authoring import kernels, nbval_marks
+from natslab.authoring.boundaries import announce_experiments
 from natslab.learning.lessons import shipped
 from natslab.playback.player import Player
 from natslab.playback.steps import find_steps
@@ -63,8 +64,9 @@ def record(path, folder):
     folder.mkdir(parents=True, exist_ok=True)
     notebook = nbformat.read(path, as_version=4)
     start, save = map(nbformat.v4.new_code_cell, (START, format_save(notebook, folder)))
-    notebook.cells = [start, *_list_run_cells(notebook), save]
+    notebook.cells = [start, *notebook.cells, save]
     client = NotebookClient(notebook, timeout=240, store_widget_state=False, config=kernels.kernel_config())
+    announce_experiments(client)
     with tempfile.TemporaryDirectory() as cwd, nbval_marks.for_nbclient(notebook):
         client.execute(cwd=cwd)
 

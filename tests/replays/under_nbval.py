@@ -8,12 +8,14 @@ from pathlib import Path
 
 import pytest
 
+from natslab.authoring.boundaries import BEGIN_EXPERIMENT
+from natslab.learning.experiment_starts import find_experiment_starts
 from tests.replays.invariants import check_order, check_replay
 from tests.replays.lessons import LESSONS, START, format_save, open_pictures
 
 
-def execute(notebook, code):
-    reply = notebook.kernel.kc.execute_interactive(code, stop_on_error=False, timeout=240)["content"]
+def execute(notebook, code, **options):
+    reply = notebook.kernel.kc.execute_interactive(code, stop_on_error=False, timeout=240, **options)["content"]
     assert reply["status"] == "ok", reply
 
 
@@ -44,6 +46,15 @@ class CheckReplays(LessonItem):
             execute(self.parent, format_save(self.parent.nb, Path(folder)))
             if violations := list(find_violations(Path(folder))):
                 pytest.fail("\n".join(violations), pytrace=False)
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_call(item):
+    """Begin experiments at headings too, as in the workbench."""
+    if cell := getattr(item, "cell", None):
+        notebook = item.parent.nb
+        if any(notebook.cells[index] is cell for index in find_experiment_starts(notebook)):
+            execute(item.parent, BEGIN_EXPERIMENT, silent=True)
 
 
 @pytest.hookimpl(wrapper=True)

@@ -37,8 +37,29 @@ def _observe_login(user: str, account: str, method: str) -> Observation:
     )
 
 
+def _observe_signatures(context: Context, event: Snap) -> Iterator[Observation]:
+    """Observe the trusted operator, and new revocations. A poll finds them only later."""
+    operator, accounts = event.data.get("operator"), event.data.get("accounts", ())
+    if not operator:
+        return
+    revoked = [
+        (f"{account['id']} {key}", account["name"], name or ("all users" if key == "*" else "a user"))
+        for account in accounts
+        for key, name in account.get("revoked", {}).items()
+    ][:MAX_ENTRIES]
+    if operator["id"] != context.operator:
+        yield Observation(
+            "trusted", actors=credit(event.place), detail=clip(operator["name"]), reason="chain of trust"
+        )
+    for key, account, user in revoked:
+        if key not in context.revoked:
+            yield Observation("revoked", actors=credit(account), detail=clip(user), reason="revocation")
+    context.operator, context.revoked = operator["id"], [key for key, _, _ in revoked]
+
+
 def on_trust(context: Context, event: Snap) -> Iterator[Observation]:
-    """Observe unpushed changes, and logins with a certificate, which have no event of their own."""
+    """Observe changes of JWTs, and logins with a certificate, which have no event of their own."""
+    yield from _observe_signatures(context, event)
     unpushed = [each["name"] for each in event.data.get("accounts", ()) if each.get("stale")][:MAX_ENTRIES]
     for name in unpushed:
         if name not in context.unpushed:

@@ -14,4 +14,6 @@ class ClusterContext(msgspec.Struct, omit_defaults=True):
     programs: dict[str, bool] = {}  # label -> whether the user has sent its process SIGTERM
     shared: dict[str, list[str]] = {}  # account -> a phrase for each of its exports and imports
     unpushed: list[str] = []  # the accounts whose JWT is newer than the server's
+    operator: str = ""  # the key that the servers trust
+    revoked: list[str] = []  # "account key user key"
     certified: list[str] = []  # the users that are connected with a certificate

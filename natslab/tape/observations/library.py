@@ -17,7 +17,7 @@ def on_backlog(_: Context, event: Snap) -> Iterator[Observation]:
 
 
 def on_drain(_: Context, event: Snap) -> Iterator[Observation]:
-    """Observe that a client drains its connection while messages are pending."""
+    """Observe that a client drains its connection."""
     actors, count = credit(str(event.data["client"])), int(event.data["pending_msgs"])
     yield Observation("draining", actors=actors, count=count, reason="drain")
 

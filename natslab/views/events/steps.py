@@ -15,7 +15,7 @@ _OBSERVED = {
     "wire": ("linked",),
     "client": (
         "connected", "left", "disconnected", "reconnected", "stayed away", "expelled", "closed", "killed",
-        "exited", "dropped", "denied", "connect failed",
+        "exited", "dropped", "denied", "connect failed", "draining",
     ),
     "stream": (
         "created", "deleted", "gone", "settings changed", "backed up", "restored", "paused", "resumed",

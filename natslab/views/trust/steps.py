@@ -9,6 +9,7 @@ NARRATED = True
 DESCRIBES_STATE = False
 
 _GENERAL = (
+    "trusted",
     "configured",
     "command failed",
     "connect failed",
@@ -22,7 +23,7 @@ _GENERAL = (
 def concerns(state: State, observation: Observation) -> bool:
     """Return whether an observation is about access to the accounts that the view shows."""
     kind, names = observation.kind, observation.actors.keys()
-    if kind in ("pushed", "unpushed"):
+    if kind in ("pushed", "unpushed", "revoked"):
         return not state.of or not names.isdisjoint(state.of)
     if kind in ("logged in", "login refused"):
         users = [*state.trust.users, *state.logins.values()]

@@ -47,6 +47,8 @@ KINDS = {
     "login refused": Kind(NOTABLE, "The server refused {who}: “{detail}”."),
     "pushed": Kind(NOTABLE, "You asked for the JWT of account {who} to be pushed to the server."),
     "unpushed": Kind(NOTABLE, "Account {who} had been changed, but not pushed."),
+    "trusted": Kind(ROUTINE, "{Servers} trusted the operator {detail}."),
+    "revoked": Kind(NOTABLE, "Account {who} had revoked {detail}."),
     "shared": Kind(NOTABLE, "Account {who} {detail}."),
 }
 
@@ -58,6 +60,8 @@ CAUSES = {
     "gave up": "It had used up max_reconnect_attempts for every server.",
     "handshake": "A certificate is checked only in the TLS handshake, so open connections are not affected.",
     "callout": "The server had asked the auth callout service, which granted that.",
+    "chain of trust": "The operator signs accounts, and each account signs its users.",
+    "revocation": "A revocation is part of the account’s JWT.",
     "old jwt": "The server keeps using the previous JWT until the next push.",
     "outage": "At that time, {evidence}.",
 }

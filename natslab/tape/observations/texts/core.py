@@ -16,7 +16,7 @@ KINDS = {
     "error reply": Kind(SURPRISE, "{Requests} from {who} to {subjects} failed."),
     "never read": Kind(DAMAGE, "{Who} lost {content} published to {subjects}."),
     "unhandled": Kind(DAMAGE, "{Who} discarded {amount} on {subjects} unhandled."),
-    "draining": Kind(NOTABLE, "{Who} called drain() with {amount} pending."),
+    "draining": Kind(NOTABLE, "{Who} called drain()[ with {amount} pending]."),
     "mapped": Kind(NOTABLE, "The server began to map {subjects} to {detail}."),
     "instance started": Kind(ROUTINE, "{Who} started serving {detail}."),
     "instance stopped": Kind(ROUTINE, "{Who} stopped serving {detail}."),

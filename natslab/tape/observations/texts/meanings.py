@@ -44,7 +44,10 @@ _MEANINGS = {
     "sigterm": (("", "A program can catch it, to finish its work."),),
     "lame duck": (("", "It warns its clients, and then disconnects them."),),
     "meta leader": (("", "That group needs a majority to create streams."),),
-    "logged in": (("with an nkey", "It signed a nonce that is new for each connection."),),
+    "logged in": (
+        ("with an nkey", "It signed a nonce that is new for each connection."),
+        ("with a user JWT", "The server checks the account’s signature, and needs no list of users."),
+    ),
 }
 
 

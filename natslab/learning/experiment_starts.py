@@ -1,0 +1,28 @@
+"""Where the experiments of a lesson begin. A replay and its headline leave out what happened before."""
+
+from __future__ import annotations
+
+import re
+from typing import Any
+
+from natslab._util.cell_titles import CONCLUSIONS
+from natslab.learning.lesson_cells import role_of
+from natslab.learning.notebook_file import source_of
+
+_FENCED = re.compile(r"^(```|~~~).*?^\1", re.MULTILINE | re.DOTALL)
+_HEADING = re.compile(r"^ {0,3}#{1,6} ", re.MULTILINE)
+
+
+def find_experiment_starts(notebook: dict[str, Any]) -> set[int]:
+    """Return the index of the first visible code cell after each heading, result, proof and check."""
+    starts, has_ended = set(), False
+    for index, cell in enumerate(notebook["cells"]):
+        source = source_of(cell)
+        if cell["cell_type"] == "markdown":
+            has_ended |= bool(_HEADING.search(_FENCED.sub("", source)))
+        elif cell["cell_type"] == "code":
+            if has_ended and role_of(cell) in ("experiment", "solution"):
+                starts.add(index)
+                has_ended = False
+            has_ended |= source.lstrip().startswith(CONCLUSIONS)
+    return starts
