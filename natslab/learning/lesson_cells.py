@@ -56,6 +56,17 @@ class LessonCell:
     original: str
     may_fail: bool  # the lesson shows its error on purpose
     begins_experiment: bool = False
+    output_varies: bool = False  # between runs, so that tests do not compare it
+
+    @property
+    def is_picture(self) -> bool:
+        """Whether it draws a picture."""
+        return self.source.startswith("%natslab picture")
+
+    @property
+    def is_answer(self) -> bool:
+        """Whether it compares a prediction with the result."""
+        return self.source.lstrip().startswith("%%natslab answer")
 
     @property
     def is_hidden(self) -> bool:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 from pathlib import Path
 from typing import Any
 
@@ -90,9 +91,18 @@ class LessonCopy:
             original = self.originals.get(name, source)
             role = role_of({**cell, "source": original})
             if name in self.originals or role in ("proof", "measure", "passive"):
-                may_fail = "raises-exception" in notebook_file.tags_of(cell)
+                tags = notebook_file.tags_of(cell)
+                may_fail, varies = "raises-exception" in tags, "nbval-ignore-output" in tags
                 self.cells[name] = LessonCell(
-                    name, index, self.section_of(name), role, source, original, may_fail, index in starts
+                    name,
+                    index,
+                    self.section_of(name),
+                    role,
+                    source,
+                    original,
+                    may_fail,
+                    index in starts,
+                    varies,
                 )
         self.questions = []
         with contextlib.suppress(CommandError):  # the learner has edited one, or deleted its experiment
@@ -106,6 +116,18 @@ class LessonCopy:
         """Return the cells on the shortest way to a cell, in order."""
         indexes = set(needed_cells(self._notebook, target.index))
         return [cell for cell in self.cells.values() if cell.index in indexes]
+
+    def list_followers(self, experiment: LessonCell) -> list[LessonCell]:
+        """Return the hidden and passive cells between a cell and the next visible one of its section."""
+        later = (
+            c for c in self.cells.values() if c.index > experiment.index and c.section == experiment.section
+        )
+        return list(itertools.takewhile(lambda cell: cell.is_hidden or cell.role == "passive", later))
+
+    def find_experiment(self, follower: LessonCell) -> LessonCell | None:
+        """Return the experiment among whose `list_followers` a cell is; None if there is none."""
+        earlier = [c for c in self.cells.values() if c.index < follower.index and c.role == "experiment"]
+        return earlier[-1] if earlier and follower in self.list_followers(earlier[-1]) else None
 
     def find_next(self, name: str) -> LessonCell | None:
         """Return the lesson's first code cell from the cell with this id on; None if there is none."""

@@ -9,8 +9,10 @@ from collections.abc import Callable
 from typing import Any
 
 from natslab._util.cell_titles import remove_title
+from natslab.magics import display
 
 MAX_LENGTH = 400  # characters; more would not fit above a picture
+MAX_WRITES, MAX_WRITE = 2_000, 20_000  # calls that are copied, and characters of each
 MAX_ITEMS = 40  # in a value, at all levels together
 MAX_EXPRESSION = 40  # characters of a last line that is quoted
 
@@ -26,13 +28,14 @@ class OutputRecorder:
     def start(self, _: object = None) -> None:
         """Begin to copy what is written to stdout. Before version 9, IPython keeps no record of that."""
         self.stop()
+        display.shown.clear()
         stream: Any = sys.stdout
         printed = self._printed = []
         write = stream.write
 
         def copy(text: str) -> Any:
-            if isinstance(text, str) and text and not self._is_shell_writing() and len(printed) <= MAX_LENGTH:
-                printed.append(text[: MAX_LENGTH + 1])
+            if isinstance(text, str) and text and not self._is_shell_writing() and len(printed) < MAX_WRITES:
+                printed.append(text[:MAX_WRITE])
             return write(text)
 
         def restore() -> None:
@@ -47,6 +50,10 @@ class OutputRecorder:
         return getattr(self._ip.displayhook, "is_active", False) or getattr(
             self._ip, "showing_traceback", False
         )
+
+    def read(self) -> tuple[str, list[object]]:
+        """Return what the latest cell has printed, and the results that it displayed before its last line."""
+        return "".join(self._printed), display.shown[:]
 
     def stop(self) -> None:
         """Leave stdout as it was."""

@@ -7,6 +7,8 @@ from typing import Any
 
 _MAX_WARNINGS = 10  # below one cell; a loop can cause any number
 _unshown: dict[str, None] = {}  # the running cell's warnings, in order
+_MAX_SHOWN = 200
+shown: list[object] = []  # the first results that the running cell has displayed; `OutputRecorder` empties it
 
 
 def show(result: Any) -> None:
@@ -17,6 +19,8 @@ def show(result: Any) -> None:
 
     display(result)  # type: ignore[no-untyped-call]
     _mark_as_shown(result)
+    if len(shown) < _MAX_SHOWN:
+        shown.append(result)
 
 
 def show_remark(text: str) -> None:

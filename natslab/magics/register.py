@@ -217,7 +217,9 @@ class Loaded:
         self._cell_errors: dict[str, str] = {}
         self._outputs = OutputRecorder(ip)
         print_warnings = functools.partial(display.print_warnings, None)
-        shell = Shell(ip, self.needs, self.proofs.visit_Assert, print_warnings, interrupts.explained)
+        shell = Shell(
+            ip, self.needs, self.proofs.visit_Assert, print_warnings, interrupts.explained, self._outputs.read
+        )
         self.rewinds = RewindHook(shell, self._connect_when_imported)
         self._hints = ObstacleHints(self._wait_for_warm_up, self._is_lesson)
         self._conclusions = ConclusionWatcher(self._is_lesson)

@@ -300,7 +300,7 @@ def test_a_solution_that_exits_or_is_cancelled_does_not_stop_a_rewind(learner, e
 
 def test_a_run_that_stops_the_lab_is_not_counted_as_nothing(learner):
     learner.go("publish")
-    assert learner.run("publish", "0.01)", "0.01)\n%natslab down").your_run == {}
+    assert learner.run("publish", "0.01)", "0.01)\n%natslab down").your_run["counts"] == {}
 
 
 def test_an_added_cell_holds_for_its_section_and_never_runs_again(learner):

@@ -15,7 +15,9 @@ from tests.replays.lessons import LESSONS, START, format_save, open_pictures
 
 
 def execute(notebook, code, **options):
-    reply = notebook.kernel.kc.execute_interactive(code, stop_on_error=False, timeout=240, **options)["content"]
+    reply = notebook.kernel.kc.execute_interactive(code, stop_on_error=False, timeout=240, **options)[
+        "content"
+    ]
     assert reply["status"] == "ok", reply
 
 

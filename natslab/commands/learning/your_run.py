@@ -1,218 +1,143 @@
-"""The outcome of an experiment as its tape shows it, and the card that compares an edited run's with it."""
+"""The card that compares an edited run of an experiment with the original."""
 
 from __future__ import annotations
 
 import html
-import math
-from collections import Counter
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field
 from typing import Any
 
-from natslab._util.text import format_int
+from natslab._util.escaping import escape_controls
+from natslab._util.text import join_names, pluralize
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
-from natslab.drawing.text import sanitize_text
-from natslab.playback.recording import Recording
-from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Snap, Store, Sub
-from natslab.tape.observations import Observation, Story, merge_similar, observe
-from natslab.tape.observations.texts.kinds import ROUTINE
-from natslab.tape.tape import Tape
+from natslab.commands.learning.comparison.difference import ABSENT, Difference
+from natslab.commands.learning.comparison.outcome import find_surprise, list_counts
+from natslab.commands.learning.comparison.output import CellOutput
+from natslab.commands.learning.comparison.runs import RunRecord, list_differences
 
-MAX_ROWS, MAX_TEXTS = 7, 50
+MAX_ROWS = 5
+MAX_FIGURE = 12  # characters; a table with longer values is aligned as text
 _UNOBSERVED = "A client that natslab does not observe was connected. Its own messages are not counted."
-#: A kind of observation -> the row that counts it. A redelivery or a late ack counts in two rows.
-_ROWS = {
-    "subscribed": "subscriptions",
-    "published": "messages published",
-    "requested": "requests",
-    "received": "messages received",
-    "not delivered": "messages that nobody got",
-    "dropped": "messages dropped by a client",
-    "unhandled": "messages discarded unhandled",
-    "replied": "replies",
-    "late reply": "late replies",
-    "timeout": "timeouts",
-    "no responders": "“no responders” errors",
-    "denied": "permission violations",
-    "login refused": "logins refused",
-    "stored": "messages stored",
-    "copied": "messages copied",
-    "written": "keys written",
-    "rejected": "messages rejected",
-    "duplicate": "duplicates not stored",
-    "removed": "messages removed",
-    "lost": "messages lost",
-    "delivered": "deliveries",
-    "redelivered": "redeliveries",
-    "empty fetch": "empty fetches",
-    "acked": "acks",
-    "late ack": "acks after the ack wait",
-    "acked again": "acks of a message that was done",
-    "nak": "naks",
-    "terminated": "messages terminated",
-    "max_deliver reached": "messages at max_deliver",
-}
-_ALWAYS_COUNTED = frozenset(("subscribed", "published", "received", "stored"))
-_ALSO = {
-    **dict.fromkeys(("redelivered", "repeated"), "delivered"),
-    **dict.fromkeys(("late ack", "acked again"), "acked"),
-    "late reply": "replied",
-}
-
-
-@dataclass(frozen=True)
-class Outcome:
-    """The counts of one run of a cell by kind of observation, and their texts, the most significant first."""
-
-    counts: Counter[str] = field(default_factory=Counter)
-    texts: tuple[str, ...] = ()
-    is_partial: bool = False  # some messages came too fast to be followed singly
-    has_unobserved: bool = False  # a client was connected whose messages are not on the tape
-
-    def format(self, kind: str) -> str:
-        """Return a count, marked if the real number may be higher."""
-        is_exact = not self.is_partial or kind in _list_exact_kinds(self.counts)
-        return "at least " * (not is_exact) + format_int(self.counts[kind])
-
-
-def _list_exact_kinds(counts: Counter[str]) -> frozenset[str]:
-    """Return the kinds that are counted at any rate. Totals do not tell a request from a publish."""
-    return _ALWAYS_COUNTED - {"published"} if counts["requested"] else _ALWAYS_COUNTED
-
-
-@dataclass(frozen=True)
-class OriginalRun:
-    """An unedited run of an experiment, which ends at event `last` of its tape."""
-
-    outcome: Outcome
-    tape: Tape
-    last: int
-
-    def open(self) -> Recording:
-        """Return the tape up to the end of the run, with its views."""
-        part = self.tape.part(0, self.last)
-        part.pictures.extend(n for n in tuple(self.tape.pictures) if n <= self.last)
-        return Recording(part)
-
-
-class OriginalRuns(dict[str, OriginalRun]):
-    """A session's unedited runs that a rewind has ended, by the id of their cell."""
-
-
-def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> dict[str, Outcome]:
-    """Return an Outcome for each named period, which is given in tape seconds."""
-    context, found = Story().context, {name: list[Observation]() for name in periods}
-    fast, latest_first = set(), sorted(periods.items(), key=lambda item: item[1], reverse=True)
-    events = tape.order.between(tape.first, tape.head)
-    for event in events:
-        observations = [each for each in observe(context, event) if each.kind != "actor"]
-        is_copy = isinstance(event, Deliver | Ack) and event.consumer.startswith(COPYING_CONSUMERS)
-        if is_copy or (isinstance(event, Sub) and event.source == "monitor"):
-            continue  # a poll finds only some of the short-lived ones, so two runs would differ by chance
-        is_counted = isinstance(event, Many) or (isinstance(event, Store) and event.count > 1)
-        since = event.since if isinstance(event, Many) else event.t  # totals can be reported after the period
-        for name, (start, end) in latest_first if observations or is_counted else ():
-            if start <= event.t and since < end:
-                found[name] += observations
-                fast |= {name} if is_counted else set()
-                break
-    visits = _list_unobserved_visits(events)
-    return {
-        name: _summarize(found[name], name in fast, any(a < end and start <= b for a, b in visits))
-        for name, (start, end) in periods.items()
-    }
-
-
-def _list_unobserved_visits(events: Iterable[Event]) -> list[tuple[float, float]]:
-    """Return from when until when each external client was connected, in tape seconds."""
-    visits, connected = [], {}
-    for event in events:
-        if isinstance(event, Snap) and event.what == "disconnect":
-            visits.append((float(event.data.get("since", 0)), event.t))
-        elif isinstance(event, Conn) and not event.no:
-            if event.state == "open":
-                connected[event.place, event.cid] = event.t
-            elif (since := connected.pop((event.place, event.cid), None)) is not None:
-                visits.append((since, event.t))
-    return visits + [(since, math.inf) for since in connected.values()]
-
-
-def _summarize(observations: list[Observation], is_partial: bool, has_unobserved: bool) -> Outcome:
-    counts: Counter[str] = Counter()
-    has_requests = any(each.kind == "requested" for each in observations)
-    if has_requests and is_partial:  # a total has no payloads
-        observations = [each for each in observations if each.kind != "published" or each.payloads]
-    for each in observations:
-        for kind in {each.kind, _ALSO.get(each.kind, "")} & _ROWS.keys():
-            counts[kind] += each.count
-    merged = [each for each in merge_similar(observations) if each.significance and each.kind != "left"]
-    complete = _list_exact_kinds(counts) - ({"received"} if has_requests else set())  # no text has requests
-    certain = [each for each in merged if not is_partial or each.kind in complete]
-    ranked = sorted(certain, key=_rank)[::-1]
-    texts = (sanitize_text(f"{each.sentence} {each.cause}".strip()) for each in ranked[:MAX_TEXTS])
-    return Outcome(counts, tuple(texts), is_partial, has_unobserved)
-
-
-def _rank(observation: Observation) -> tuple[int, bool]:
-    """Return a sort key by significance. What happened to messages outranks the set-up before it."""
-    return (ROUTINE if observation.kind == "created" else observation.significance), observation.kind in _ROWS
+_VARIES = "* This may also differ between two runs of the same code."
 
 
 class YourRunCard(Card):
     """A card that compares an edited run with the original, if any. `result` is a question's answer."""
 
-    def __init__(self, yours: Outcome, original: Outcome | None, result: str = "") -> None:
+    def __init__(
+        self, yours: RunRecord, original: RunRecord | None, result: str = "", *, output_varies: bool = False
+    ) -> None:
         super().__init__()
         self.yours, self.original, self.result = yours, original, result
-        news = [text for text in yours.texts if not original or text not in original.texts]
-        self.headline = next(iter(news or yours.texts), "")
-        self.caveat = _UNOBSERVED if yours.has_unobserved and self._list_rows() else ""
+        self.headline = self.reason = ""
+        self._quoted: Difference | None = None  # the headline's, if that replaces its row
+        self._counts = list_counts(original.outcome if original else None, yours.outcome)
+        if original is None:
+            self._rows = [Difference(label, "", now) for label, (_, now) in self._counts.items()]
+            self._describe_alone()
+        else:
+            self._rows = list_differences(original, yours, output_varies=output_varies)
+            self._describe_change(original)
+
+    def _describe_alone(self) -> None:
+        yours = self.yours
+        if yours.output and yours.output.error:
+            return  # it says more than what happened before it
+        if yours.answer:
+            self.headline = f"{yours.answer.question} Now: {yours.answer.value}."
+        elif yours.outcome.incidents:
+            self.headline, self.reason = yours.outcome.incidents[0].sentence, yours.outcome.incidents[0].cause
+
+    def _describe_change(self, original: RunRecord) -> None:
+        lead = next((row for row in self._rows if row.sentence), None)
+        surprise = find_surprise(original.outcome, self.yours.outcome)
+        if lead:
+            self.headline = lead.sentence
+            if lead.is_quoted and not self.result:
+                self._quoted = self._rows.pop(self._rows.index(lead))
+        elif self._rows:
+            self.headline = "Your run differs from the original."
+        elif compared := self._list_compared(original):
+            self.headline = "natslab sees no difference from the original."
+            self.reason = f"It has compared {join_names(compared)}."
+        if surprise and not (self.result or (self.yours.output and self.yours.output.error)):
+            self.reason = surprise.text.removeprefix(self.headline).strip()
+            self._rows = [row for row in self._rows if row.yours != surprise.sentence]
+
+    def _list_compared(self, original: RunRecord) -> list[str]:
+        parts = {
+            "the answer": original.answer and self.yours.answer,
+            "the output": original.output not in (None, CellOutput()),
+            "the picture's headline": original.picture and self.yours.picture and original.picture.headline,
+            "the counts of messages": self._counts,
+        }
+        return [name for name, is_compared in parts.items() if is_compared]
 
     @property
     def is_empty(self) -> bool:
         """Whether it has nothing to say."""
-        return not (self.result or self.headline or self._list_rows())
+        return not (self.result or self.headline or self._rows)
 
     def _list_rows(self) -> list[tuple[str, str, str]]:
-        """Return each count's label, the original's value or "", and the learner's. Equal ones give way."""
-        before = self.original or Outcome()
-        kinds = [kind for kind in _ROWS if before.counts[kind] or self.yours.counts[kind]]
-        kept = sorted(kinds, key=lambda kind: before.counts[kind] == self.yours.counts[kind])[:MAX_ROWS]
-        return [
-            (_ROWS[kind], before.format(kind) if self.original else "", self.yours.format(kind))
-            for kind in kinds
-            if kind in kept
-        ]
+        """Return each row's label, the original's value or "", and the learner's."""
+        return [(row.label + " *" * row.varies, row.original, row.yours) for row in self._rows[:MAX_ROWS]]
+
+    def _list_paragraphs(self) -> list[str]:
+        row = self._quoted
+        before = f"The original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
+        return [] if self.result else [*filter(None, (self.reason, before))]
+
+    def _list_caveats(self) -> list[str]:
+        hidden = len(self._rows[MAX_ROWS:])
+        caveats = {
+            f"{pluralize(hidden, 'more row is', 'more rows are')} left out.": hidden,
+            _VARIES: any(row and row.varies for row in (self._quoted, *self._rows[:MAX_ROWS])),
+            _UNOBSERVED: self.yours.outcome.has_unobserved and self._counts,
+        }
+        return [text for text, applies in caveats.items() if applies]
 
     def text(self) -> str:
-        """Return the result or the headline, and a line for each count."""
+        """Return the result or the headline, its reason, and a line for each row."""
         rows = (
-            f"  {label}: {yours}{before and f' (original: {before})'}"
+            f"  {label}: {yours}{before and f' (original: {before})'}".replace("\n", " / ")
             for label, before, yours in self._list_rows()
         )
-        return "\n".join([f"Your run: {self.result or self.headline}".strip(), *rows, self.caveat]).strip()
+        title = f"Your run: {self.result or self.headline}".strip()
+        return "\n".join([title, *self._list_paragraphs(), *rows, *self._list_caveats()])
 
     def json(self) -> dict[str, Any]:
         """Return the "result", the "headline", and by label the "counts" of the original and of this run."""
-        counts = {label: [before, yours] for label, before, yours in self._list_rows()}
-        return {"result": self.result, "headline": self.headline, "counts": counts}
+        return {"result": self.result, "headline": self.headline, "counts": self._counts}
 
     def html(self, live: bool) -> str:
         """Return the card's HTML."""
         lead, stop, rest = self.result.partition(". ")
-        main = inline_markdown(lead + stop.strip()) if lead else html.escape(self.headline)
-        rows = ""
-        for label, before, yours in self._list_rows():
-            value = yours if before in (yours, "") else f"<strong>{yours}</strong>"
-            rows += f'<tr><th scope="row">{label}</th>{before and f"<td>{before}</td>"}<td>{value}</td></tr>'
-        columns = "<th>original</th><th>yours</th>" if self.original else "<td></td>"
-        head = f'<thead><tr><th scope="row">in the lab while the cell ran</th>{columns}</tr></thead>'
+        main = inline_markdown(lead + stop.strip()) if lead else _escape(self.headline)
         return "".join(
             [
                 heading_html("Your run"),
                 f'<p class="nl-main">{main}</p>' if main else "",
-                f'<table class="nl-outcomes">{head}<tbody>{rows}</tbody></table>' if rows else "",
                 f"<p>{inline_markdown(rest)}</p>" if rest else "",
-                f"<small>{self.caveat}</small>" if self.caveat else "",
+                *(f"<p>{_escape(text)}</p>" for text in self._list_paragraphs()),
+                self._table_html() if self._rows else "",
+                *(f"<small>{text}</small>" for text in self._list_caveats()),
             ]
         )
+
+    def _table_html(self) -> str:
+        body, rows = "", self._list_rows()
+        for label, before, yours in (map(_escape, row) for row in rows):
+            cells = (
+                f"<td>{before}</td><td><strong>{yours}</strong></td>"
+                if self.original
+                else f"<td>{yours}</td>"
+            )
+            body += f'<tr><th scope="row">{label}</th>{cells}</tr>'
+        head = "<td></td><th>original</th><th>yours</th>"
+        if not self.original:
+            head = '<th scope="row">in the lab while the cell ran</th><td></td>'
+        has_text = any(len(value) > MAX_FIGURE for _, *values in rows for value in values)
+        classes = "nl-outcomes" + " nl-texts" * has_text
+        return f'<table class="{classes}"><thead><tr>{head}</tr></thead><tbody>{body}</tbody></table>'
+
+
+def _escape(text: str) -> str:
+    return html.escape(escape_controls(text))

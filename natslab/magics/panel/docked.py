@@ -21,7 +21,7 @@ from typing import Any
 
 from natslab._patches.comms import discard_comm
 from natslab.attached import Attached
-from natslab.commands.learning.your_run import OriginalRuns
+from natslab.commands.learning.comparison.outcome import OriginalRuns
 from natslab.drawing.svg import STATIC
 from natslab.errors import LabError, NatslabError
 from natslab.lab import Lab

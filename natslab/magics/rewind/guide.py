@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import dataclasses
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -12,13 +11,13 @@ from pathlib import Path
 from typing import Any
 
 import psutil
-from IPython.display import display
 
 import natslab
 from natslab._util.cell_titles import remove_title
 from natslab._util.text import join_names
+from natslab.commands.learning.comparison.outcome import measure_outcomes
+from natslab.commands.learning.comparison.runs import RunRecord
 from natslab.commands.learning.rewind import RewindSetting
-from natslab.commands.learning.your_run import OriginalRuns, Outcome, YourRunCard, measure_outcomes
 from natslab.errors import Cancelled, LabError, NatslabError
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
@@ -27,6 +26,7 @@ from natslab.learning.rewinding import ONLY_STOPS, Plan, Run, plan_start
 from natslab.learning.what_if import Question
 from natslab.magics.fence.fence import attribute_to
 from natslab.magics.rewind import watchdog
+from natslab.magics.rewind.comparer import Comparer, EditedRun
 from natslab.magics.rewind.lesson_files import FileReport
 from natslab.magics.rewind.notes import Note, describe_files, describe_refusals, name_work
 from natslab.magics.rewind.rewinder import AFTERMATH, Rewinder
@@ -55,6 +55,7 @@ class Guide:
         self.lesson = LessonCopy(Path(path))
         self._page = LessonPage(self.lesson, shell.is_same_code)
         self._rewinder = Rewinder(shell, self._session, self.lesson, self._page)
+        self._comparer = Comparer(shell, self._session, self.lesson)
         self.replayed = self._rewinder.replayed
         self._section = 0  # of the latest cell
         self._diverged: set[int] = set()  # sections in which a hidden cell has failed after an added one
@@ -102,18 +103,13 @@ class Guide:
     async def run(self, cell_id: str, source: str, run_cell: RunCell, *, can_wait: bool) -> Any:
         """Run a cell, and return IPython's result. Unless it `can_wait`, this never suspends."""
         self._read_page({cell_id: source})
-        if (cell := self.lesson.cells.get(cell_id)) is None:
+        cell = self.lesson.cells.get(cell_id)
+        if cell and cell.role == "passive":
+            return await self._run_passive(cell, source, run_cell)
+        if not (cell and cell.is_hidden):
+            self._comparer.forget_latest()
+        if cell is None:
             return await self._run_added(cell_id, source, run_cell)
-        if cell.role == "passive":
-            is_answer = source.lstrip().startswith("%%natslab answer")
-            if is_answer and not self._is_comparable(cell.section):
-                Note(self._ip, "nl-unscored").show(
-                    "The prediction is about the original, so it is not scored."
-                )
-                return await run_cell("pass")
-            if is_answer or source.lstrip().startswith("%%natslab check"):
-                return await self._run_confined(source, run_cell)
-            return await run_cell(None)
         self._section = cell.section
         if not can_wait:
             return await self._run_tracked(cell, source, run_cell)
@@ -162,6 +158,7 @@ class Guide:
         if obstacle := self._rewinder.find_obstacle(plan, cell):
             Note(self._ip).show(f"The lab was not rewound, because {obstacle}.")
             return
+        self._comparer.forget_latest()
         self._diverged = self._diverged if plan.reason == "skipped" else set()
         try:
             await self._rewinder.follow(plan, cell)
@@ -183,6 +180,23 @@ class Guide:
     def _is_comparable(self, section: int) -> bool:
         """Return whether the lesson's predictions and proofs apply to a section as it has run."""
         return section not in self._diverged and not self._rewinder.history.list_edits(self.lesson, section)
+
+    async def _run_passive(self, cell: LessonCell, source: str, run_cell: RunCell) -> Any:
+        """Run a picture, a prediction, its answer or a check, and keep what a comparison needs of it."""
+        is_answer = source.lstrip().startswith("%%natslab answer")
+        if is_answer and not self._is_comparable(cell.section):
+            with self._confine(cell.source):
+                self._comparer.complete(cell)
+            Note(self._ip, "nl-unscored").show("The prediction is about the original, so it is not scored.")
+            return await run_cell("pass")
+        if is_answer or source.lstrip().startswith("%%natslab check"):
+            result = await self._run_confined(source, run_cell)
+            self._comparer.keep_answer(cell, result)
+            return result
+        result = await run_cell(None)
+        self._rewinder.note_picture(cell)
+        self._comparer.complete(cell)
+        return result
 
     async def _run_added(self, cell_id: str, source: str, run_cell: RunCell) -> Any:
         """Run a cell of the learner's own, and note whether it has changed the lab."""
@@ -220,6 +234,8 @@ class Guide:
                 with rewinder.watch(cell, run):
                     result = await run_cell(None)
             run.has_failed = not (result.success or is_excused or rewinder.is_changed(cell.section))
+        if cell.role == "experiment" and rewinder.is_original(cell, run):
+            self._comparer.keep_output(cell, result)
         return result
 
     @contextlib.contextmanager
@@ -243,7 +259,8 @@ class Guide:
 
     async def _run_hidden(self, cell: LessonCell, source: str, run_cell: RunCell) -> Any:
         """Run a proof or a measurement of a changed section for what it defines, but let it never fail."""
-        header, holds = source.lstrip().partition("\n")[0], False
+        header = source.lstrip().partition("\n")[0]
+        failures: list[object] = [TimeoutError()]  # unless it comes to its end
         with (
             self._rewinder.track(cell, Run(source)),
             self._confine(source),
@@ -251,8 +268,10 @@ class Guide:
             self._rewinder.create_watchdog(cell, source),
             self._shell.muted(),
         ):
-            holds = await self._shell.run_leniently(source)
-        if not holds and self._is_comparable(cell.section):
+            failures = await self._shell.run_leniently(source)
+        if any(isinstance(failure, Exception) for failure in failures):
+            self._comparer.note_failure()
+        if failures and self._is_comparable(cell.section):
             self._diverged.add(cell.section)
         if cell.role == "proof" and self._is_comparable(cell.section):
             return await run_cell(f"print({'✓ ' + header.removeprefix('%%natslab proves').strip()!r})")
@@ -267,7 +286,6 @@ class Guide:
             self._show_edits(edits)
             return await self._run_tracked(cell, source, run_cell)
         self._rewinder.keep_originals()
-        started = time.time()
         with (
             self._rewinder.create_watchdog(cell, source) as dog,
             self._shell.explain_interrupts(lambda: dog.error),
@@ -276,41 +294,29 @@ class Guide:
         is_interrupted = not isinstance(result.error_in_exec, Exception | None) and dog.error is None
         if result.error_before_exec is None and not is_interrupted:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
-                has_card = await self._show_outcome(cell, started, dog.error or result.error_in_exec)
+                error = dog.error or result.error_in_exec
+                record = RunRecord(output=self._comparer.read_output(source, result, error))
+                has_card = await self._show_outcome(cell, record, error)
         if edits.keys() - {cell.id} or not has_card:  # the cell's own edit is in sight
             self._show_edits(edits)
         return result
 
-    async def _show_outcome(self, cell: LessonCell, started: float, error: BaseException | None) -> bool:
+    async def _show_outcome(self, cell: LessonCell, record: RunRecord, error: BaseException | None) -> bool:
         """Display the card of a changed run, and return whether there is one.
 
         It has a question's answer if the lab has had just that question's changes.
         """
-        yours = Outcome()
         if (lab := self._session.lab) is not None:
-            end = lab.tape.now() + AFTERMATH
+            period = self._rewinder.started - lab.tape.started, lab.tape.now() + AFTERMATH
             await asyncio.sleep(AFTERMATH)
             lab.settle()
-            yours = measure_outcomes(lab.tape, {cell.id: (started - lab.tape.started, end)})[cell.id]
-        if error is not None:  # it says more than what happened before it
-            yours = dataclasses.replace(yours, texts=())
-        question = self._find_question(cell)
-        failure = ""
-        if question:
+            record.outcome = measure_outcomes(lab.tape, {cell.id: period})[cell.id]
+        run = EditedRun(cell, self._rewinder.history.list_edits(self.lesson, cell.section), record)
+        if question := self._find_question(cell):
             with self._confine(question.check):
-                failure = await self._check(question, error)
-        original = self._session.state(OriginalRuns).get(cell.id) if lab else None  # nothing was counted
-        result = question.result if question and not failure else ""
-        card = YourRunCard(yours, original.outcome if original else None, result)
-        if card.is_empty and not failure:
-            return False
-        metadata: dict[str, object] = {
-            "your_run": card.json() | {"failure": failure, "has_original": bool(original)}
-        }
-        if edits := self._rewinder.history.list_edits(self.lesson, cell.section):
-            metadata["edited_cells"] = [*edits]
-        display(card, metadata={"natslab": metadata})  # type: ignore[no-untyped-call]
-        return True
+                run.failure = await self._check(question, error)
+            run.result = "" if run.failure else question.result
+        return self._comparer.show(run)
 
     def _find_question(self, cell: LessonCell) -> Question | None:
         """Return the question about this cell whose changes are exactly those that the lab has had."""

@@ -100,6 +100,9 @@ def name_work(cell: LessonCell, source: str) -> str:
     """Return a phrase by which a learner can recognise their edit or solution."""
     if cell.role == "solution":
         return f"your solution {quote(source)}"
+    code = {line for line in source.splitlines() if line.strip() and not line.lstrip().startswith("#")}
+    if code.issubset(cell.original.splitlines()):  # lines were only removed, commented out or moved
+        return f"your edit of {quote(cell.original, source)}"
     return f"your edit {quote(source, cell.original)}"
 
 

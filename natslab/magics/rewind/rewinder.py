@@ -16,14 +16,15 @@ import psutil
 from natslab._util.text import join_names
 from natslab._util.times import find_longest_timer
 from natslab.commands.learning.bet import BetCards
+from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, measure_outcomes
 from natslab.commands.learning.interference import LatestClicks
-from natslab.commands.learning.your_run import OriginalRun, OriginalRuns, measure_outcomes
 from natslab.errors import Cancelled, LabError
 from natslab.learning.destinations import OutsideLesson, list_destinations
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.lesson_page import LessonPage
 from natslab.learning.rewinding import History, Plan, Run
+from natslab.magics.boundaries import begin_experiment
 from natslab.magics.rewind.leftovers import Leftovers
 from natslab.magics.rewind.notes import (
     Note,
@@ -55,6 +56,7 @@ class _Period:
     start: float
     end: float
     last: int = 0  # the tape's head when the next visible cell began; 0 until then
+    pictured: int = 0  # its head at the cell's first picture
 
 
 class Rewinder:
@@ -64,6 +66,7 @@ class Rewinder:
     ----------
     replayed: each cell that a rewind has run, with its position in IPython's history.
     durations: by cell id, the seconds of the latest unedited run.
+    started: the unix time at which the latest cell began.
     """
 
     def __init__(self, shell: Shell, session: Session, lesson: LessonCopy, page: LessonPage) -> None:
@@ -71,6 +74,7 @@ class Rewinder:
         self._page, self.history = page, History()
         self.replayed: list[tuple[int, str]] = []
         self.durations: dict[str, float] = {}
+        self.started = 0.0
         self._leftovers, self.safeguards = Leftovers(self._ip.user_ns), Safeguards(self._ip, session, lesson)
         self._lab: object = None  # the one that the lesson's latest cell left
         self._lessons_own: weakref.WeakSet[Any] = weakref.WeakSet()  # labs and attached systems
@@ -80,6 +84,10 @@ class Rewinder:
         """Return whether a section's run differs from the author's, by an edit or by an added cell."""
         is_added = section in self.history.added and not self._lesson.is_authors
         return is_added or bool(self.history.list_edits(self._lesson, section))
+
+    def is_original(self, cell: LessonCell, run: Run) -> bool:
+        """Return whether the latest run, which is of this cell, went as the author's did."""
+        return not (run.has_failed or self.is_changed(cell.section) or self.history.click)
 
     def note_outside_changes(self) -> None:
         """Add to the history what clicks have done, and whether the lab was stopped or replaced."""
@@ -98,7 +106,10 @@ class Rewinder:
     @contextlib.contextmanager
     def track(self, cell: LessonCell, run: Run) -> Iterator[None]:
         """Record a block as the run of a cell."""
-        session, started = self._session, time.time()
+        if cell.begins_experiment:
+            begin_experiment()
+        session = self._session
+        started = self.started = time.time()
         before: set[object] = {session.lab, session.attached}
         if not cell.is_hidden:
             self._end_period(started)
@@ -107,7 +118,7 @@ class Rewinder:
                 yield
         finally:
             self._record(cell, run, before)
-            if not (run.has_failed or self.is_changed(cell.section) or self.history.click):
+            if self.is_original(cell, run):
                 self.durations[cell.id] = time.time() - started
                 if session.lab and cell.role == "experiment":
                     tape = session.lab.tape
@@ -118,6 +129,15 @@ class Rewinder:
         for period in self._periods.values():
             if not period.last:
                 period.end, period.last = min(period.end, now - period.tape.started), period.tape.head
+
+    def note_picture(self, cell: LessonCell) -> None:
+        """If a cell is the picture of the latest unedited run, note its place on the settled tape."""
+        experiment = self._lesson.find_experiment(cell) if cell.is_picture else None
+        period = self._periods.get(experiment.id) if experiment else None
+        if period and not (
+            period.last or period.pictured or self.history.click or self.is_changed(cell.section)
+        ):
+            period.pictured = period.tape.head
 
     def watch(self, cell: LessonCell, run: Run) -> contextlib.AbstractContextManager[None]:
         """Return a context manager for a cell that the learner runs, to note what it starts and writes."""
@@ -212,7 +232,7 @@ class Rewinder:
             report.removed = self.safeguards.additions.describe()
             await self._start_over()
         steps = [cell for cell in plan.cells if cell.role != "outside"]
-        picture = [cell for cell in steps if cell.source.startswith("%natslab picture")][-1:]
+        picture = [cell for cell in steps if cell.is_picture][-1:]
         sources = self._page.choose_sources(target)
         for done, cell in enumerate(steps):
             note.show_progress(done, len(steps))
@@ -234,12 +254,16 @@ class Rewinder:
         """Store the outcomes of the unedited runs so far, for comparison with an edited one."""
         if self._session.lab is not None and self._periods:
             self._session.lab.settle(AFTERMATH)
+            for name in self._periods.keys() & self._lesson.cells.keys():  # its picture may not have run
+                for cell in self._lesson.list_followers(self._lesson.cells[name])[:1]:
+                    self.note_picture(cell)
         self._end_period(time.time())
         for tape in {period.tape for period in self._periods.values()}:
             periods = {name: each for name, each in self._periods.items() if each.tape is tape}
             outcomes = measure_outcomes(tape, {name: (p.start, p.end) for name, p in periods.items()})
             for name, outcome in outcomes.items():
-                self._session.state(OriginalRuns)[name] = OriginalRun(outcome, tape, periods[name].last)
+                run = OriginalRun(outcome, tape, periods[name].last, periods[name].pictured)
+                self._session.state(OriginalRuns)[name] = run
         self._periods = {}
 
     def create_watchdog(self, cell: LessonCell, source: str) -> Watchdog:
@@ -346,7 +370,8 @@ class Rewinder:
     async def _replay_passive(self, cell: LessonCell, *, is_last_picture: bool) -> None:
         """Ask a prediction that the kernel does not know. A picture is not drawn, but ends its experiment."""
         await self._ask(cell)
-        if cell.source.startswith("%natslab picture") and (lab := self._session.lab):
+        if cell.is_picture and (lab := self._session.lab):
             lab.settle()  # later cells may rely on that
+            self.note_picture(cell)
             if is_last_picture:
                 lab.tape.pictures.append(lab.tape.head)

@@ -71,6 +71,7 @@ class Shell:
     explain_assert: adds the compared values to an assert's message.
     print_warnings: prints and forgets the warnings of the commands that have run.
     explain_interrupts: within its block, shows an interrupt as the error that a function returns.
+    read_shown: returns what the latest cell has printed, and the results displayed before its last line.
     """
 
     ip: Any
@@ -78,6 +79,7 @@ class Shell:
     explain_assert: Callable[[ast.Assert], object]
     print_warnings: Callable[[], None]
     explain_interrupts: Callable[[Callable[[], Cancelled | None]], contextlib.AbstractContextManager[None]]
+    read_shown: Callable[[], tuple[str, list[object]]]
     _unmuted: list[Any] = field(default_factory=list)  # while muted, what has been replaced
 
     @contextlib.contextmanager
@@ -111,8 +113,8 @@ class Shell:
         for code in self._compile(source, self._explain_asserts):
             await _evaluate(code, self.ip.user_ns if namespace is None else namespace)
 
-    async def run_leniently(self, source: str) -> bool:
-        """Run every statement of a hidden cell or a proof's body, and return whether all of them passed."""
+    async def run_leniently(self, source: str) -> list[object]:
+        """Run every statement of a hidden cell; return its errors, and the lines of false asserts."""
         if source.lstrip().startswith("%%natslab proves"):
             source = source.lstrip().partition("\n")[2]
         failures: list[object] = []
@@ -123,11 +125,11 @@ class Shell:
                     await _evaluate(code, self.ip.user_ns)
                 except Exception as error:
                     failures.append(error)
-        except SyntaxError:
-            return False
+        except SyntaxError as error:
+            return [error]
         finally:
             self.ip.user_ns.pop(_FAILED, None)
-        return not failures
+        return failures
 
     def _explain_asserts(self, tree: ast.AST) -> None:
         for node in ast.walk(tree):

@@ -1,0 +1,1 @@
+"""Compare an edited run of an experiment with the original. `your_run.py` shows the result."""

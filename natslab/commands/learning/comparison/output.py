@@ -1,0 +1,202 @@
+"""Read what a cell has printed, returned or raised, and find the values that differ between two runs."""
+
+from __future__ import annotations
+
+import dataclasses
+import difflib
+import itertools
+import re
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+
+from natslab._util.escaping import one_line
+from natslab._util.text import pluralize
+from natslab.commands.common.results import Result
+from natslab.commands.learning.card import Card
+from natslab.commands.learning.comparison.difference import ABSENT, Difference
+from natslab.playback.view import Picture, View
+
+MAX_LINES, MAX_LINE_LENGTH = 200, 1_000  # that are compared
+MAX_VALUE, MAX_LABEL, MAX_QUOTED_LINES = 100, 48, 3  # that are shown
+_MEASURED = "measured: "
+_VARYING = re.compile(rf"^{_MEASURED}|, (the (meta )?leader|a follower)\b")
+_TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
+#: NUIDs, public keys, UUIDs, addresses in memory and the lab's ports, which are new in each run.
+_RANDOM = re.compile(
+    r"\b(?=\w*[A-Z\d])[^\W_]{22,}|\b[\da-f]{8}-[\da-f-]{27}|(?<= at )0x\w+|(?<=127\.0\.0\.1:)\d+"
+)
+
+
+@dataclass(frozen=True)
+class CellOutput:
+    """The lines that a cell has `printed`, and those that its commands have `reported`.
+
+    `value` is the repr of its last `expression`, unless that is a command's result.
+    """
+
+    printed: tuple[str, ...] = ()
+    reported: tuple[str, ...] = ()
+    expression: str = ""
+    value: str = ""
+    error: str = ""
+
+
+def read_output(
+    source: str,
+    printed: str,
+    results: Sequence[object],
+    error: BaseException | None,
+    mask: Callable[[str], str],
+) -> CellOutput:
+    """Return a cell's output. `results` are those that it displayed, then its value; `mask` hides secrets."""
+
+    def split(text: str) -> tuple[str, ...]:
+        lines = [" ".join(line.split()) for line in mask(text).splitlines() if line.strip()]
+        return tuple(_RANDOM.sub("…", line[:MAX_LINE_LENGTH]) for line in lines[:MAX_LINES])
+
+    value, last_line = results[-1], source.rstrip().rpartition("\n")[2].partition("  #")[0]
+    is_plain = value is not None and not type(value).__module__.startswith("natslab")
+    reports = "\n".join(map(_format_result, results[:-1] if is_plain else results))
+    is_named = len(last_line) <= MAX_LABEL and last_line[:1].isidentifier()
+    failure = "" if error is None else getattr(error, "what", "") or f"{type(error).__name__}: {error}"
+    return CellOutput(
+        split(printed),
+        split(reports),
+        mask(last_line) if is_plain and is_named else "",
+        " ".join(split(_format_result(value))) if is_plain else "",
+        "".join(split(str(failure).removesuffix(": "))[:1]),
+    )
+
+
+def _format_result(result: object) -> str:
+    """Return a result's text, with a table's headings beside their values; "" if it shows no text."""
+    if result is None or isinstance(result, View | Picture | Card):
+        return ""
+    if isinstance(result, Result) and result.quiet:
+        return ""
+    if isinstance(result, Result) and any(rows for *_, rows in result.tables()):
+        lines = []
+        for caption, columns, rows in result.tables():
+            pairs = (zip(columns, row, strict=False) for row in rows[:MAX_LINES])
+            lines += [caption, *(", ".join(f"{a} {b}".strip() for a, b in pair if b) for pair in pairs)]
+        return "\n".join([*lines, *result.notes])
+    try:
+        return repr(result)
+    except Exception:  # the user's own __repr__, whose failure IPython has shown
+        return ""
+
+
+def compare_errors(original: CellOutput, yours: CellOutput) -> list[Difference]:
+    """Return a difference if the runs have ended differently."""
+    if original.error == yours.error:
+        return []
+    if not original.error:
+        return [Difference("error", ABSENT, yours.error, "The cell now ends with the error above.", True)]
+    sentence = (
+        "The cell now ends with another error." if yours.error else "The cell now ends without an error."
+    )
+    return [
+        Difference("error", one_line(original.error, 2 * MAX_VALUE), yours.error or "none", sentence, True)
+    ]
+
+
+def compare_values(original: CellOutput, yours: CellOutput) -> list[Difference]:
+    """Return the differences in the cell's value, and in the lines that its own code has printed."""
+    differences = compare_lines(original.printed, yours.printed)
+    if original.value == yours.value:
+        return differences
+    label = yours.expression if original.expression == yours.expression else ""
+    before, now = _shorten_pair(original.value, yours.value)
+    sentence = f"{label or 'The result'} is now {now}." if now == yours.value else ""
+    return [Difference(label or "result", before, now, sentence, len(now) > MAX_LABEL // 2), *differences]
+
+
+def compare_lines(original: Sequence[str], yours: Sequence[str]) -> list[Difference]:
+    """Return a difference for each line whose values have changed, and one for the other changed lines."""
+    if original != yours and sorted(original) == sorted(yours):
+        start = _count_common(original, yours)
+        before, now = _quote(original[start:]), _quote(yours[start:])
+        return [Difference(f"from line {start + 1}", before, now, "The same lines come in another order.")]
+    differences, removed, added = [], list[str](), list[str]()
+    for old, new in _pair_changed_lines(original, yours):
+        if old and new:
+            differences.append(_compare_line(old, new))
+        else:
+            removed += filter(None, [old])
+            added += filter(None, [new])
+    if removed or added:
+        label = "output" if removed and added else "new output" if added else "missing output"
+        sentence = _announce(added[-1]) if added else _announce(removed[-1], "no longer")
+        is_quoted, varies = len(added) == 1, bool(removed and added) and all(map(_VARYING.search, added))
+        differences.append(Difference(label, _quote(removed), _quote(added), sentence, is_quoted, varies))
+    return differences
+
+
+def _pair_changed_lines(original: Sequence[str], yours: Sequence[str]) -> Iterator[tuple[str, str]]:
+    """Yield each changed line with the next that resembles it in the other run, or else with ""."""
+    for tag, a, b, c, d in difflib.SequenceMatcher(None, original, yours, autojunk=False).get_opcodes():
+        if tag != "equal":
+            candidates = list(yours[c:d])
+            for old in original[a:b]:
+                if new := next((line for line in candidates if _is_similar(old, line)), ""):
+                    candidates.remove(new)
+                yield old, new
+            yield from (("", line) for line in candidates)
+
+
+def _is_similar(old: str, new: str) -> bool:
+    """Return whether two lines have the same label, or differ only in their numbers."""
+    return old.partition(": ")[0] == new.partition(": ")[0] or re.split(r"\d+", old) == re.split(r"\d+", new)
+
+
+def _compare_line(old: str, new: str) -> Difference:
+    """Return the changed part of a line, labelled with the rest."""
+    varies = bool(_VARYING.search(new))
+    old, new = old.removeprefix(_MEASURED), new.removeprefix(_MEASURED)
+    start, before, now, end = _split_common(old, new)
+    name, colon, rest = start.partition(": ")
+    if not (before and now and start + end) or len(start + end) > MAX_LABEL or "[" in rest:
+        values = (line.removeprefix(name + colon) if colon else line for line in (old, new))
+        difference = Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values))
+    else:
+        difference = Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now))
+    return dataclasses.replace(
+        difference, sentence=_announce(new), is_quoted=difference.yours == new, varies=varies
+    )
+
+
+def _announce(line: str, when: str = "now") -> str:
+    return f"The cell {when} prints “{line.removesuffix('.')}”." if len(line) <= MAX_VALUE else ""
+
+
+def _count_common(a: Sequence[str], b: Sequence[str]) -> int:
+    return sum(itertools.takewhile(bool, (x == y for x, y in zip(a, b, strict=False))))
+
+
+def _split_common(old: str, new: str) -> tuple[str, str, str, str]:
+    """Return the words with which both texts begin, the middle of each, and the words with which both end."""
+    a, b = _TOKEN.findall(old), _TOKEN.findall(new)
+    start = _count_common(a, b)
+    end = _count_common(a[start:][::-1], b[start:][::-1])
+    join = "".join
+    return (
+        join(a[:start]),
+        join(a[start : len(a) - end]),
+        join(b[start : len(b) - end]),
+        join(a[len(a) - end :]),
+    )
+
+
+def _shorten_pair(old: str, new: str) -> tuple[str, str]:
+    """Return both texts within MAX_VALUE characters, such that their first difference remains in sight."""
+    skipped = _count_common(old, new) - MAX_VALUE // 3
+    if skipped > 0 and max(len(old), len(new)) > MAX_VALUE:
+        old, new = f"…{old[skipped:]}", f"…{new[skipped:]}"
+    return one_line(old, MAX_VALUE) or ABSENT, one_line(new, MAX_VALUE) or ABSENT
+
+
+def _quote(lines: Sequence[str]) -> str:
+    shown = [one_line(line, MAX_VALUE) for line in lines[:MAX_QUOTED_LINES]]
+    if hidden := len(lines) - len(shown):
+        shown.append(f"and {pluralize(hidden, 'more line')}")
+    return "\n".join(shown) or ABSENT

@@ -1,0 +1,87 @@
+"""Everything that is known about one run of an experiment, and its differences from another run."""
+
+from __future__ import annotations
+
+import dataclasses
+from dataclasses import dataclass, field
+
+from natslab._util.text import format_int
+from natslab.commands.learning.comparison.difference import ABSENT, Difference
+from natslab.commands.learning.comparison.outcome import Outcome, compare_counts, compare_incidents
+from natslab.commands.learning.comparison.output import (
+    CellOutput,
+    compare_errors,
+    compare_lines,
+    compare_values,
+)
+from natslab.playback.picture_facts import PictureFacts
+
+ENOUGH_ROWS = 4  # counts of messages only fill a comparison up to this length
+
+
+@dataclass(frozen=True)
+class MeasuredAnswer:
+    """A run's answer to the question of its prediction."""
+
+    question: str
+    value: str
+    varies: bool = False
+
+
+@dataclass
+class RunRecord:
+    """One run of an experiment. A part is None if it is unknown, or if the experiment has none."""
+
+    outcome: Outcome = field(default_factory=Outcome)
+    output: CellOutput | None = None
+    picture: PictureFacts | None = None
+    answer: MeasuredAnswer | None = None
+
+
+def list_differences(
+    original: RunRecord, yours: RunRecord, *, output_varies: bool = False
+) -> list[Difference]:
+    """Return the differences between two runs, those that say most about the experiment first."""
+    errors, values, reports = [], [], []
+    if original.output and yours.output:
+        errors = compare_errors(original.output, yours.output)
+        values = compare_values(original.output, yours.output)
+        reports = compare_lines(original.output.reported, yours.output.reported)
+    if output_varies:
+        values, reports = ([dataclasses.replace(d, varies=True) for d in part] for part in (values, reports))
+    picture = _compare_pictures(original.picture, yours.picture)
+    answer = _compare_answers(original.answer, yours.answer)
+    specific = [*values, *(each for each in picture if not each.varies)]
+    # A row with the answer's values has a better name for them.
+    same = [d for d in specific for each in answer if (d.original, d.yours) == (each.original, each.yours)]
+    ranked = [*dict.fromkeys([*errors, *(same[-1:] or answer), *specific])]
+    if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
+        return ranked
+    ranked += [*compare_incidents(original.outcome, yours.outcome), *reports]
+    stated = {(each.original, each.yours) for each in (*answer, *specific)}
+    counts = [
+        d for d in compare_counts(original.outcome, yours.outcome) if (d.original, d.yours) not in stated
+    ]
+    others = [*counts, *(each for each in picture if each.varies)]
+    return ranked + others[: max(0, ENOUGH_ROWS - len(ranked))]
+
+
+def _compare_answers(original: MeasuredAnswer | None, yours: MeasuredAnswer | None) -> list[Difference]:
+    if not (original and yours) or original.value == yours.value:
+        return []
+    sentence = f"{yours.question} Now: {yours.value}."
+    return [Difference(yours.question, original.value, yours.value, sentence, True, yours.varies)]
+
+
+def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None) -> list[Difference]:
+    """Return the figures that differ, or else the headlines if they do."""
+    if not (original and yours):
+        return []
+    figures = [
+        Difference(name, format_int(before), format_int(now), f"The {name} is now {format_int(now)}.")
+        for name, now in yours.figures.items()
+        if (before := original.figures.get(name, now)) != now
+    ]
+    if figures or original.headline == yours.headline:
+        return figures
+    return [Difference("picture", original.headline, yours.headline, yours.headline, True, yours.varies)]

@@ -1,0 +1,117 @@
+"""The differences between two runs, and their card."""
+
+import random
+from collections import Counter
+
+import pytest
+
+from natslab.commands.common.results import Rows, Text
+from natslab.commands.learning.comparison.difference import ABSENT
+from natslab.commands.learning.comparison.outcome import Incident, Outcome, compare_counts
+from natslab.commands.learning.comparison.output import compare_lines, read_output
+from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
+from natslab.commands.learning.your_run import YourRunCard
+from natslab.learning.lesson_cells import LessonCell
+from natslab.magics.rewind.notes import name_work
+from natslab.playback.picture_facts import PictureFacts
+from natslab.tape.observations import Significance
+
+
+def record(printed="", value=None, error=None, **parts):
+    return RunRecord(output=read_output("total", printed, [value], error, str), **parts)
+
+
+def rows(original, yours):
+    return [(each.label, each.original, each.yours) for each in list_differences(original, yours)]
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "row"),
+    [
+        ("same\nbalance: 75", "same\nbalance: 4975", ("balance", "75", "4975")),
+        ("measured: took 1.5 s", "measured: took 1.7 s", ("took … s", "1.5", "1.7")),
+        ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
+        ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
+    ],
+)
+def test_a_printed_value_is_labelled_by_its_line(old, new, row):
+    assert rows(record(old), record(new)) == [row]
+
+
+def test_any_change_of_the_lines_shows_as_a_difference():
+    r = random.Random(1)
+    words = ["a", "1", "22", ": ", " ", "[", "é", "x " * 60]
+    for _ in range(1000):
+        old = ["".join(r.choices(words, k=r.randint(1, 5))) for _ in range(r.randint(1, 6))]
+        new = [line + r.choice(words) * (r.random() < 0.2) for line in old if r.random() < 0.9]
+        differences = compare_lines(old, new)
+        assert bool(differences) == (old != new)
+        assert all(each.original != each.yours for each in differences), (old, new)
+
+
+def test_random_ids_are_no_difference_but_long_names_are():
+    assert not rows(record("_INBOX.yYyS10slNbWCUMRmaXpb4o"), record("_INBOX.Wiebukqvtke6ppepGen5rr"))
+    assert rows(record("FetchDisconnectedError"), record("ConnectionDrainingError"))
+
+
+def test_a_value_in_a_table_keeps_its_heading():
+    old, new = (record(value=Rows("", ["Name", "Instances"], [["tea", n]], [])) for n in "23")
+    assert rows(old, new) == [("Name tea, Instances …", "2", "3")]
+
+
+def test_one_change_is_stated_once():
+    old, new = (
+        record(value=n, answer=MeasuredAnswer("How many?", str(n)), outcome=Outcome(Counter(received=n)))
+        for n in (3, 5)
+    )
+    assert rows(old, new) == [("total", "3", "5")]
+
+
+def test_a_new_error_is_not_followed_by_the_steps_that_did_not_run():
+    old = record(value=Text("Published"), outcome=Outcome(Counter(published=1)))
+    assert rows(old, record(error=ValueError("no"))) == [("error", ABSENT, "ValueError: no")]
+
+
+def test_a_lower_bound_differs_only_from_a_smaller_exact_count():
+    bound = Outcome(Counter(acked=5), is_partial=True)
+    assert compare_counts(Outcome(Counter(acked=4)), bound)
+    assert not compare_counts(Outcome(Counter(acked=6)), bound)
+
+
+def test_chance_is_marked_and_gives_way_to_a_certain_difference():
+    old, new = (
+        record(
+            outcome=Outcome(Counter(published=30 + n, nak=n), is_paced=True),
+            picture=PictureFacts(f"n{n} leads.", {}, varies=True),
+        )
+        for n in (0, 1)
+    )
+    assert [(d.yours, d.varies) for d in list_differences(old, new)] == [
+        ("1", False),
+        ("31", True),
+        ("n1 leads.", True),
+    ]
+
+
+def test_only_a_new_kind_of_surprise_is_given_as_the_reason():
+    refused = Outcome(incidents=(Incident("rejected", Significance.SURPRISE, "Refused.", "It is full."),))
+    yours = record(value=2, outcome=refused)
+    assert YourRunCard(yours, record(value=3)).text().count("Refused. It is full.") == 1
+    assert "Refused" not in YourRunCard(yours, record(value=3, outcome=refused)).text()
+
+
+def test_equal_runs_have_a_card_only_if_something_was_compared():
+    assert YourRunCard(record(), record()).is_empty
+    card = YourRunCard(record("a"), record("a"))
+    assert card.headline and "<table" not in card.html(True)
+
+
+def test_printed_markup_stays_text():
+    card = YourRunCard(record("<img>: <img>\nx", "<img>"), record("<img>: <img 1>\n<img>", 1))
+    assert "<img" not in card.html(True) and "&lt;img" in card.html(True)
+
+
+def test_an_edit_that_only_removes_a_line_is_named_by_that_line():
+    original = "%nats pub a b\n%natslab kill n1"
+    cell = LessonCell("70-a", 0, 0, "experiment", original, original, may_fail=False)
+    assert "kill n1" in name_work(cell, original.replace("\n", "\n# "))

@@ -1,0 +1,72 @@
+"""The card of an edited run in a real kernel: its answer, its output and the facts of its picture."""
+
+import pytest
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
+
+from natslab.learning import editions
+from tests.magics.test_rewind import NAME, opened
+
+pytestmark = pytest.mark.slow
+CELLS = {
+    "up": """%load_ext natslab
+%natslab up
+%js stream add J --subjects j --defaults
+%js consumer add J c --pull --wait 1h --defaults
+%nats pub j x --count 3 -J
+%js consumer next J c --count 3 --hold
+import natslab""",
+    "ack": "%natslab ack J c 2",
+    "picture": "%natslab picture acks J c",
+    "bet": "%%natslab predict total\nWhat do two cost?",
+    "price": "price = 35\ncount = 2\nprint('price:', price)",
+    "measure": "total = count * (price // 1)",
+    "answer": "%%natslab answer total {=total}",
+}
+
+
+@pytest.fixture(scope="module")
+def learner(tmp_path_factory):
+    cells = [
+        new_code_cell(source, id=f"70-{name}", metadata={"tags": ["check"] * (name == "measure")})
+        for name, source in CELLS.items()
+    ]
+    copy = editions.learner_edition(new_notebook(cells=[new_markdown_cell("# Shop"), *cells]))
+    copy["metadata"]["natslab"]["lesson"] = NAME
+    with opened(tmp_path_factory.mktemp("lesson"), copy) as learner:
+        learner.go(*CELLS)
+        yield learner
+
+
+def read_card(*replies):
+    return [text for reply in replies for text in reply.texts if text.startswith("Your run")][-1]
+
+
+def change_price(learner, old, new):
+    return read_card(learner.run("price", old, new), learner.run("measure"), learner.run("answer"))
+
+
+def test_the_answer_and_the_printed_value_are_compared(learner):
+    card = change_price(learner, "35", "41")
+    assert "82" in card.splitlines()[0] and "70" in card and "price: 41 (original: 35)" in card
+
+
+def test_the_value_of_an_earlier_run_is_no_answer(learner):
+    change_price(learner, "35", "41")
+    assert "82" not in change_price(learner, "35", "None")
+
+
+def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
+    assert "105" not in change_price(learner, "count = 2", "count = 3")
+
+
+def test_a_printed_password_stays_out_of_the_card(learner):
+    card = change_price(learner, ", price)", ", natslab.current().login['password'][::1])")
+    assert "35" in card and learner.own("print(natslab.current().login['password'])") not in card
+
+
+def test_the_figure_of_the_picture_leads_and_equal_ones_are_left_out(learner):
+    reply = learner.run("ack", "2", "1")
+    del learner.front_end.sources["70-ack"]
+    card = read_card(reply)
+    assert "ack floor" in reply.your_run["headline"] and "1 (original: 0)" in card
+    assert "pending" not in card and "acks:" not in card and reply.your_run["counts"]["acks"] == ["1", "1"]
