@@ -28,7 +28,7 @@ def rows(original, yours):
 @pytest.mark.parametrize(
     ("old", "new", "row"),
     [
-        ("same\nbalance: 75", "same\nbalance: 4975", ("balance", "75", "4975")),
+        ("same\nacks: 1, balance: 75", "same\nacks: 1, balance: 4975", ("balance", "75", "4975")),
         ("measured: took 1.5 s", "measured: took 1.7 s", ("took … s", "1.5", "1.7")),
         ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
         ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
@@ -64,7 +64,7 @@ def test_one_change_is_stated_once():
         record(value=n, answer=MeasuredAnswer("How many?", str(n)), outcome=Outcome(Counter(received=n)))
         for n in (3, 5)
     )
-    assert rows(old, new) == [("total", "3", "5")]
+    assert rows(old, new) == [("How many?", "3", "5")]
 
 
 def test_a_new_error_is_not_followed_by_the_steps_that_did_not_run():

@@ -20,7 +20,7 @@ import natslab""",
     "bet": "%%natslab predict total\nWhat do two cost?",
     "price": "price = 35\ncount = 2\nprint('price:', price)",
     "measure": "total = count * (price // 1)",
-    "answer": "%%natslab answer total {=total}",
+    "answer": "%%natslab answer total {=total}\nThey cost {}.",
 }
 
 
@@ -60,7 +60,7 @@ def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
 
 
 def test_a_printed_password_stays_out_of_the_card(learner):
-    card = change_price(learner, ", price)", ", natslab.current().login['password'][::1])")
+    card = change_price(learner, ", price)", ", natslab.current().login['password'])")
     assert "35" in card and learner.own("print(natslab.current().login['password'])") not in card
 
 

@@ -42,7 +42,7 @@ class YourRunCard(Card):
         if yours.output and yours.output.error:
             return  # it says more than what happened before it
         if yours.answer:
-            self.headline = f"{yours.answer.question} Now: {yours.answer.value}."
+            self.headline = yours.answer.sentence
         elif yours.outcome.incidents:
             self.headline, self.reason = yours.outcome.incidents[0].sentence, yours.outcome.incidents[0].cause
 
@@ -82,7 +82,9 @@ class YourRunCard(Card):
 
     def _list_paragraphs(self) -> list[str]:
         row = self._quoted
-        before = f"The original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
+        before = (
+            f"In the original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
+        )
         return [] if self.result else [*filter(None, (self.reason, before))]
 
     def _list_caveats(self) -> list[str]:

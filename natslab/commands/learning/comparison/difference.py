@@ -24,3 +24,8 @@ class Difference:
     sentence: str = ""
     is_quoted: bool = False
     varies: bool = False
+
+    @property
+    def values(self) -> tuple[str, str]:
+        """The original's value and the learner's."""
+        return self.original, self.yours

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 import dataclasses
-import difflib
 import itertools
 import re
+from collections import Counter
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
@@ -23,8 +23,10 @@ _VARYING = re.compile(rf"^{_MEASURED}|, (the (meta )?leader|a follower)\b")
 _TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
 #: NUIDs, public keys, UUIDs, addresses in memory and the lab's ports, which are new in each run.
 _RANDOM = re.compile(
-    r"\b(?=\w*[A-Z\d])[^\W_]{22,}|\b[\da-f]{8}-[\da-f-]{27}|(?<= at )0x\w+|(?<=127\.0\.0\.1:)\d+"
+    r"\b(?!(?:[A-Z]?[a-z]{2,}+)++\b)(?=[a-zA-Z\d]*[A-Z])[a-zA-Z\d]{22,}\b|\b[\da-f]{8}(-?[\da-f]{4}){6}\b"
+    r"|(?<= at )0x\w+|(?<=127\.0\.0\.1:)\d+"
 )
+_NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 
 
 @dataclass(frozen=True)
@@ -115,12 +117,12 @@ def compare_lines(original: Sequence[str], yours: Sequence[str]) -> list[Differe
     """Return a difference for each line whose values have changed, and one for the other changed lines."""
     if original != yours and sorted(original) == sorted(yours):
         start = _count_common(original, yours)
-        before, now = _quote(original[start:]), _quote(yours[start:])
+        before, now = _quote_pair(original[start:], yours[start:])
         return [Difference(f"from line {start + 1}", before, now, "The same lines come in another order.")]
     differences, removed, added = [], list[str](), list[str]()
     for old, new in _pair_changed_lines(original, yours):
         if old and new:
-            differences.append(_compare_line(old, new))
+            differences += _compare_fields(old, new)
         else:
             removed += filter(None, [old])
             added += filter(None, [new])
@@ -128,25 +130,33 @@ def compare_lines(original: Sequence[str], yours: Sequence[str]) -> list[Differe
         label = "output" if removed and added else "new output" if added else "missing output"
         sentence = _announce(added[-1]) if added else _announce(removed[-1], "no longer")
         is_quoted, varies = len(added) == 1, bool(removed and added) and all(map(_VARYING.search, added))
-        differences.append(Difference(label, _quote(removed), _quote(added), sentence, is_quoted, varies))
+        differences.append(Difference(label, *_quote_pair(removed, added), sentence, is_quoted, varies))
     return differences
 
 
 def _pair_changed_lines(original: Sequence[str], yours: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Yield each changed line with the next that resembles it in the other run, or else with ""."""
-    for tag, a, b, c, d in difflib.SequenceMatcher(None, original, yours, autojunk=False).get_opcodes():
-        if tag != "equal":
-            candidates = list(yours[c:d])
-            for old in original[a:b]:
-                if new := next((line for line in candidates if _is_similar(old, line)), ""):
-                    candidates.remove(new)
-                yield old, new
-            yield from (("", line) for line in candidates)
+    """Yield each changed line with the first that resembles it in the other run, or else with ""."""
+    candidates = [*(Counter(yours) - Counter(original)).elements()]
+    for old in (Counter(original) - Counter(yours)).elements():
+        if new := next((line for line in candidates if _is_similar(old, line)), ""):
+            candidates.remove(new)
+        yield old, new
+    yield from (("", line) for line in candidates)
 
 
 def _is_similar(old: str, new: str) -> bool:
     """Return whether two lines have the same label, or differ only in their numbers."""
     return old.partition(": ")[0] == new.partition(": ")[0] or re.split(r"\d+", old) == re.split(r"\d+", new)
+
+
+def _compare_fields(old: str, new: str) -> list[Difference]:
+    """Return a difference for each changed value in lines such as "acks: 3, naks: 1"; otherwise just one."""
+    whole = _compare_line(old, new)
+    before, now = (_NEXT_FIELD.split(line.removeprefix(_MEASURED)) for line in (old, new))
+    if [field.partition(": ")[0] for field in before] != [field.partition(": ")[0] for field in now]:
+        return [whole]
+    fields = [_compare_line(a, b) for a, b in zip(before, now, strict=True) if a != b]
+    return [dataclasses.replace(each, varies=whole.varies) for each in fields] or [whole]
 
 
 def _compare_line(old: str, new: str) -> Difference:
@@ -195,8 +205,14 @@ def _shorten_pair(old: str, new: str) -> tuple[str, str]:
     return one_line(old, MAX_VALUE) or ABSENT, one_line(new, MAX_VALUE) or ABSENT
 
 
+def _quote_pair(old: Sequence[str], new: Sequence[str]) -> tuple[str, str]:
+    """Return the first few lines of each run, whose first ones differ."""
+    before, now = _shorten_pair("".join(old[:1]), "".join(new[:1]))
+    return _quote([before, *old[1:]]), _quote([now, *new[1:]])
+
+
 def _quote(lines: Sequence[str]) -> str:
     shown = [one_line(line, MAX_VALUE) for line in lines[:MAX_QUOTED_LINES]]
     if hidden := len(lines) - len(shown):
         shown.append(f"and {pluralize(hidden, 'more line')}")
-    return "\n".join(shown) or ABSENT
+    return "\n".join(shown)

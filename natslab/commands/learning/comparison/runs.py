@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from dataclasses import dataclass, field
 
 from natslab._util.text import format_int
@@ -16,6 +17,7 @@ from natslab.commands.learning.comparison.output import (
 )
 from natslab.playback.picture_facts import PictureFacts
 
+_DURATION = re.compile(r"[\d.]+\s[µm]?s\b")
 ENOUGH_ROWS = 4  # counts of messages only fill a comparison up to this length
 
 
@@ -26,6 +28,11 @@ class MeasuredAnswer:
     question: str
     value: str
     varies: bool = False
+
+    @property
+    def sentence(self) -> str:
+        """The question, followed by the value."""
+        return f"{self.question} In your run: {self.value}."
 
 
 @dataclass
@@ -51,26 +58,29 @@ def list_differences(
         values, reports = ([dataclasses.replace(d, varies=True) for d in part] for part in (values, reports))
     picture = _compare_pictures(original.picture, yours.picture)
     answer = _compare_answers(original.answer, yours.answer)
-    specific = [*values, *(each for each in picture if not each.varies)]
-    # A row with the answer's values has a better name for them.
-    same = [d for d in specific for each in answer if (d.original, d.yours) == (each.original, each.yours)]
-    ranked = [*dict.fromkeys([*errors, *(same[-1:] or answer), *specific])]
+    figures = [d for d in picture if not d.varies and not any(_is_same_fact(each, d) for each in values)]
+    specific = [*values, *figures]
+    named = [d for d in specific for each in answer if _is_same_fact(d, each)]  # these read better
+    unstated = [d for d in specific if all(d.values != each.values for each in answer)]
+    ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
         return ranked
     ranked += [*compare_incidents(original.outcome, yours.outcome), *reports]
-    stated = {(each.original, each.yours) for each in (*answer, *specific)}
-    counts = [
-        d for d in compare_counts(original.outcome, yours.outcome) if (d.original, d.yours) not in stated
-    ]
+    stated = {each.values for each in (*answer, *specific)}
+    counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
     others = [*counts, *(each for each in picture if each.varies)]
     return ranked + others[: max(0, ENOUGH_ROWS - len(ranked))]
+
+
+def _is_same_fact(row: Difference, other: Difference) -> bool:
+    """Return whether another difference has a row's values, and mentions its name."""
+    return row.values == other.values and row.label.partition(" of ")[0] in other.label
 
 
 def _compare_answers(original: MeasuredAnswer | None, yours: MeasuredAnswer | None) -> list[Difference]:
     if not (original and yours) or original.value == yours.value:
         return []
-    sentence = f"{yours.question} Now: {yours.value}."
-    return [Difference(yours.question, original.value, yours.value, sentence, True, yours.varies)]
+    return [Difference(yours.question, original.value, yours.value, yours.sentence, True, yours.varies)]
 
 
 def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None) -> list[Difference]:
@@ -84,4 +94,5 @@ def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None)
     ]
     if figures or original.headline == yours.headline:
         return figures
-    return [Difference("picture", original.headline, yours.headline, yours.headline, True, yours.varies)]
+    varies = yours.varies or _DURATION.split(original.headline) == _DURATION.split(yours.headline)
+    return [Difference("picture", original.headline, yours.headline, yours.headline, True, varies)]
