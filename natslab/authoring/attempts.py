@@ -10,7 +10,7 @@ from typing import Any, Literal
 from natslab.authoring import nbval_marks, outputs
 from natslab.learning import editions, marks
 from natslab.learning.sections import needed_cells
-from natslab.learning.tasks import SIGNS
+from natslab.learning.tasks import SIGNS, is_empty_gap, parse_task
 
 Kind = Literal["gap", "wrong solution", "solution"]
 
@@ -56,17 +56,38 @@ class Attempt:
         If a wrong solution raises an exception, a last line names it. Raises CommandError if the solution
         fails, or a cell that the task needs.
         """
+        return self._read_verdict(self._execute(self.cells(), timeout))
+
+    @property
+    def is_inert(self) -> bool:
+        """Whether it leaves the kernel as it is: it runs no code, and the check then runs no assert."""
+        gap, check = task_cells(self.notebook)[self.task]
+        cells = self.notebook.cells
+        if not is_empty_gap(self.source) or any(map(_is_setup, cells[gap + 1 : check])):
+            return False
+        return not parse_task(self.task, cells[check].source.lstrip().partition("\n")[2]).click
+
+    def run_after(self, gap: Attempt, timeout: int = 60) -> tuple[str, str]:
+        """Return the verdicts on the task's `gap` and on this attempt. An inert gap shares its kernel."""
+        if not gap.is_inert:
+            return gap.run(timeout), self.run(timeout)
+        cells = self._execute([*gap.cells(), *self.cells()[-2:]], timeout)
+        return gap._read_verdict(cells[:-2]), self._read_verdict(cells)
+
+    def _execute(self, cells: list[Any], timeout: int) -> list[Any]:
+        """Run cells in a new kernel, and return them with their outputs."""
         notebook = copy.copy(self.notebook)
-        notebook.cells, notebook.metadata = self.cells(), copy.deepcopy(notebook.metadata)
+        notebook.cells, notebook.metadata = cells, copy.deepcopy(notebook.metadata)
         hint = (
             'To see why, choose "Reset this task" in JupyterLab and run the solution. A task must not depend '
             "on a skippable section, or on cells that its heading's `needs` leaves out."
         )
         outputs.run_cells(f"Task {self.task}", notebook, timeout, hint)
-        texts = [out.data.get("text/plain", "") for out in notebook.cells[-1].outputs if "data" in out]
-        wrong = [
-            cell for cell in notebook.cells if cell.source == self.source and self.kind == "wrong solution"
-        ]
+        return list(notebook.cells)
+
+    def _read_verdict(self, cells: list[Any]) -> str:
+        texts = [out.data.get("text/plain", "") for out in cells[-1].outputs if "data" in out]
+        wrong = [cell for cell in cells if cell.source == self.source and self.kind == "wrong solution"]
         errors = [out.ename for cell in wrong[-1:] for out in cell.outputs if "ename" in out]
         return "\n".join([*texts[-1:], *(f"{RAISED}{name}" for name in errors)])
 

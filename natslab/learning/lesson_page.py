@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections import defaultdict
 from collections.abc import Callable, Mapping
 
@@ -17,7 +18,9 @@ class LessonPage:
     """The kernel's knowledge of the page. For each cell the latest counts: a save, a report or a run."""
 
     def __init__(self, lesson: LessonCopy, is_same_code: Callable[[str, str], bool]) -> None:
-        self._lesson, self._is_same_code = lesson, is_same_code
+        self._lesson = lesson
+        # Each request compares every edit on the page several times, and IPython is slow to parse a cell.
+        self._is_same_code = functools.lru_cache(maxsize=512)(is_same_code)
         self._unsaved: dict[str, str] = {}  # by cell id, what requests have shown since the last save
         self._ran: dict[str, list[str]] = defaultdict(list)  # by cell id, the latest first
 

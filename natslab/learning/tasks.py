@@ -106,7 +106,7 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
     namespace = dict(names)
     if task.click:  # running the check again, or its picture, is no attempt
         ran = [*(cell for cell in ran[:-1] if not cell.startswith(_ONLY_LOOKS)), *ran[-1:]]
-    is_untouched = _is_untouched(ran)
+    is_untouched = len(ran) > 1 and is_empty_gap(ran[-2])
     first_assert = next((node for node in task.code.body if isinstance(node, ast.Assert)), None)
     if is_untouched and not task.click:
         return Verdict("nothing tried", "you have not written any code in the cell above yet")
@@ -168,11 +168,11 @@ def describe_rerun(ran: Sequence[str], lesson: Mapping[str, Any]) -> str:
     return ""
 
 
-def _is_untouched(ran: Sequence[str]) -> bool:
-    """Return whether the cell that ran before the check still has its gap, and no code."""
-    if len(ran) < 2 or not any(gap in ran[-2] for gap in (GAP, _RELEASED_GAP)):
+def is_empty_gap(source: str) -> bool:
+    """Return whether a task's cell still has its gap, and no code."""
+    if not any(gap in source for gap in (GAP, _RELEASED_GAP)):
         return False
-    return not any(line.strip() and not line.lstrip().startswith("#") for line in ran[-2].splitlines())
+    return not any(line.strip() and not line.lstrip().startswith("#") for line in source.splitlines())
 
 
 def _empty_name(node: ast.stmt, namespace: dict[str, Any]) -> str:

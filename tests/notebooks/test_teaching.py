@@ -3,15 +3,25 @@
 from __future__ import annotations
 
 import copy
+import functools
 import json
 from pathlib import Path
 
 import pytest
 
+from natslab.authoring.attempts import Attempt
 from natslab.learning import editions
 from tests.kit.solutions import TASKS, attempts_of
 
 LESSONS = sorted({path for path, _ in TASKS})
+
+
+@functools.cache
+def try_task(path: Path, task: str) -> list[tuple[Attempt, str]]:
+    """Return the gap and each wrong solution with its verdict."""
+    gap, first, *others = attempts = [a for a in attempts_of(path) if a.task == task and a.kind != "solution"]
+    verdicts = [*first.run_after(gap, timeout=120), *(attempt.run(timeout=120) for attempt in others)]
+    return list(zip(attempts, verdicts, strict=True))
 
 
 @pytest.mark.slow
@@ -19,10 +29,9 @@ LESSONS = sorted({path for path, _ in TASKS})
 @pytest.mark.parametrize(("kind", "sign"), [("gap", "[ ]"), ("wrong solution", "[/]")], ids=["gap", "wrong"])
 @pytest.mark.parametrize(("path", "task"), TASKS, ids=[f"{path.stem}-{task}" for path, task in TASKS])
 def test_checks_distinguish_empty_and_wrong_attempts(path: Path, task: str, kind: str, sign: str) -> None:
-    attempts = [attempt for attempt in attempts_of(path) if (attempt.task, attempt.kind) == (task, kind)]
-    assert attempts
-    for attempt in attempts:
-        verdict = attempt.run(timeout=120)
+    results = [(attempt, verdict) for attempt, verdict in try_task(path, task) if attempt.kind == kind]
+    assert results
+    for attempt, verdict in results:
         assert verdict.startswith(sign) and "Error" not in verdict, f"{attempt.source}\n{verdict}"
 
 

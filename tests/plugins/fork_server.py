@@ -3,21 +3,32 @@
 Each line of its input is a JSON list: a kernel's arguments, folder and environment. It prints the pid.
 """
 
+import atexit
 import contextlib
 import gc
 import importlib
 import json
 import os
+import pkgutil
 import signal
 import sys
 import threading
 
 MODULES = (
     "ipykernel.kernelapp", "natslab.magics.register", "natslab.playback.card", "natslab.playback.view",
-    "natslab.commands.lab.up", "natslab.commands.lab.look", "natslab.commands.core.messaging",
-    "natslab.commands.core.publish", "natslab.commands.lab.instrument", "natslab.commands.learning.task",
-    "natslab.commands.learning.attendance", "ipykernel.debugger", "IPython.core.debugger", "sqlite3",
+    "natslab.magics.rewind.guide", "ipykernel.debugger", "IPython.core.debugger", "sqlite3",
 )  # fmt: skip
+PACKAGES = ("natslab.commands", "natslab.views")  # with all their modules
+
+
+def load_shared():
+    """Import and parse what most kernels would."""
+    for name in MODULES:
+        importlib.import_module(name)
+    for name in PACKAGES:
+        for module in pkgutil.walk_packages(importlib.import_module(name).__path__, f"{name}."):
+            importlib.import_module(module.name)
+    importlib.import_module("natslab.explain.catalogue").load_entries()
 
 
 def run_kernel(arguments, folder, environment):
@@ -47,8 +58,8 @@ def reap_kernels(*_):
 
 
 def main():
-    for name in MODULES:
-        importlib.import_module(name)
+    atexit.register(os._exit, 0)  # after all other handlers: to free its objects, a fork would copy them
+    load_shared()
     assert threading.active_count() == 1, "a fork would lack the other threads"
     gc.freeze()
     signal.signal(signal.SIGCHLD, reap_kernels)
