@@ -99,7 +99,7 @@ CLIENTS = Feature(
         "_inbox_prefix _max_payload _max_pending_size _pending _pending_data_size _process_err _process_msg "
         "_process_op_err _ps _public_nkey _reading_task _remove_sub _resp_sub_prefix _send_ping "
         "_send_publish _send_subscribe _send_unsubscribe _setup_server_pool _signature_cb _status _subs "
-        "_user_jwt_cb",
+        "_request_sub_callback _user_jwt_cb",
         "nats.aio.msg:Msg": "_client",
         "nats.aio.subscription:Subscription": "_cb _closed _future _id _jsi _max_msgs _pending_bytes_limit "
         "_pending_queue _pending_size _queue _received _subject",
@@ -164,6 +164,11 @@ def inbox_prefix(client: Client) -> str:
 def list_subscriptions(client: Client) -> list[Subscription]:
     """Return a client's open subscriptions."""
     return list(client._subs.values())
+
+
+def is_reply_subscription(sub: Subscription) -> bool:
+    """Return whether a subscription is the one that a client makes, only once, for all its requests."""
+    return getattr(sub._cb, "__name__", "") == "_request_sub_callback"
 
 
 def tls_connection(client: Client) -> ssl.SSLObject | None:

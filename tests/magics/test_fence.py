@@ -184,6 +184,13 @@ def test_a_task_of_the_learners_goes_on_during_a_proof(learner, theirs):
     assert "✓" in learner.go("proof") and count_hits(theirs) == 1
 
 
+def test_a_rewind_leaves_the_learners_connection_able_to_request(learner):
+    learner.own("unused = await nats.connect(URL)")
+    learner.front_end.run("70-act", "await unused.request('hit', timeout=30)")
+    learner.go("act")
+    learner.own("await unused.request('hit', timeout=30); await unused.close()")
+
+
 def test_a_second_lab_of_the_learners_is_left_alone(learner):
     learner.own(
         "other = natslab.Lab.start()\nother.run('stream add HITS --subjects hit --defaults')\n"

@@ -13,7 +13,9 @@ from pathlib import Path
 from typing import Any
 
 from nats.aio.client import Client
+from nats.aio.subscription import Subscription
 
+from natslab.clients import nats_py
 from natslab.commands.learning.stopped_lab import holds_part_of
 from natslab.exercises.shop import Shop
 from natslab.lab import Lab
@@ -58,10 +60,13 @@ class Leftovers:
         finally:
             self._modules |= set(sys.modules) - modules
             for task in _list_tasks() - tasks:
-                self._tasks.add(task)
                 frame: Any = getattr(task.get_coro(), "cr_frame", None)
-                if frame.f_code.co_argcount and isinstance(client := frame.f_locals.get("self"), Client):
-                    self._clients.add(client)
+                owner = frame.f_locals.get("self") if frame.f_code.co_argcount else None
+                if isinstance(owner, Subscription) and nats_py.is_reply_subscription(owner):
+                    continue  # it ends with its connection, which may be the learner's
+                self._tasks.add(task)
+                if isinstance(owner, Client):
+                    self._clients.add(owner)
             for name, value in dict(self._variables).items():
                 is_new = name not in variables or variables[name] is not value
                 # The learner's own code may rely on an import or a function.
