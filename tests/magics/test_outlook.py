@@ -44,6 +44,7 @@ def publish(t):
         ([down("n1")], True, False),
         ([down("n1"), Leader(group="S", leader="n2")], False, False),
         ([down("n1"), down("n3")], False, True),
+        ([Link(a="n1", b="n2", state="open"), down("n1"), Server(name="n1", state="up")], True, False),
         (CUTS[:2], True, False),
         (CUTS, False, True),
     ],

@@ -27,7 +27,6 @@ class Outlook:
         self._servers: dict[str, str] = {}  # their states
         self._links: dict[tuple[str, str], LinkState] = {}
         self._groups: dict[str, tuple[str, list[str]]] = {}  # a RAFT group's label, if any, and its peers
-        self._leaders: dict[str, str] = {}
         self._latest: dict[str, Pub] = {}  # by client
         self._failing: set[tuple[str, str]] = set()  # the clients and subjects whose last attempt failed
         self._failure = ""
@@ -49,9 +48,8 @@ class Outlook:
             case Link():
                 self._links[event.a, event.b] = LinkState(event.a, event.b, event.type, event.state)
                 self._changed_at = event.t
-            case Leader():
-                self._leaders[event.group] = event.leader
-                self._changed_at = event.t if event.leader else self._changed_at
+            case Leader() if event.leader:
+                self._changed_at = event.t
             case Snap(what="group", data={"group": group, "gone": True}):
                 self._groups.pop(group, None)
             case Snap(what="group", data={"group": group, "type": kind, "peers": peers}) if peers:
@@ -93,9 +91,10 @@ class Outlook:
 
     def expects_change(self, now: float, horizon: float) -> bool:
         """Return whether an election, an ack wait or a nak's delay may still end before `horizon`."""
+        leaders = {group: leader for group, (leader, _) in self._ledger._reach.leaders.items()}
         is_electing = any(
             any(self._has_quorum(name, peers) for name in peers)
-            and not self._has_quorum(self._leaders.get(group, ""), peers)
+            and not self._has_quorum(leaders.get(group, ""), peers)
             for group, (_, peers) in self._groups.items()
         )
         return (is_electing and now < horizon) or any(
