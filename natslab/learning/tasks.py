@@ -130,7 +130,8 @@ def run_check(task: Task, names: Mapping[str, Any], ran: Sequence[str] = ()) -> 
             if name := _empty_name(node, namespace):
                 return Verdict("nothing tried", f"{name} is still empty", variable=name)
             if isinstance(e, TimeoutError) and not str(e):
-                return Verdict("not yet", f"the check timed out in `{ast.unparse(node).splitlines()[0]}`")
+                code = ast.unparse(node.test if isinstance(node, ast.Assert) else node)
+                return Verdict("not yet", f"the check timed out in `{code.splitlines()[0]}`")
             return Verdict("not yet", f"{type(e).__name__}: {e}")
     return Verdict("done", task.done or "it is as it should be")
 

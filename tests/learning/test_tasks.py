@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from concurrent.futures import Future
 from itertools import pairwise
 from types import SimpleNamespace
 from typing import Any
@@ -120,3 +121,10 @@ def test_only_a_task_is_advised_to_reset() -> None:
     twice = ["%nats pub a b"] * 2
     assert "reset" in tasks.rerun_warning([*twice, "%%natslab check a\nassert a"], {})
     assert "reset" not in tasks.describe_rerun([*twice, "%%natslab proves A.\nassert a"], {})
+
+
+def test_timeout_names_the_condition_but_not_the_message_for_a_wrong_value() -> None:
+    task = tasks.parse_task("reply", "assert reply.result(0) == 1, 'too many'")
+    verdict = tasks.run_check(task, {"reply": Future()})
+    assert verdict.state == "not yet"
+    assert "reply.result(0)" in verdict.sentence and "too many" not in verdict.sentence

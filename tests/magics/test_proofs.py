@@ -98,3 +98,8 @@ def test_natslab_errors_propagate_unchanged(cell: Callable[..., str]) -> None:
 @pytest.mark.parametrize("body", ["", "# nothing", "x = 1"])
 def test_proof_without_an_assert_is_refused(cell: Callable[..., str], body: str) -> None:
     assert "✓" not in cell(body, CommandError)
+
+
+def test_timeout_names_the_line_that_waited_and_its_limit(cell: Callable[..., str]) -> None:
+    body = "import asyncio\nasync with asyncio.timeout(0):\n    await asyncio.Event().wait()\nassert True"
+    assert mentions(cell(body, NotProved), "await asyncio.Event().wait()", "asyncio.timeout(0)")

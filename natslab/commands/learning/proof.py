@@ -11,6 +11,7 @@ from unittest import SkipTest
 import click
 
 from natslab._util.missing_packages import suggest_installation
+from natslab._util.timeouts import format_timeout, list_waiting_lines
 from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
@@ -70,9 +71,9 @@ def _describe_failure(error: Exception, trace: TracebackType | None) -> str:
     if isinstance(error, NameError) and error.name:
         return f"{error.name} is not defined yet, because the cell that sets it has not run."
     frame, number = next(traceback.walk_tb(trace))
-    line = linecache.getline(frame.f_code.co_filename, number).strip()
     if isinstance(error, TimeoutError) and not str(error):
-        return f"`{line}` timed out."
+        return format_timeout(error, list_waiting_lines(error, frame.f_globals))
+    line = linecache.getline(frame.f_code.co_filename, number).strip()
     return f"{line} fails: {type(error).__name__}: {error}"
 
 

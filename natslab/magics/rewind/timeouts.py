@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
-import linecache
-import traceback
 from typing import Any
 
 from natslab._util.escaping import escape_line
 from natslab._util.redaction import redact
+from natslab._util.timeouts import format_timeout, list_waiting_lines
 from natslab.magics.rewind.outlook import Outlook
 from natslab.session import DEFAULT_SESSION
 
@@ -17,21 +16,8 @@ def describe_timeout(error: TimeoutError, namespace: dict[str, Any]) -> list[str
 
     `namespace` has the notebook's variables, by which its code is recognised.
     """
-    lines = [
-        linecache.getline(frame.f_code.co_filename, number).strip()
-        for frame, number in traceback.walk_tb(error.__traceback__)
-        if frame.f_globals is namespace
-    ]
-    # `asyncio.timeout` raises at its `async with`; the cancellation behind it has the line that waited.
-    if len(lines) == 1 and lines[0].startswith("async with") and error.__context__:
-        for frame, number in traceback.walk_tb(error.__context__.__traceback__):
-            if frame.f_globals is namespace:
-                lines.insert(0, linecache.getline(frame.f_code.co_filename, number).strip())
-                break
-    text = f"`{lines[0]}` timed out" if lines and lines[0] else "The cell timed out"
-    if lines and lines[-1] not in ("", lines[0]):
-        text += f" in `{lines[-1].removesuffix(':')}`"
-    sentences = [f"{text} ({error})." if str(error) else f"{text}."]
+    lines = list_waiting_lines(error, namespace)
+    sentences = [format_timeout(error, lines)]
     if (lab := DEFAULT_SESSION.lab) is not None and not DEFAULT_SESSION.remote:
         outlook = Outlook(lab.tape)
         outlook.update()
