@@ -51,9 +51,9 @@ class OutputRecorder:
             self._ip, "showing_traceback", False
         )
 
-    def read(self) -> tuple[str, list[object]]:
-        """Return what the latest cell has printed, and the results that it displayed before its last line."""
-        return "".join(self._printed), display.shown[:]
+    def read(self) -> tuple[str | None, list[object]]:
+        """Return what the latest cell printed (None if too much), and the results before its last line."""
+        return "".join(self._printed) if len(self._printed) < MAX_WRITES else None, display.shown[:]
 
     def stop(self) -> None:
         """Leave stdout as it was."""

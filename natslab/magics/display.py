@@ -7,7 +7,7 @@ from typing import Any
 
 _MAX_WARNINGS = 10  # below one cell; a loop can cause any number
 _unshown: dict[str, None] = {}  # the running cell's warnings, in order
-_MAX_SHOWN = 200
+_MAX_SHOWN = 500
 shown: list[object] = []  # the first results that the running cell has displayed; `OutputRecorder` empties it
 
 

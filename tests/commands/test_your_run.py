@@ -11,6 +11,7 @@ from natslab.commands.learning.comparison.outcome import Incident, Outcome, comp
 from natslab.commands.learning.comparison.output import compare_lines, read_output
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
 from natslab.commands.learning.your_run import YourRunCard
+from natslab.learning.answer_validity import is_measurement
 from natslab.learning.lesson_cells import LessonCell
 from natslab.magics.rewind.notes import name_work
 from natslab.playback.picture_facts import PictureFacts
@@ -31,6 +32,7 @@ def rows(original, yours):
         ("same\nacks: 1, balance: 75", "same\nacks: 1, balance: 4975", ("balance", "75", "4975")),
         ("measured: took 1.5 s", "measured: took 1.7 s", ("took … s", "1.5", "1.7")),
         ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
+        ("late\nlate\nlate", "late\nlate", ("late", "3 times", "2 times")),
         ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
     ],
 )
@@ -104,6 +106,27 @@ def test_equal_runs_have_a_card_only_if_something_was_compared():
     assert YourRunCard(record(), record()).is_empty
     card = YourRunCard(record("a"), record("a"))
     assert card.headline and "<table" not in card.html(True)
+
+
+def test_nothing_is_claimed_about_output_that_was_not_compared():
+    assert YourRunCard(record("a\n" * 300 + "1"), record("a\n" * 300 + "2")).is_empty
+    counted = Outcome(Counter(published=1))
+    assert YourRunCard(record(error=ValueError(), outcome=counted), RunRecord(counted)).is_empty
+
+
+@pytest.mark.parametrize(
+    ("expression", "hidden", "applies"),
+    [
+        ("len(got)", "got = sub.messages\nother = 1 + 1", True),
+        ("'lost' if n == 3 else 'kept'", "", False),
+        ("{'delivered': 'stored'}[outcome]", "", False),
+        ("n", "missing = 100 - sent\nn = missing", False),
+        ("fate", "if n:\n    fate = word", False),
+        ("server.report('jsz')", "", False),
+    ],
+)
+def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, applies):
+    assert is_measurement([expression], hidden) == applies
 
 
 def test_printed_markup_stays_text():

@@ -18,8 +18,8 @@ import natslab""",
     "ack": "%natslab ack J c 2",
     "picture": "%natslab picture acks J c",
     "bet": "%%natslab predict total\nWhat do two cost?",
-    "price": "price = 35\ncount = 2\nprint('price:', price)",
-    "measure": "total = count * (price // 1)",
+    "price": "price = 35\ncount = 2\nprices = [price] * count\nprint('price:', price)",
+    "measure": "total = sum(prices)",
     "answer": "%%natslab answer total {=total}\nThey cost {}.",
 }
 

@@ -16,6 +16,7 @@ from natslab.commands.learning.comparison.runs import RunRecord, list_difference
 MAX_ROWS = 5
 MAX_FIGURE = 12  # characters; a table with longer values is aligned as text
 _UNOBSERVED = "A client that natslab does not observe was connected. Its own messages are not counted."
+_UNCOMPARED = "Output is compared only if it is short, and you have run the original yourself."
 _VARIES = "* This may also differ between two runs of the same code."
 
 
@@ -29,6 +30,8 @@ class YourRunCard(Card):
         self.yours, self.original, self.result = yours, original, result
         self.headline = self.reason = ""
         self._quoted: Difference | None = None  # the headline's, if that replaces its row
+        self._has_failed = bool(yours.output and yours.output.error)
+        self._has_outputs = all(run and run.output and run.output.is_complete for run in (original, yours))
         self._counts = list_counts(original.outcome if original else None, yours.outcome)
         if original is None:
             self._rows = [Difference(label, "", now) for label, (_, now) in self._counts.items()]
@@ -39,7 +42,7 @@ class YourRunCard(Card):
 
     def _describe_alone(self) -> None:
         yours = self.yours
-        if yours.output and yours.output.error:
+        if self._has_failed:
             return  # it says more than what happened before it
         if yours.answer:
             self.headline = yours.answer.sentence
@@ -49,23 +52,24 @@ class YourRunCard(Card):
     def _describe_change(self, original: RunRecord) -> None:
         lead = next((row for row in self._rows if row.sentence), None)
         surprise = find_surprise(original.outcome, self.yours.outcome)
-        if lead:
+        if self._has_failed and not original.output:
+            self._rows = []  # they would only show that the cell stopped early
+        elif lead:
             self.headline = lead.sentence
             if lead.is_quoted and not self.result:
                 self._quoted = self._rows.pop(self._rows.index(lead))
         elif self._rows:
             self.headline = "Your run differs from the original."
         elif compared := self._list_compared(original):
-            self.headline = "natslab sees no difference from the original."
-            self.reason = f"It has compared {join_names(compared)}."
-        if surprise and not (self.result or (self.yours.output and self.yours.output.error)):
+            self.headline = f"No change in {join_names(compared).replace(' and ', ' or ')}."
+        if surprise and not (self.result or self._has_failed):
             self.reason = surprise.text.removeprefix(self.headline).strip()
             self._rows = [row for row in self._rows if row.yours != surprise.sentence]
 
     def _list_compared(self, original: RunRecord) -> list[str]:
         parts = {
             "the answer": original.answer and self.yours.answer,
-            "the output": original.output not in (None, CellOutput()),
+            "the output": self._has_outputs and original.output != CellOutput(),
             "the picture's headline": original.picture and self.yours.picture and original.picture.headline,
             "the counts of messages": self._counts,
         }
@@ -92,6 +96,7 @@ class YourRunCard(Card):
         caveats = {
             f"{pluralize(hidden, 'more row is', 'more rows are')} left out.": hidden,
             _VARIES: any(row and row.varies for row in (self._quoted, *self._rows[:MAX_ROWS])),
+            _UNCOMPARED: self.original and not self._has_outputs and self.yours.output != CellOutput(),
             _UNOBSERVED: self.yours.outcome.has_unobserved and self._counts,
         }
         return [text for text, applies in caveats.items() if applies]

@@ -3,23 +3,23 @@
 from __future__ import annotations
 
 import contextlib
-import re
 import uuid
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any
 
 from IPython.display import display, update_display
 
+from natslab._util.escaping import one_line
 from natslab._util.redaction import redact
-from natslab._util.text import join_names, spell_number
+from natslab._util.text import join_names
 from natslab.commands.common import shell_words
 from natslab.commands.learning.bet import AnswerCard, evaluate_answer
 from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome
-from natslab.commands.learning.comparison.output import CellOutput, read_output
+from natslab.commands.learning.comparison.output import MAX_VALUE, CellOutput, read_output
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.commands.learning.your_run import YourRunCard
 from natslab.errors import NatslabError
+from natslab.learning.answer_validity import is_measurement, is_outdated
 from natslab.learning.bets import Answer
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
@@ -57,13 +57,16 @@ class Comparer:
 
     def read_output(self, source: str, execution: Any, error: BaseException | None) -> CellOutput:
         """Return the output of the cell that has just run, without secrets."""
-        lab = self._session.lab
         printed, results = self._shell.read_shown()
+        return read_output(source, printed, [*results, execution.result], error, self._mask)
 
-        def mask(text: str) -> str:
-            return redact(lab.tape.secrets.mask(text) if lab else text)
+    def _mask(self, text: str) -> str:
+        lab = self._session.lab
+        return redact(lab.tape.secrets.mask(text) if lab else text)
 
-        return read_output(source, printed, [*results, execution.result], error, mask)
+    def _to_measured(self, answer: Answer) -> MeasuredAnswer:
+        value = one_line(self._mask(join_names(answer.seen)), MAX_VALUE) or "none"
+        return MeasuredAnswer(answer.bet.question.replace("`", ""), value, answer.band is not None)
 
     def keep_output(self, cell: LessonCell, execution: Any) -> None:
         """Keep the output of an unedited run, from IPython's ExecutionResult."""
@@ -72,7 +75,7 @@ class Comparer:
     def keep_answer(self, cell: LessonCell, execution: Any) -> None:
         """Keep the result of an answer cell below an unedited run, if it was scored."""
         if type(execution.result) is AnswerCard and (experiment := self._lesson.find_experiment(cell)):
-            self._answers[experiment.id] = _to_measured(execution.result.answer)
+            self._answers[experiment.id] = self._to_measured(execution.result.answer)
 
     def forget_latest(self) -> None:
         """Leave the latest card as it is, because other code is going to run."""
@@ -96,7 +99,7 @@ class Comparer:
         return self._session.state(OriginalRuns).get(run.cell.id) if self._session.lab else None
 
     def note_failure(self) -> None:
-        """Note that a hidden cell has raised an error, so that its variables may be those of another run."""
+        """Note that a hidden cell has failed, so that its variables may be wrong, or those of another run."""
         if self._latest:
             self._latest.is_measurable = False
 
@@ -121,11 +124,15 @@ class Comparer:
         """Give a run the value of an answer cell, and return whether its question still applies."""
         if not (cell.is_answer and run.is_measurable):
             return False
+        hidden = [c for c in self._lesson.list_followers(run.cell) if c.is_hidden and c.index < cell.index]
+        bodies = (c.source.lstrip().partition("\n")[2] if c.role == "proof" else c.source for c in hidden)
+        code = "\n".join(map(self._shell.ip.transform_cell, bodies))
+        changes = [(self._lesson.cells[name].original, source) for name, source in run.edits.items()]
         with contextlib.suppress(NatslabError):
-            answer = evaluate_answer(self._session, cell.source)
-            changes = [(self._lesson.cells[name].original, source) for name, source in run.edits.items()]
-            if not is_outdated(" ".join([answer.bet.question, *filter(_is_text, answer.seen)]), changes):
-                run.record.answer = _to_measured(answer)
+            if is_measurement(shell_words.find_expressions(cell.source.lstrip().partition("\n")[0]), code):
+                answer = evaluate_answer(self._session, cell.source)
+                if not is_outdated(answer.bet.question, changes):
+                    run.record.answer = self._to_measured(answer)
         return run.record.answer is not None
 
     def _publish(self, run: EditedRun) -> bool:
@@ -143,29 +150,6 @@ class Comparer:
         run.display_id = run.display_id or uuid.uuid4().hex
         publish(card, metadata={"natslab": metadata}, display_id=run.display_id)
         return True
-
-
-def is_outdated(text: str, changes: Sequence[tuple[str, str]]) -> bool:
-    """Return whether a text has a name or a number that a change (old source, new source) has removed."""
-    removed: set[str] = set()
-    for old, new in changes:
-        before, after = set(old.splitlines()), set(new.splitlines())
-        removed |= _list_words("\n".join(before - after)) - _list_words("\n".join(after - before))
-    removed |= {spell_number(int(word)) for word in removed if word.isdecimal() and len(word) < 3}
-    return not removed.isdisjoint(_list_words(text))
-
-
-def _list_words(text: str) -> set[str]:
-    return set(re.findall(r"\d+|[^\W\d]\w*", re.sub(r"  # .*", "", text).lower()))
-
-
-def _is_text(value: str) -> bool:
-    return " " in value
-
-
-def _to_measured(answer: Answer) -> MeasuredAnswer:
-    question, value = answer.bet.question, join_names(answer.seen) or "none"
-    return MeasuredAnswer(question.replace("`", ""), value.replace("`", ""), answer.band is not None)
 
 
 def _read_picture(cell: LessonCell, tape: Tape, n: int) -> PictureFacts | None:

@@ -226,13 +226,17 @@ class Guide:
             await rewinder.ask_skipped_predictions(cell)
         run = Run(source, self._page.is_edited(cell, source))
         self._page.record_run(cell, source)
-        is_excused = cell.may_fail or run.is_edited or cell.role in ("solution", "outside")
+        is_excused = run.is_edited or cell.role in ("solution", "outside")
         with rewinder.track(cell, run):
             if cell.is_hidden:
                 result = await self._run_confined(source, run_cell)
             else:
                 with rewinder.watch(cell, run):
                     result = await run_cell(None)
+            is_interrupted = isinstance(
+                result.error_in_exec, KeyboardInterrupt | asyncio.CancelledError | Cancelled
+            )
+            is_excused |= cell.may_fail and not is_interrupted
             run.has_failed = not (result.success or is_excused or rewinder.is_changed(cell.section))
         if cell.role == "experiment" and rewinder.is_original(cell, run):
             self._comparer.keep_output(cell, result)
@@ -269,7 +273,7 @@ class Guide:
             self._shell.muted(),
         ):
             failures = await self._shell.run_leniently(source)
-        if any(isinstance(failure, Exception) for failure in failures):
+        if any(cell.role == "measure" or isinstance(failure, Exception) for failure in failures):
             self._comparer.note_failure()
         if failures and self._is_comparable(cell.section):
             self._diverged.add(cell.section)

@@ -79,7 +79,7 @@ class Shell:
     explain_assert: Callable[[ast.Assert], object]
     print_warnings: Callable[[], None]
     explain_interrupts: Callable[[Callable[[], Cancelled | None]], contextlib.AbstractContextManager[None]]
-    read_shown: Callable[[], tuple[str, list[object]]]
+    read_shown: Callable[[], tuple[str | None, list[object]]]
     _unmuted: list[Any] = field(default_factory=list)  # while muted, what has been replaced
 
     @contextlib.contextmanager

@@ -5,8 +5,9 @@ from __future__ import annotations
 import dataclasses
 import itertools
 import re
+import traceback
 from collections import Counter
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
 from natslab._util.escaping import one_line
@@ -16,14 +17,16 @@ from natslab.commands.learning.card import Card
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
 from natslab.playback.view import Picture, View
 
-MAX_LINES, MAX_LINE_LENGTH = 200, 1_000  # that are compared
+MAX_LINES, MAX_LENGTH = 200, 19_000  # a longer text is not compared; `OutputRecorder` keeps more
 MAX_VALUE, MAX_LABEL, MAX_QUOTED_LINES = 100, 48, 3  # that are shown
 _MEASURED = "measured: "
 _VARYING = re.compile(rf"^{_MEASURED}|, (the (meta )?leader|a follower)\b")
+_NO_DIGITS = str.maketrans("", "", "0123456789")
 _TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
 #: NUIDs, public keys, UUIDs, addresses in memory and the lab's ports, which are new in each run.
 _RANDOM = re.compile(
-    r"\b(?!(?:[A-Z]?[a-z]{2,}+)++\b)(?=[a-zA-Z\d]*[A-Z])[a-zA-Z\d]{22,}\b|\b[\da-f]{8}(-?[\da-f]{4}){6}\b"
+    r"\b(?!(?:[A-Z]?[a-z]{2,}+)++\b)(?=\w*[A-Z])(?=\w*[a-z\d])([^\W_]{22}|[A-Z\d]{56})\b"
+    r"|\b[\da-f]{8}(-?[\da-f]{4}){6}\b"
     r"|(?<= at )0x\w+|(?<=127\.0\.0\.1:)\d+"
 )
 _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
@@ -33,40 +36,49 @@ _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 class CellOutput:
     """The lines that a cell has `printed`, and those that its commands have `reported`.
 
-    `value` is the repr of its last `expression`, unless that is a command's result.
+    `value` is the repr of its last `expression`, unless that is a command's result. None means too long.
     """
 
-    printed: tuple[str, ...] = ()
-    reported: tuple[str, ...] = ()
+    printed: tuple[str, ...] | None = ()
+    reported: tuple[str, ...] | None = ()
     expression: str = ""
-    value: str = ""
+    value: str | None = ""
     error: str = ""
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether all of it can be compared."""
+        return None not in (self.printed, self.reported, self.value)
 
 
 def read_output(
     source: str,
-    printed: str,
+    printed: str | None,
     results: Sequence[object],
     error: BaseException | None,
     mask: Callable[[str], str],
 ) -> CellOutput:
     """Return a cell's output. `results` are those that it displayed, then its value; `mask` hides secrets."""
 
-    def split(text: str) -> tuple[str, ...]:
-        lines = [" ".join(line.split()) for line in mask(text).splitlines() if line.strip()]
-        return tuple(_RANDOM.sub("…", line[:MAX_LINE_LENGTH]) for line in lines[:MAX_LINES])
+    def split(text: str | None) -> tuple[str, ...] | None:
+        if text is None or len(text) > MAX_LENGTH or text.count("\n") > MAX_LINES:
+            return None
+        return tuple(
+            _RANDOM.sub("…", " ".join(line.split())) for line in mask(text).splitlines() if line.strip()
+        )
 
     value, last_line = results[-1], source.rstrip().rpartition("\n")[2].partition("  #")[0]
     is_plain = value is not None and not type(value).__module__.startswith("natslab")
     reports = "\n".join(map(_format_result, results[:-1] if is_plain else results))
-    is_named = len(last_line) <= MAX_LABEL and last_line[:1].isidentifier()
-    failure = "" if error is None else getattr(error, "what", "") or f"{type(error).__name__}: {error}"
+    is_named = len(last_line) <= MAX_LABEL and last_line[:1].isidentifier() and ";" not in last_line
+    lines = split(_format_result(value)) if is_plain else ()
+    failure = "" if error is None else getattr(error, "what", "") or traceback.format_exception_only(error)[0]
     return CellOutput(
         split(printed),
         split(reports),
         mask(last_line) if is_plain and is_named else "",
-        " ".join(split(_format_result(value))) if is_plain else "",
-        "".join(split(str(failure).removesuffix(": "))[:1]),
+        None if lines is None else " ".join(lines),
+        "" if error is None else (split(str(failure)) or [type(error).__name__])[0],
     )
 
 
@@ -79,7 +91,7 @@ def _format_result(result: object) -> str:
     if isinstance(result, Result) and any(rows for *_, rows in result.tables()):
         lines = []
         for caption, columns, rows in result.tables():
-            pairs = (zip(columns, row, strict=False) for row in rows[:MAX_LINES])
+            pairs = (zip(columns, row, strict=False) for row in rows[: MAX_LINES + 1])
             lines += [caption, *(", ".join(f"{a} {b}".strip() for a, b in pair if b) for pair in pairs)]
         return "\n".join([*lines, *result.notes])
     try:
@@ -105,7 +117,7 @@ def compare_errors(original: CellOutput, yours: CellOutput) -> list[Difference]:
 def compare_values(original: CellOutput, yours: CellOutput) -> list[Difference]:
     """Return the differences in the cell's value, and in the lines that its own code has printed."""
     differences = compare_lines(original.printed, yours.printed)
-    if original.value == yours.value:
+    if original.value is None or yours.value is None or original.value == yours.value:
         return differences
     label = yours.expression if original.expression == yours.expression else ""
     before, now = _shorten_pair(original.value, yours.value)
@@ -113,40 +125,47 @@ def compare_values(original: CellOutput, yours: CellOutput) -> list[Difference]:
     return [Difference(label or "result", before, now, sentence, len(now) > MAX_LABEL // 2), *differences]
 
 
-def compare_lines(original: Sequence[str], yours: Sequence[str]) -> list[Difference]:
-    """Return a difference for each line whose values have changed, and one for the other changed lines."""
-    if original != yours and sorted(original) == sorted(yours):
+def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -> list[Difference]:
+    """Return a difference for each line whose values or count have changed, and one for the other changes."""
+    if original is None or yours is None or original == yours:
+        return []
+    before, now = Counter(original), Counter(yours)
+    if before == now:
         start = _count_common(original, yours)
-        before, now = _quote_pair(original[start:], yours[start:])
-        return [Difference(f"from line {start + 1}", before, now, "The same lines come in another order.")]
-    differences, removed, added = [], list[str](), list[str]()
-    for old, new in _pair_changed_lines(original, yours):
-        if old and new:
+        quotes = _quote_pair(original[start:], yours[start:])
+        return [Difference(f"from line {start + 1}", *quotes, "The same lines come in another order.")]
+    if len(original) == len(yours) and all(map(_is_similar, original, yours)):
+        pairs = zip(original, yours, strict=True)
+        return [*dict.fromkeys(row for old, new in pairs if old != new for row in _compare_fields(old, new))]
+
+    differences, removed, added = [], [], [line for line in yours if line not in before]
+    for old in (line for line in original if line not in now):
+        if new := next((line for line in added if _is_similar(old, line)), ""):
+            added.remove(new)
             differences += _compare_fields(old, new)
         else:
-            removed += filter(None, [old])
-            added += filter(None, [new])
+            removed.append(old)
     if removed or added:
-        label = "output" if removed and added else "new output" if added else "missing output"
-        sentence = _announce(added[-1]) if added else _announce(removed[-1], "no longer")
-        is_quoted, varies = len(added) == 1, bool(removed and added) and all(map(_VARYING.search, added))
-        differences.append(Difference(label, *_quote_pair(removed, added), sentence, is_quoted, varies))
-    return differences
+        differences.append(_compare_unpaired(removed, added))
+    for line in (line for line in before if now[line] not in (0, before[line])):
+        quoted, times = one_line(line, MAX_LABEL), pluralize(now[line], "time")
+        sentence = f"The cell now prints “{quoted}” {times}."
+        differences.append(Difference(quoted, pluralize(before[line], "time"), times, sentence, True))
+    return [*dict.fromkeys(differences)]
 
 
-def _pair_changed_lines(original: Sequence[str], yours: Sequence[str]) -> Iterator[tuple[str, str]]:
-    """Yield each changed line with the first that resembles it in the other run, or else with ""."""
-    candidates = [*(Counter(yours) - Counter(original)).elements()]
-    for old in (Counter(original) - Counter(yours)).elements():
-        if new := next((line for line in candidates if _is_similar(old, line)), ""):
-            candidates.remove(new)
-        yield old, new
-    yield from (("", line) for line in candidates)
+def _compare_unpaired(removed: list[str], added: list[str]) -> Difference:
+    label = "output" if removed and added else "new output" if added else "missing output"
+    sentence = _announce(added[-1]) if added else _announce(removed[-1], "no longer")
+    varies = bool(removed and added) and all(map(_VARYING.search, added))
+    return Difference(label, *_quote_pair(removed, added), sentence, len(added) == 1, varies)
 
 
 def _is_similar(old: str, new: str) -> bool:
-    """Return whether two lines have the same label, or differ only in their numbers."""
-    return old.partition(": ")[0] == new.partition(": ")[0] or re.split(r"\d+", old) == re.split(r"\d+", new)
+    """Return whether two lines have the same label, or differ only in their digits."""
+    return old.partition(": ")[0] == new.partition(": ")[0] or old.translate(_NO_DIGITS) == new.translate(
+        _NO_DIGITS
+    )
 
 
 def _compare_fields(old: str, new: str) -> list[Difference]:

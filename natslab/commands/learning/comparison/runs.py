@@ -61,12 +61,13 @@ def list_differences(
     figures = [d for d in picture if not d.varies and not any(_is_same_fact(each, d) for each in values)]
     specific = [*values, *figures]
     named = [d for d in specific for each in answer if _is_same_fact(d, each)]  # these read better
-    unstated = [d for d in specific if all(d.values != each.values for each in answer)]
+    repeated = [d for d in values for each in answer if d.values == each.values]
+    unstated = [d for d in specific if d not in named and d not in repeated]
     ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
         return ranked
     ranked += [*compare_incidents(original.outcome, yours.outcome), *reports]
-    stated = {each.values for each in (*answer, *specific)}
+    stated = {each.values for each in (*answer, *specific)} - {("0", "1"), ("1", "0")}  # often a coincidence
     counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
     others = [*counts, *(each for each in picture if each.varies)]
     return ranked + others[: max(0, ENOUGH_ROWS - len(ranked))]
