@@ -1,4 +1,4 @@
-"""Divide the events between two pictures into the few steps of a replay."""
+"""Divide the events of an experiment into the few steps of a replay."""
 
 from __future__ import annotations
 
@@ -44,7 +44,7 @@ class Step(msgspec.Struct, frozen=True):
 def find_steps(player: Player, last: int) -> list[Step]:
     """Return the steps that led to event `last`, after one for the state before them; [] if there are none.
 
-    They begin at the latest picture since which this view has changed. It moves the player.
+    They begin at the latest of `Tape.pictures` since which this view has changed. It moves the player.
     """
     tape = player.tape
     last = min(last, tape.head)

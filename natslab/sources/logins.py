@@ -39,6 +39,7 @@ class LoginSource:
         # User JWTs that clients presented: servers store none, and they outlive the store's copies.
         self._presented: dict[str, Data] = {}
         self._emitted: dict[tuple[str, str], Data] = {}
+        self._emitted_at: dict[tuple[str, str], int] = {}  # event numbers
         self._recent: deque[Attempt] = deque(maxlen=10)
         self._task: asyncio.Task[None] | None = None
 
@@ -124,7 +125,7 @@ class LoginSource:
         return TrustChain(server.config.trust.operator, server.folder / "accounts", self._fleet.operator.home)
 
     def _record_attempt(self, server: str, attempt: Attempt, data: Data) -> None:
-        """Add an "id" to `data`, remember a presented JWT, and append the Snap "login" if it changed.
+        """Add an "id" to `data`, remember a presented JWT, and append the Snap "login" if it is news.
 
         The lab's own successful logins are skipped, unless they follow a refusal.
         """
@@ -143,12 +144,15 @@ class LoginSource:
             *topology.internal_accounts,
         )
         if attempt.answer or not internal or self._was_refused(data["id"]):
-            if attempt.answer and self._emitted.get(("login", data["id"])) != data:
+            key = "login", data["id"]
+            if not attempt.answer and self._emitted_at.get(key, 0) <= max(tuple(self._tape.pictures), default=0):
+                self._emitted.pop(key, None)  # that it still works can be the point of a new experiment
+            if self._emitted.get(key) != data:
                 self._reread_jwts()
             self._emit(server, "login", data)
 
     def _reread_jwts(self) -> None:
-        """Update the latest Snap "trust" from the JWTs, so that a refusal follows the push that caused it."""
+        """Update the latest Snap "trust" from the JWTs, so that a login follows the push that decided it."""
         previous = self._emitted.get(("trust", ""), {})
         server = self._fleet.servers.get(previous.get("server", ""))
         if server is None or not server.config.trust:
@@ -176,6 +180,7 @@ class LoginSource:
         if self._emitted.get(key) != data and not self._tape.over:
             self._emitted[key] = data
             self._tape.append(Snap(t=self._tape.now(), source="logins", place=place, what=kind, data=data))
+            self._emitted_at[key] = self._tape.head
 
     def watch_trust(self) -> None:
         """Start polling trusted users for the Snap "trust", if not yet started. Call on the lab's loop."""

@@ -476,8 +476,9 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         the subscriptions that are not tracked.
     disconnect: an external client that has left: its `name`, `in_msgs`, `out_msgs`, and `since` when.
     connect failed: the `error` with which the first connect of `client` failed at a server, before any login.
-    login: a login attempt whose outcome differs from that user's last: id, user, account, method, the
-        server's `answer` ("" if accepted), and the `fault` that natslab diagnosed: label, why, fix.
+    login: a login attempt whose outcome differs from that user's last, or its first success in an
+        experiment: id, user, account, method, the server's
+        `answer` ("" if accepted), and the `fault` that natslab diagnosed: label, why, fix.
         `callout` is the outcome of an auth callout that was asked.
     trust: the `users` that `server` would accept; in operator mode `operator` and `accounts`, with faults.
         An account may have `revoked`: user keys with their names ("" if unknown), pushed or not.

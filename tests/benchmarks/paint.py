@@ -211,6 +211,7 @@ def _measure(in_pane: bool) -> list[Row]:
 
 
 def _measure_replay(pane, name: str) -> Row:
+    pane.focus()  # until then, it leaves Replay to the card
     pane.get_by_role("button", name="Replay").click()
     pane.get_by_text("Step 1 of").wait_for()
     rates = pane.evaluate(REPLAY)

@@ -35,6 +35,7 @@ export class LessonPane extends Panel {
   private followsCells = false; // the kernel chooses the view, instead of the notebook's pictures
   private queue: Cell[] = []; // the cells that are running or waiting, in order
   private lastRun: Cell | null = null;
+  private onCard: PictureInfo | null = null; // the latest picture, while a card offers the same replay as the pane
   private followOption = h('option', { value: '' });
   private picker: HTMLSelectElement;
   private runs: RunSwitch;
@@ -58,6 +59,8 @@ export class LessonPane extends Panel {
       this.showPart({ ...(event as CustomEvent<Cue>).detail, detail: false });
       this.back.focus();
     });
+    // From here the learner may act on the lab, or show another run.
+    ['focusin', 'pointerdown'].forEach(type => this.node.addEventListener(type, () => this.leaveReplayToCard(null), { capture: true }));
     this.runs = new RunSwitch(services.trans, cellId => this.view?.showOriginal(cellId));
     this.addWidget(this.runs);
     this.addWidget(new Widget({ node: h('div', { class: 'natslab-pane-picker' }, this.back, this.picker) }));
@@ -105,6 +108,7 @@ export class LessonPane extends Panel {
       this.showCue({ view, of, detail: false });
     });
     this.view.tapeChanged.connect(() => {
+      this.leaveReplayToCard(this.onCard);
       if (this.part) {
         this.showPart(null); // it belonged to the previous lab
       }
@@ -120,6 +124,7 @@ export class LessonPane extends Panel {
   replay({ view, of, n }: PictureInfo): void {
     [this.picker.value, this.part] = ['', null];
     this.runs.choose(false);
+    this.leaveReplayToCard(null);
     this.showCue({ view, of, detail: view === this.cue?.view && this.cue.detail });
     this.view?.replay(n);
   }
@@ -167,6 +172,13 @@ export class LessonPane extends Panel {
       this.view?.switchTo(this.part ?? (this.picker.value ? { view: this.picker.value, of: [], detail: false } : this.cue));
       this.updatePicker();
     }
+    this.leaveReplayToCard(this.onCard);
+  }
+
+  /** Hide the pane's Replay while it shows this picture's view and lab; with null, offer it again. */
+  private leaveReplayToCard(picture: PictureInfo | null): void {
+    this.onCard = picture;
+    this.toggleClass('natslab-card-replays', picture?.tape === this.tape && this.shows(picture.view, picture.of));
   }
 
   private onSelected(): void {
@@ -199,6 +211,7 @@ export class LessonPane extends Panel {
     const index = this.lesson?.content.widgets.indexOf(cell) ?? -1;
     if (index >= 0 && isExperiment(cells[index])) {
       this.lastRun = cell;
+      this.leaveReplayToCard(null);
       if (roleOf(cells[index]) === 'code') {
         this.runs.offer(null);
       }
@@ -221,6 +234,7 @@ export class LessonPane extends Panel {
     if (this.running && isExperiment(describeCell(this.running))) {
       this.onStarted(this.running);
     } else if (picture) {
+      this.onCard = this.lesson?.content.hasClass('natslab-has-cards') ? picture : null;
       // The kernel has resolved its expressions and account names.
       this.showCue({ view: picture.view, of: picture.of, detail: asksForDetail(cell.model.toJSON()) });
     }

@@ -46,7 +46,7 @@ _MEANINGS = {
     "meta leader": (("", "That group needs a majority to create streams."),),
     "logged in": (
         ("with an nkey", "It signed a nonce that is new for each connection."),
-        ("with a user JWT", "The server checks the account’s signature, and needs no list of users."),
+        ("with a user JWT", "The server keeps no list of users: it checks the JWT that the client presents."),
     ),
 }
 
