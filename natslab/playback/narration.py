@@ -45,6 +45,13 @@ class Captioned(Position):
     is_opening = False  # it shows the state before the first step
     remark = ""  # replaces the note
 
+    def add(self, sentences: tuple[str, ...]) -> None:
+        """Append sentences if they fit. Below a view's own headline, they replace its note."""
+        if self.sentences and _split(self.sentences + sentences):
+            self.sentences += sentences
+        elif not self.sentences and _fits(note := " ".join(sentences), _NOTE, NARROW):
+            self.remark = note
+
 
 class Beat(NamedTuple):
     """A candidate for a replay's step, which covers the positions from `first` to `n`."""

@@ -48,6 +48,16 @@ def find_steps(player: Player, last: int) -> list[Step]:
     """
     tape = player.tape
     last = min(last, tape.head)
+    steps = _find_latest_steps(player, last)
+    if steps and isinstance(opening := steps[0].n, Captioned):
+        end = min((n for n in tuple(tape.pictures) if n >= steps[1].n), default=last)
+        if any(end < n <= last for n, _ in tuple(tape.outputs)):
+            opening.remark = "The latest cell added no step, so this replays what came before it."
+    return steps
+
+
+def _find_latest_steps(player: Player, last: int) -> list[Step]:
+    tape = player.tape
     story = player.story(last) or Story()
     if story.observations and hasattr(player.view, "NARRATED"):
         return _build_steps(player, story, [], last)
@@ -87,9 +97,9 @@ def _build_steps(
     elif omitted := omitted + story.forgotten:
         before.remark = f"The replay leaves out {pluralize(omitted, 'less significant step')}."
     steps = [Step(before, "before", _find_time(tape, first))]
-    # The output has the last position to itself.
+    # The output has the last position to itself, if that is free.
     end = next((n for n in range(last - 1, beats[-1].n - 1, -1) if find_end(n) < last), last)
-    output = _find_output(tape, first, beats[-1].n, last) if end < last else ()
+    output = _find_output(tape, first, beats[-1].n, last)
     end = end if output else last
     for beat in beats:
         # Counters and reports may complete the picture after the last observation.
@@ -97,10 +107,12 @@ def _build_steps(
         n = Captioned(end if is_late else beat.n)
         n.sentences = beat.sentences
         steps.append(Step(n, beat.summary, max(steps[-1].t, _find_time(tape, beat.n))))
-    if output:
+    if output and end < last:
         n = Captioned(last)
         n.sentences = output
         steps.append(Step(n, "output", max(steps[-1].t, player.time_of(last))))
+    elif output:
+        n.add(output)
     return steps
 
 
@@ -129,8 +141,11 @@ def _find_output(tape: Tape, first: int, latest: int, last: int) -> tuple[str, .
     pictures = tuple(tape.pictures)
     since = max((n for n in pictures if n < first), default=tape.first)
     until = min([last, *(n for n in pictures if n >= latest)])
-    found = next((each for n, each in reversed(tuple(tape.outputs)) if since < n <= until), ())
-    sentences = tuple(map(sanitize_text, found))
+    outputs = [(n, texts) for n, texts in tuple(tape.outputs) if since < n <= until]
+    # A silent cell after the last step, such as a hidden measurement, does not count.
+    while outputs[1:] and not outputs[-1][1] and outputs[-2][0] >= max(latest, since + 2):
+        outputs.pop()
+    sentences = tuple(map(sanitize_text, outputs[-1][1])) if outputs else ()
     for choice in (sentences, sentences[-1:], sentences[:1]) if sentences else ():
         if fits_whole(choice):
             return choice

@@ -47,6 +47,13 @@ class LoginSource:
         """Register this source to diagnose the kernel's login attempts, and remember the running loop."""
         self._loop = asyncio.get_running_loop()
         refusal.judges.append(self._on_attempt)
+        if self._fleet.callout:
+            self._fleet.callout._on_revoke = self._on_revoke
+
+    def _on_revoke(self) -> None:
+        if not self._tape.over:
+            event = Snap(t=self._tape.now(), source="logins", what="token revoked")
+            self._loop.call_soon_threadsafe(self._tape.append, event)
 
     async def stop(self) -> None:
         """Unregister from login attempts, and stop polling trusted users."""
@@ -145,7 +152,9 @@ class LoginSource:
         )
         if attempt.answer or not internal or self._was_refused(data["id"]):
             key = "login", data["id"]
-            if not attempt.answer and self._emitted_at.get(key, 0) <= max(tuple(self._tape.pictures), default=0):
+            if not attempt.answer and self._emitted_at.get(key, 0) <= max(
+                tuple(self._tape.pictures), default=0
+            ):
                 self._emitted.pop(key, None)  # that it still works can be the point of a new experiment
             if self._emitted.get(key) != data:
                 self._reread_jwts()

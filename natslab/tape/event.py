@@ -482,6 +482,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
         `callout` is the outcome of an auth callout that was asked.
     trust: the `users` that `server` would accept; in operator mode `operator` and `accounts`, with faults.
         An account may have `revoked`: user keys with their names ("" if unknown), pushed or not.
+    token revoked: the lab's auth callout service has forgotten a token. It has no data.
     accounts: if a lab has several, each by name: `exports` ([type, subject], ...) and `imports` ([type,
         exporter, its subject, local subject], ...); except for the default account, also any `mappings`.
     permissions: the results of trying users on subjects; see `permissions.Matrix`.

@@ -73,3 +73,11 @@ def test_a_cell_that_ends_with_a_picture_keeps_its_output(ip):
     tape = natslab.current().tape
     n, (sentence,) = tape.outputs[-1]
     assert n == tape.pictures[-1] and "mine" in sentence
+
+
+def test_a_proof_ends_an_experiment_although_the_notebook_is_unknown(ip):
+    for cell in "%nats pub old x", "%%natslab proves Sent.\nassert True", "%nats pub new x", "lab.settle()":
+        ip.run_cell(cell).raise_error()
+    lab = natslab.current()
+    story = lab.view("sequence").player.story(lab.tape.head)
+    assert {each.subjects for each in story.observations} == {("new",)}

@@ -48,6 +48,26 @@ def login(user, account, answer="", **fields):
     return snap("login", id=user, user=user, account=account, method="JWT", answer=answer, **fields)
 
 
+def test_trust_names_the_operator_and_each_revoked_user_once():
+    def trust(**revoked):
+        accounts = [{"id": "A1", "name": "SHOP", "revoked": revoked}]
+        return snap("trust", server="n1", operator={"id": "O1", "name": "acme"}, accounts=accounts)
+
+    *captions, _ = replay("trust SHOP", trust(), trust(U1="web"), trust(U1="web", U2="till"))
+    assert len(captions) == 3 and has_steps(captions, ("acme",), ("SHOP", "web"), ("SHOP", "till"))
+
+
+def test_events_include_a_drain_without_pending_messages():
+    captions = replay("events web", Conn(client="web"), snap("drain", client="web", pending_msgs=0))
+    assert has_steps(captions, ("web", "drain"))
+
+
+def test_a_command_that_fails_in_an_outage_is_a_step():
+    failure = Mark(what="run", text="nats stream restore backup", ok=False)
+    assert has_steps(replay("topology", Server(name="n2", state="down"), failure), ("restore", "n2"))
+    assert not has_steps(replay("topology", failure), ("restore",))
+
+
 def test_trust_shows_refusal_push_and_login_of_its_account():
     captions = replay(
         "trust SHOP",

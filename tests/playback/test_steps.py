@@ -49,6 +49,24 @@ def positions(tape, last=10**9, view="requests"):
     return [step.n for step in find_steps(Player(tape, view), last)]
 
 
+def test_output_shares_the_last_step_if_no_event_follows_and_outlasts_a_silent_cell(tape):
+    time_out(tape)
+    last = time_out(tape)[-1]
+    tape.outputs.extend([(last, ("42",)), (last, ())])
+    player = Player(tape, "requests")
+    assert player.scene(find_steps(player, last)[-1].n).note == [("42", "")]
+
+
+def test_replay_of_an_earlier_cell_has_a_remark(tape):
+    time_out(tape)
+    tape.outputs.append((tape.head, ()))
+    tape.pictures.append(tape.head)
+    add(tape, Snap(what="varz"))
+    assert not positions(tape)[0].remark
+    tape.outputs.append((tape.head, ()))
+    assert positions(tape)[0].remark
+
+
 def test_replay_covers_the_changes_since_the_previous_picture(tape):
     view = View(tape, "requests")
     first = time_out(tape)

@@ -28,6 +28,21 @@ def logins_after(lab: Lab, *lines: str) -> dict[str, tuple[str, str]]:
     }
 
 
+def observed(lab, kind):
+    lab.settle()
+    return [each for each in lab.view("trust").player.story(lab.tape.head).observations if each.kind == kind]
+
+
+@pytest.mark.slow
+def test_each_experiment_has_its_logins_and_revoked_tokens():
+    with Lab.up(auth="callout") as lab:
+        for _ in range(2):
+            lab.view("trust").picture()
+            logins_after(lab, *(f"pub a b --token {lab.callout.issue('cem')}" for _ in range(2)))
+            lab.callout.revoke(lab.callout.issue("ann"))
+            assert len(observed(lab, "logged in")) == len(observed(lab, "token revoked")) == 1
+
+
 @pytest.mark.slow
 def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
@@ -41,6 +56,7 @@ def test_the_chain_from_signing_to_revocation(tmp_path: Path, monkeypatch: pytes
         listener = go("sub a --creds j")
         assert logins_after(lab, "auth user rm joe TEAM --revoke -f")["joe"] == ("connected", "")
         assert mentions(snapshotted(trust.describe(lab.view("trust").state)), "TEAM")
+        assert [each.detail for each in observed(lab, "revoked")] == ["joe"]
         go(push.line)
         listener.wait()
         assert logins_after(lab)["joe"] == ("User Authentication Revoked", "revoked")

@@ -68,6 +68,7 @@ class Callout:
         self.login = {"user": config.USER, "password": redaction.generate_password()}
         self._decide: Decide = self._decide_by_token
         self._tokens: dict[str, dict[str, Any]] = {}
+        self._on_revoke: Callable[[], None] = lambda: None
         self._connections: set[Client] = set()
         self._request_keys: deque[str] = deque(maxlen=_MAX_DECISIONS)
 
@@ -93,7 +94,8 @@ class Callout:
 
     def revoke(self, token: str) -> None:
         """Invalidate a token for future logins. Open connections stay, and unknown tokens are ignored."""
-        self._tokens.pop(token, None)
+        if self._tokens.pop(token, None) is not None:
+            self._on_revoke()
 
     # the service
 

@@ -72,6 +72,11 @@ def on_trust(context: Context, event: Snap) -> Iterator[Observation]:
     context.unpushed, context.certified = unpushed, [each["user"] for each in users[:MAX_ENTRIES]]
 
 
+def on_token_revoked(_: Context, __: Snap) -> Iterator[Observation]:
+    """Observe that the auth callout service stops accepting a token."""
+    yield Observation("token revoked", reason="checked at login")
+
+
 def on_accounts(context: Context, event: Snap) -> Iterator[Observation]:
     """Observe that an export, import or mapping is added or removed."""
     previous, context.shared = context.shared, {}
@@ -97,6 +102,7 @@ def on_violation(_: Context, event: Snap) -> Iterator[Observation]:
 HANDLERS: Handlers = {
     "login": on_login,
     "trust": on_trust,
+    "token revoked": on_token_revoked,
     "accounts": on_accounts,
     "violation": on_violation,
 }

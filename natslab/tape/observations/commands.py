@@ -7,11 +7,13 @@ from collections.abc import Iterator
 
 from natslab.tape.event import Mark
 from natslab.tape.observations.context import Context, credit
+from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.observation import Handlers, Observation, clip
 
 _INTERVENES = re.compile(r"natslab (reload|rescue)|nats |js ")
 _CONFIGURES = re.compile(r"natslab (user (add|rm)|account (add|rm)|cert (issue|rotate)|callout (start|stop))")
 _PUSHES = re.compile(r"nats auth account push ([^-\s]\S*)")
+_MANAGES = re.compile(r"nats (stream|consumer|kv|object) (add|edit|rm|restore)\b")
 _TERMINATES = re.compile(r"natslab term (\S+)")
 #: The connections of these commands do not report their messages.
 _CONNECTS_DIRECTLY = re.compile(r"nats (?:bench |(?:pub|req)\w* (\S+).* --(?:password|creds|token|nkey)\b)")
@@ -26,6 +28,9 @@ def on_mark(context: Context, event: Mark) -> Iterator[Observation]:
     if not event.ok:
         if _PUSHES.match(line) or _CONFIGURES.match(line):
             yield Observation("command failed", detail=text)
+        elif (match := _MANAGES.match(line)) and (outage := describe_outage(context)):
+            # Without a leader, JetStream may not even reply with an error.
+            yield Observation("command failed", detail=match[0], reason="outage", evidence=outage)
     elif match := _PUSHES.match(line):
         yield Observation("pushed", actors=credit(match[1]))
     elif _CONFIGURES.match(line):

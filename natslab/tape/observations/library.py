@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from natslab.tape.event import Snap
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.observation import Observation, clip
+from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE
 
 
 def on_backlog(_: Context, event: Snap) -> Iterator[Observation]:
@@ -19,7 +20,8 @@ def on_backlog(_: Context, event: Snap) -> Iterator[Observation]:
 def on_drain(_: Context, event: Snap) -> Iterator[Observation]:
     """Observe that a client drains its connection."""
     actors, count = credit(str(event.data["client"])), int(event.data["pending_msgs"])
-    yield Observation("draining", actors=actors, count=count, reason="drain")
+    significance = NOTABLE if count else ROUTINE
+    yield Observation("draining", actors=actors, count=count, reason="drain", significance=significance)
 
 
 def on_service(context: Context, event: Snap) -> Iterator[Observation]:

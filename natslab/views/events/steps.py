@@ -22,7 +22,7 @@ _OBSERVED = {
     ),
     "leader": ("meta leader", "new leader", "quorum lost"),
     "message": ("nak", "terminated", "ack wait expired", "max_deliver reached"),
-    "fault": ("command", "marked"),
+    "fault": ("command", "command failed", "marked"),
 }  # fmt: skip
 _ENTRY_KINDS = {observed: kind for kind, kinds in _OBSERVED.items() for observed in kinds}
 

@@ -10,6 +10,7 @@ DESCRIBES_STATE = False
 
 _GENERAL = (
     "trusted",
+    "token revoked",
     "configured",
     "command failed",
     "connect failed",

@@ -82,6 +82,11 @@ def test_cells_can_be_skipped_and_repeated_even_in_a_new_kernel(learner):
         expect(learner.cell("15-09").locator(f"{CARD} .natslab-note")).to_be_visible()
         assert learner.page.evaluate(ERRORS) == []
     expect(learner.bar).to_be_hidden()
+    pane = learner.page.locator(PANE)
+    expect(learner.cell("15-09").get_by_role("button", name="Replay")).to_be_visible()
+    expect(pane.get_by_role("button", name="Replay")).to_be_hidden()
+    pane.focus()
+    expect(pane.get_by_role("button", name="Replay")).to_be_visible()
 
 
 def test_click_before_an_experiment_does_not_make_the_prediction_wrong(learner, jupyter):

@@ -49,6 +49,7 @@ KINDS = {
     "unpushed": Kind(NOTABLE, "Account {who} had been changed, but not pushed."),
     "trusted": Kind(ROUTINE, "{Servers} trusted the operator {detail}."),
     "revoked": Kind(NOTABLE, "Account {who} had revoked {detail}."),
+    "token revoked": Kind(NOTABLE, "The auth callout service revoked a token[ {times}]."),
     "shared": Kind(NOTABLE, "Account {who} {detail}."),
 }
 
@@ -62,6 +63,7 @@ CAUSES = {
     "callout": "The server had asked the auth callout service, which granted that.",
     "chain of trust": "The operator signs accounts, and each account signs its users.",
     "revocation": "A revocation is part of the account’s JWT.",
+    "checked at login": "The server asks that service only at login, so open connections stay.",
     "old jwt": "The server keeps using the previous JWT until the next push.",
     "outage": "At that time, {evidence}.",
 }
