@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
-from natslab.playback.narration import Captioned
 from natslab.playback.player import Player
+from natslab.tape.event import Sub
 from natslab.tape.ledger.records import Ledger
+from natslab.tape.order import Position
 
 #: Their headlines have elected servers, random shares or measurements.
 _VARYING_VIEWS = frozenset(("raft", "topology", "queue", "latency", "servers", "slow"))
+_DURATION = re.compile(r"[\d.]+\s[µm]?s\b")
+_LOG_VIEWS = frozenset(("sequence", "events"))  # they have no state but their latest entry
 
 
 @dataclass(frozen=True)
@@ -18,21 +22,28 @@ class PictureFacts:
 
     headline: str
     figures: dict[str, int]
-    varies: bool = False  # the headline can differ between two runs of the same code
+    gist: str  # the headline without what chance decides
 
 
 def read_facts(player: Player, n: int) -> PictureFacts:
     """Return the facts of a built-in view right after event `n`."""
-    position = Captioned(n)
-    position.is_opening = True  # its state, and not the latest step
-    headline = player.headline(position) if getattr(player.view, "DESCRIBES_STATE", True) else ""
-    ledger: Ledger = player.at(position)._ledger
+    state = player.at(Position(n))
+    headline = "" if player.name in _LOG_VIEWS else player.view.describe(state)[0]
+    ledger: Ledger = state._ledger
     figures = _read_consumers(ledger) if player.name == "acks" else {}
     for name, stream in ledger.streams.items():
         if name in player.filters or (player.name == "stream" and not player.filters):
             is_reported = stream.says_t >= stream.active
             figures[f"message count of {name}"] = stream.says if is_reported else stream.messages
-    return PictureFacts(headline, figures, player.name in _VARYING_VIEWS)
+    return PictureFacts(headline, figures, _remove_chance(headline, player, n))
+
+
+def _remove_chance(headline: str, player: Player, n: int) -> str:
+    """Return a headline without durations and members of queue groups, and in some views without numbers."""
+    events = player.tape.between(player.tape.first, n)
+    members = {event.client for event in events if isinstance(event, Sub) and event.queue}
+    text = re.sub(r"[\w#-]+", lambda word: "" if word[0] in members else word[0], _DURATION.sub("", headline))
+    return re.sub(r"[\d.]", "", text) if player.name in _VARYING_VIEWS else text
 
 
 def _read_consumers(ledger: Ledger) -> dict[str, int]:

@@ -84,7 +84,7 @@ def test_chance_is_marked_and_gives_way_to_a_certain_difference():
     old, new = (
         record(
             outcome=Outcome(Counter(published=30 + n, nak=n), is_paced=True),
-            picture=PictureFacts(f"n{n} leads.", {}, varies=True),
+            picture=PictureFacts(f"n{n} leads.", {}, "n leads"),
         )
         for n in (0, 1)
     )
@@ -127,6 +127,19 @@ def test_nothing_is_claimed_about_output_that_was_not_compared():
 )
 def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, applies):
     assert is_measurement([expression], hidden) == applies
+
+
+def test_an_unchanged_answer_is_stated_beside_a_side_effect():
+    old, new = (
+        record(answer=MeasuredAnswer("How many?", "47"), outcome=Outcome(Counter(nak=n))) for n in (1, 2)
+    )
+    assert "47" in YourRunCard(new, old).text()
+
+
+def test_with_equal_counts_only_a_sentence_about_the_edit_is_a_difference():
+    old, new = (Outcome(incidents=(Incident("subscribed", 1, f"It took {s}."),)) for s in ("a.b", "a.*"))
+    assert rows(record(outcome=old), record(outcome=new, typed=frozenset(["a.*"])))
+    assert not rows(record(outcome=old), record(outcome=new, typed=frozenset(["a"])))
 
 
 def test_printed_markup_stays_text():

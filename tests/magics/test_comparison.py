@@ -21,6 +21,8 @@ import natslab""",
     "price": "price = 35\ncount = 2\nprices = [price] * count\nprint('price:', price)",
     "measure": "total = sum(prices)",
     "answer": "%%natslab answer total {=total}\nThey cost {}.",
+    "route": "%nats sub a --as ann\n%nats sub b --as bob --queue q\n%nats pub a x\n%nats pub b x",
+    "routing": "%natslab picture routing",
 }
 
 
@@ -62,6 +64,12 @@ def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
 def test_a_printed_password_stays_out_of_the_card(learner):
     card = change_price(learner, ", price)", ", natslab.current().login['password'])")
     assert "35" in card and learner.own("print(natslab.current().login['password'])") not in card
+
+
+def test_the_headline_of_the_picture_is_compared_and_a_queue_member_is_marked(learner):
+    learner.go("price", "route", "routing")
+    assert "ann" in learner.run("route", "pub b", "pub a").your_run["headline"]
+    assert "*" in read_card(learner.run("route", "bob", "cem"))
 
 
 def test_the_figure_of_the_picture_leads_and_equal_ones_are_left_out(learner):

@@ -89,7 +89,19 @@ class YourRunCard(Card):
         before = (
             f"In the original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
         )
-        return [] if self.result else [*filter(None, (self.reason, before))]
+        return [] if self.result else [*filter(None, (before, self.reason, self._describe_unchanged()))]
+
+    def _describe_unchanged(self) -> str:
+        """Return a sentence if the experiment's result is the same, although something else differs."""
+        original, yours = self.original, self.yours
+        if not (original and (self._rows or self._quoted)):
+            return ""
+        if yours.answer and yours.answer == original.answer:
+            return f"{yours.answer.question} As in the original: {yours.answer.value}."
+        is_same = (
+            self._has_outputs and CellOutput() != yours.output == original.output and not self._has_failed
+        )
+        return "The cell's output is the same as in the original." if is_same else ""
 
     def _list_caveats(self) -> list[str]:
         hidden = len(self._rows[MAX_ROWS:])

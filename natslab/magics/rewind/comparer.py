@@ -14,7 +14,7 @@ from natslab._util.redaction import redact
 from natslab._util.text import join_names
 from natslab.commands.common import shell_words
 from natslab.commands.learning.bet import AnswerCard, evaluate_answer
-from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome
+from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome, list_words
 from natslab.commands.learning.comparison.output import MAX_VALUE, CellOutput, read_output
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.commands.learning.your_run import YourRunCard
@@ -88,6 +88,8 @@ class Comparer:
         if kept or (name in self._outputs and self._session.lab is None):  # then nothing is counted
             outcome = kept.outcome if kept else Outcome()
             run.original = RunRecord(outcome, self._outputs.get(name), None, self._answers.get(name))
+        for edited, source in run.edits.items():
+            run.record.typed |= list_words(source) - list_words(self._lesson.cells[edited].original)
         run.is_measurable = run.cell.may_fail == bool(run.record.output and run.record.output.error)
         for cell in self._lesson.list_followers(run.cell):
             if cell.is_hidden:  # it may change the lab before the picture is taken

@@ -3,7 +3,8 @@
 from __future__ import annotations
 
 import math
-from collections import Counter
+import re
+from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
@@ -11,13 +12,14 @@ from natslab._util.text import format_int
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
 from natslab.drawing.text import sanitize_text
 from natslab.playback.recording import Recording
-from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Snap, Store, Sub
+from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Pub, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, merge_similar, observe
 from natslab.tape.observations.texts.kinds import FAULT, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
 
 MAX_INCIDENTS = 50
 MIN_PACED = 10  # tenths of a second with a publish, from which counts may depend on the run's duration
+LEAD_TIME = 3.0  # seconds before a run that count towards MIN_PACED
 #: A kind of observation -> the row that counts it. A redelivery or a late ack counts in two rows.
 _ROWS = {
     "subscribed": "subscriptions",
@@ -122,7 +124,10 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
     context, found = Story().context, {name: list[Observation]() for name in periods}
     fast, latest_first = set(), sorted(periods.items(), key=lambda item: item[1], reverse=True)
     events = tape.order.between(tape.first, tape.head)
+    sent: dict[str, set[float]] = defaultdict(set)
     for event in events:
+        if isinstance(event, Pub | Store):
+            sent[event.subject].add(round(event.t, 1))
         observations = [each for each in observe(context, event) if each.kind != "actor"]
         is_copy = isinstance(event, Deliver | Ack) and event.consumer.startswith(COPYING_CONSUMERS)
         if is_copy or (isinstance(event, Sub) and event.source == "monitor"):
@@ -136,7 +141,12 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
                 break
     visits = _list_unobserved_visits(events)
     return {
-        name: _summarize(found[name], name in fast, any(a < end and start <= b for a, b in visits))
+        name: _summarize(
+            found[name],
+            name in fast,
+            any(a < end and start <= b for a, b in visits),
+            _is_paced(sent, start, end),
+        )
         for name, (start, end) in periods.items()
     }
 
@@ -155,7 +165,9 @@ def _list_unobserved_visits(events: Iterable[Event]) -> list[tuple[float, float]
     return visits + [(since, math.inf) for since in connected.values()]
 
 
-def _summarize(observations: list[Observation], is_partial: bool, has_unobserved: bool) -> Outcome:
+def _summarize(
+    observations: list[Observation], is_partial: bool, has_unobserved: bool, is_paced: bool
+) -> Outcome:
     counts: Counter[str] = Counter()
     has_requests = any(each.kind == "requested" for each in observations)
     if has_requests and is_partial:  # a total has no payloads
@@ -171,8 +183,13 @@ def _summarize(observations: list[Observation], is_partial: bool, has_unobserved
         Incident(each.kind, each.significance, sanitize_text(each.sentence), sanitize_text(each.cause))
         for each in ranked[:MAX_INCIDENTS]
     )
-    ticks = {round(each.t, 1) for each in observations if each.kind in ("published", "requested", "stored")}
-    return Outcome(counts, tuple(incidents), is_partial, has_unobserved, len(ticks) >= MIN_PACED)
+    return Outcome(counts, tuple(incidents), is_partial, has_unobserved, is_paced)
+
+
+def _is_paced(sent: Mapping[str, set[float]], start: float, end: float) -> bool:
+    """Return whether a subject had steady traffic in a period. `sent` has the times, by subject."""
+    recent = ([t for t in times if start - LEAD_TIME <= t <= end] for times in sent.values())
+    return any(len(times) >= MIN_PACED and max(times) > (start + end) / 2 for times in recent)
 
 
 def _rank(observation: Observation) -> tuple[int, bool]:
@@ -200,9 +217,7 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
         if lower.counts[kind] < higher.counts[kind] and lower.is_exact(kind) and not is_idling:
             label, now = _ROWS[kind], yours.format(kind)
             sentence = news.get(kind, f"The number of {label} is now {now}.")
-            varies = lower.counts[kind] > 0 and (
-                kind == "empty fetch" or (lower.is_paced and higher.is_paced)
-            )
+            varies = lower.counts[kind] > 0 and (kind == "empty fetch" or (lower.is_paced or higher.is_paced))
             differences.append(Difference(label, original.format(kind), now, sentence, varies=varies))
     return sorted(differences, key=lambda each: each.varies)
 
@@ -215,6 +230,18 @@ def _list_unmatched(outcome: Outcome, other: Outcome, significance: int) -> list
     return [
         each for each in outcome.incidents if each.significance >= significance and each.kind not in kinds
     ]
+
+
+def list_words(text: str) -> frozenset[str]:
+    """Return the names, subjects and values in code or in a sentence."""
+    return frozenset(re.findall(r"[\w*>]+(?:[.-][\w*>]+)*", text))
+
+
+def find_mention(original: Outcome, yours: Outcome, words: frozenset[str]) -> list[Difference]:
+    """Return a difference for the first incident with one of these words that the original lacks."""
+    words -= list_words(" ".join(each.text for each in original.incidents))
+    texts = [each.text for each in yours.incidents if words & list_words(each.text)]
+    return [Difference("event", ABSENT, text, text, is_quoted=True) for text in texts[:1]]
 
 
 def find_surprise(original: Outcome, yours: Outcome) -> Incident | None:

@@ -156,7 +156,7 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
 
 def _compare_unpaired(removed: list[str], added: list[str]) -> Difference:
     label = "output" if removed and added else "new output" if added else "missing output"
-    sentence = _announce(added[-1]) if added else _announce(removed[-1], "no longer")
+    sentence = _announce(added[0]) if added else _announce(removed[0], "no longer")
     varies = bool(removed and added) and all(map(_VARYING.search, added))
     return Difference(label, *_quote_pair(removed, added), sentence, len(added) == 1, varies)
 
@@ -183,19 +183,27 @@ def _compare_line(old: str, new: str) -> Difference:
     varies = bool(_VARYING.search(new))
     old, new = old.removeprefix(_MEASURED), new.removeprefix(_MEASURED)
     start, before, now, end = _split_common(old, new)
-    name, colon, rest = start.partition(": ")
-    if not (before and now and start + end) or len(start + end) > MAX_LABEL or "[" in rest:
+    name, colon, rest = ("", "", start) if start.startswith(("{", "[")) else start.partition(": ")
+    if (
+        not (before and now and start + end)
+        or len(start + end) > MAX_LABEL
+        or "[" in rest
+        or ", " in before + now
+    ):
         values = (line.removeprefix(name + colon) if colon else line for line in (old, new))
         difference = Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values))
     else:
         difference = Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now))
     return dataclasses.replace(
-        difference, sentence=_announce(new), is_quoted=difference.yours == new, varies=varies
+        difference,
+        sentence=_announce(new) if len(start + now) < MAX_VALUE else "",
+        is_quoted=difference.yours == new,
+        varies=varies,
     )
 
 
 def _announce(line: str, when: str = "now") -> str:
-    return f"The cell {when} prints “{line.removesuffix('.')}”." if len(line) <= MAX_VALUE else ""
+    return f"The cell {when} prints “{one_line(line.removesuffix('.'), MAX_VALUE)}”."
 
 
 def _count_common(a: Sequence[str], b: Sequence[str]) -> int:

@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 import dataclasses
-import re
 from dataclasses import dataclass, field
 
 from natslab._util.text import format_int
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
-from natslab.commands.learning.comparison.outcome import Outcome, compare_counts, compare_incidents
+from natslab.commands.learning.comparison.outcome import (
+    Outcome,
+    compare_counts,
+    compare_incidents,
+    find_mention,
+)
 from natslab.commands.learning.comparison.output import (
     CellOutput,
     compare_errors,
@@ -17,8 +21,7 @@ from natslab.commands.learning.comparison.output import (
 )
 from natslab.playback.picture_facts import PictureFacts
 
-_DURATION = re.compile(r"[\d.]+\s[µm]?s\b")
-ENOUGH_ROWS = 4  # counts of messages only fill a comparison up to this length
+ENOUGH_ROWS = 4  # counts and commands' reports only fill a comparison up to this length
 
 
 @dataclass(frozen=True)
@@ -43,6 +46,7 @@ class RunRecord:
     output: CellOutput | None = None
     picture: PictureFacts | None = None
     answer: MeasuredAnswer | None = None
+    typed: frozenset[str] = frozenset()  # the words that the learner's edits have added
 
 
 def list_differences(
@@ -66,11 +70,15 @@ def list_differences(
     ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
         return ranked
-    ranked += [*compare_incidents(original.outcome, yours.outcome), *reports]
+    ranked += compare_incidents(original.outcome, yours.outcome)
+    if not ranked:
+        ranked, reports = reports, []
     stated = {each.values for each in (*answer, *specific)} - {("0", "1"), ("1", "0")}  # often a coincidence
     counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
-    others = [*counts, *(each for each in picture if each.varies)]
-    return ranked + others[: max(0, ENOUGH_ROWS - len(ranked))]
+    counts = [d for d in counts if not (d.varies and ranked)]
+    others = [*counts, *(each for each in picture if each.varies), *reports]
+    ranked += others[: max(0, ENOUGH_ROWS - len(ranked))]
+    return ranked or find_mention(original.outcome, yours.outcome, yours.typed)
 
 
 def _is_same_fact(row: Difference, other: Difference) -> bool:
@@ -95,5 +103,5 @@ def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None)
     ]
     if figures or original.headline == yours.headline:
         return figures
-    varies = yours.varies or _DURATION.split(original.headline) == _DURATION.split(yours.headline)
+    varies = original.gist == yours.gist
     return [Difference("picture", original.headline, yours.headline, yours.headline, True, varies)]
