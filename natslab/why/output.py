@@ -17,7 +17,7 @@ from natslab.why.answers import Answer, Answers, build_remedy
 MAX_LINES = 500  # of the output's beginning, and of its end
 MAX_ERRORS = 3
 
-_UNEXPLAINED = "The program failed, but its output has no NATS error that natslab knows."
+_UNEXPLAINED = "The output has no NATS error that natslab knows."
 _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
 _MISSING_KEYS = ("key missing", "key elsewhere")
