@@ -149,8 +149,9 @@ oldest:  ## run unit with the oldest packages that pyproject.toml allows
 nbval: $(STAMP)  ## run every lesson, and compare its outputs with the stored ones
 	$(BIN)/pytest --nbval notebooks/ -q -n $(WORKERS) --dist loadfile
 
+# The plugin of IN_GATE must be loaded before the other one imports nbformat.
 lessons: $(STAMP)  ## run nbval, and check every step of the lessons' replays; T='-k 04-' selects lessons
-	$(BIN)/python -m pytest --nbval notebooks/ -p tests.replays.under_nbval $(IN_GATE) -n $(WORKERS) --dist loadfile $(T)
+	$(BIN)/python -m pytest --nbval notebooks/ $(IN_GATE) -p tests.replays.under_nbval -n $(WORKERS) --dist loadfile $(T)
 
 notebooks: lessons  ## run lessons, and try the lessons' tasks and review questions
 	$(PYTEST) -q -n $(WORKERS) --maxschedchunk 1 -m 'not soak' tests/notebooks

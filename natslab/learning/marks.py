@@ -7,6 +7,7 @@ says `solution: true` is a solution as a whole if it has no marks.
 from __future__ import annotations
 
 import contextlib
+import functools
 import re
 from collections.abc import Iterator
 from typing import Any
@@ -99,6 +100,7 @@ def learner_source(cell: dict[str, Any]) -> str:
     return source if _only_quotes_marks(cell) else without_regions(source, gap)
 
 
+@functools.lru_cache(maxsize=512)  # each prediction and check compares its copy with the whole lesson
 def without_regions(source: str, gap: str = GAP) -> str:
     """Return `source` with each solution replaced by `gap`, and without hidden tests and mark schemes.
 

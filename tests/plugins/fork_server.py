@@ -58,6 +58,7 @@ def reap_kernels(*_):
 
 
 def main():
+    del sys.path[0]  # with -P instead, IPython would not let a kernel import from its folder
     atexit.register(os._exit, 0)  # after all other handlers: to free its objects, a fork would copy them
     load_shared()
     assert threading.active_count() == 1, "a fork would lack the other threads"

@@ -48,7 +48,7 @@ def forked_kernels():
             print(json.dumps([command[3:], os.path.abspath(cwd or "."), env]), file=server.stdin, flush=True)
             return ForkedKernel(int(server.stdout.readline()))
 
-    program = [sys.executable, "-P", Path(__file__).with_name("fork_server.py")]
+    program = [sys.executable, Path(__file__).with_name("fork_server.py")]
     with (
         subprocess.Popen(program, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as server,
         pytest.MonkeyPatch.context() as patch,
