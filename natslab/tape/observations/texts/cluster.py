@@ -48,7 +48,7 @@ KINDS = {
     "pushed": Kind(NOTABLE, "You asked for the JWT of account {who} to be pushed to the server."),
     "unpushed": Kind(NOTABLE, "Account {who} had been changed, but not pushed."),
     "trusted": Kind(ROUTINE, "{Servers} trusted the operator {detail}."),
-    "revoked": Kind(NOTABLE, "Account {who} had revoked {detail}."),
+    "revoked": Kind(CHANGE, "Account {who} had revoked {detail}."),
     "token revoked": Kind(NOTABLE, "The auth callout service revoked a token[ {times}]."),
     "shared": Kind(NOTABLE, "Account {who} {detail}."),
 }
