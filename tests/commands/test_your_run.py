@@ -142,6 +142,18 @@ def test_with_equal_counts_only_a_sentence_about_the_edit_is_a_difference():
     assert not rows(record(outcome=old), record(outcome=new, typed=frozenset(["a"])))
 
 
+def test_lines_of_one_shape_are_not_paired_by_guessing():
+    assert rows(record("a 1\na 2"), record("a 3")) == [("output", "a 1\na 2", "a 3")]
+
+
+def test_another_split_of_the_same_total_may_be_chance():
+    def compare(ann, bob):
+        shares = Counter(ann=5, bob=5), Counter(ann=ann, bob=bob)
+        return [(d.yours, d.varies) for d in compare_counts(*(Outcome(receivers=each) for each in shares))]
+
+    assert compare(4, 6) == [("4", True), ("6", True)] and compare(5, 9) == [("9", False)]
+
+
 def test_printed_markup_stays_text():
     card = YourRunCard(record("<img>: <img>\nx", "<img>"), record("<img>: <img 1>\n<img>", 1))
     assert "<img" not in card.html(True) and "&lt;img" in card.html(True)

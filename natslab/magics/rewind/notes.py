@@ -103,7 +103,8 @@ def name_work(cell: LessonCell, source: str) -> str:
     code = {line for line in source.splitlines() if line.strip() and not line.lstrip().startswith("#")}
     if code.issubset(cell.original.splitlines()):  # lines were only removed, commented out or moved
         return f"your edit of {quote(cell.original, source)}"
-    return f"your edit {quote(source, cell.original)}"
+    line = quote(source, cell.original)
+    return f"your edit {line}" if re.search(r"\w", line) else f"your edit of {quote(cell.original)}"
 
 
 def describe_rewind(plan: Plan, before: History, report: Report) -> str:

@@ -2,18 +2,20 @@
 
 from __future__ import annotations
 
+import dataclasses
 import math
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from natslab._util.text import format_int
+from natslab._util.text import format_int, natural_key
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
 from natslab.drawing.text import sanitize_text
 from natslab.playback.recording import Recording
 from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Pub, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, merge_similar, observe
+from natslab.tape.observations.observation import is_user
 from natslab.tape.observations.texts.kinds import FAULT, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
 
@@ -84,6 +86,8 @@ class Outcome:
     is_partial: bool = False  # some messages came too fast to be followed singly
     has_unobserved: bool = False  # a client was connected whose messages are not on the tape
     is_paced: bool = False  # messages were sent throughout, as by a background publisher
+    receivers: Counter[str] = field(default_factory=Counter)  # messages by client
+    connections: Counter[str] = field(default_factory=Counter)  # new ones by server
 
     def is_exact(self, kind: str) -> bool:
         """Return whether a count is complete, and not just a lower bound."""
@@ -140,12 +144,15 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
                 fast |= {name} if is_counted else set()
                 break
     visits = _list_unobserved_visits(events)
+    opened = [event for event in events if isinstance(event, Conn) and event.state == "open" and event.no]
     return {
-        name: _summarize(
-            found[name],
-            name in fast,
-            any(a < end and start <= b for a, b in visits),
-            _is_paced(sent, start, end),
+        name: dataclasses.replace(
+            _summarize(found[name], name in fast),
+            has_unobserved=any(a < end and start <= b for a, b in visits),
+            is_paced=_is_paced(sent, start, end),
+            connections=Counter(
+                each.place for each in opened if start <= each.t < end and not is_user(each.client)
+            ),
         )
         for name, (start, end) in periods.items()
     }
@@ -165,9 +172,7 @@ def _list_unobserved_visits(events: Iterable[Event]) -> list[tuple[float, float]
     return visits + [(since, math.inf) for since in connected.values()]
 
 
-def _summarize(
-    observations: list[Observation], is_partial: bool, has_unobserved: bool, is_paced: bool
-) -> Outcome:
+def _summarize(observations: list[Observation], is_partial: bool) -> Outcome:
     counts: Counter[str] = Counter()
     has_requests = any(each.kind == "requested" for each in observations)
     if has_requests and is_partial:  # a total has no payloads
@@ -183,7 +188,10 @@ def _summarize(
         Incident(each.kind, each.significance, sanitize_text(each.sentence), sanitize_text(each.cause))
         for each in ranked[:MAX_INCIDENTS]
     )
-    return Outcome(counts, tuple(incidents), is_partial, has_unobserved, is_paced)
+    receivers = sum(
+        (Counter(each.actors) for each in observations if each.kind == "received"), Counter[str]()
+    )
+    return Outcome(counts, tuple(incidents), is_partial, receivers=receivers)
 
 
 def _is_paced(sent: Mapping[str, set[float]], start: float, end: float) -> bool:
@@ -210,16 +218,29 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
     """Return the counts that are known to differ, the most significant first."""
     ranks = {each.kind: each.significance for each in (*original.incidents, *yours.incidents)}
     news = {each.kind: each.sentence for each in yours.incidents[::-1] if each not in original.incidents}
-    differences = []
+    differences, is_paced = [], original.is_paced or yours.is_paced
     for kind in sorted(_ROWS, key=lambda kind: (kind not in news, -ranks.get(kind, 0))):
         lower, higher = sorted((original, yours), key=lambda outcome: outcome.counts[kind])
         is_idling = kind == "empty fetch" and kind not in ranks
         if lower.counts[kind] < higher.counts[kind] and lower.is_exact(kind) and not is_idling:
             label, now = _ROWS[kind], yours.format(kind)
             sentence = news.get(kind, f"The number of {label} is now {now}.")
-            varies = lower.counts[kind] > 0 and (kind == "empty fetch" or (lower.is_paced or higher.is_paced))
+            varies = lower.counts[kind] > 0 and (kind == "empty fetch" or is_paced)
             differences.append(Difference(label, original.format(kind), now, sentence, varies=varies))
+    differences += _compare_shares("messages received by", original.receivers, yours.receivers, is_paced)
+    differences += _compare_shares("new connections to", original.connections, yours.connections, is_paced)
     return sorted(differences, key=lambda each: each.varies)
+
+
+def _compare_shares(label: str, before: Counter[str], now: Counter[str], varies: bool) -> list[Difference]:
+    """Return the changed parts of a total that has several. Chance can divide the same total differently."""
+    names = sorted({*before, *now}, key=natural_key)
+    varies |= before.total() == now.total()
+    return [
+        Difference(f"{label} {name}", format_int(before[name]), format_int(now[name]), varies=varies)
+        for name in names
+        if before[name] != now[name] and len(names) > 1
+    ]
 
 
 def _list_unmatched(outcome: Outcome, other: Outcome, significance: int) -> list[Incident]:

@@ -20,7 +20,7 @@ from natslab.playback.view import Picture, View
 MAX_LINES, MAX_LENGTH = 200, 19_000  # a longer text is not compared; `OutputRecorder` keeps more
 MAX_VALUE, MAX_LABEL, MAX_QUOTED_LINES = 100, 48, 3  # that are shown
 _MEASURED = "measured: "
-_VARYING = re.compile(rf"^{_MEASURED}|, (the (meta )?leader|a follower)\b")
+_VARYING = re.compile(rf"^{_MEASURED}|^\[\w+(?<=[a-z])\] |, (the (meta )?leader|a follower)\b")
 _NO_DIGITS = str.maketrans("", "", "0123456789")
 _TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
 #: NUIDs, public keys, UUIDs, addresses in memory and the lab's ports, which are new in each run.
@@ -84,11 +84,13 @@ def read_output(
 
 def _format_result(result: object) -> str:
     """Return a result's text, with a table's headings beside their values; "" if it shows no text."""
-    if result is None or isinstance(result, View | Picture | Card):
+    if isinstance(result, Picture):
+        return result.text.partition("\n")[0]
+    if result is None or isinstance(result, View | Card):
         return ""
     if isinstance(result, Result) and result.quiet:
         return ""
-    if isinstance(result, Result) and any(rows for *_, rows in result.tables()):
+    if isinstance(result, Result) and any(rows and all(columns[1:]) for _, columns, rows in result.tables()):
         lines = []
         for caption, columns, rows in result.tables():
             pairs = (zip(columns, row, strict=False) for row in rows[: MAX_LINES + 1])
@@ -138,20 +140,26 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
         pairs = zip(original, yours, strict=True)
         return [*dict.fromkeys(row for old, new in pairs if old != new for row in _compare_fields(old, new))]
 
-    differences, removed, added = [], [], [line for line in yours if line not in before]
-    for old in (line for line in original if line not in now):
-        if new := next((line for line in added if _is_similar(old, line)), ""):
+    differences = []
+    removed, added = [a for a in original if a not in now], [b for b in yours if b not in before]
+    for old in removed[:]:
+        if new := _find_counterpart(old, removed, added):
+            removed.remove(old)
             added.remove(new)
             differences += _compare_fields(old, new)
-        else:
-            removed.append(old)
     if removed or added:
         differences.append(_compare_unpaired(removed, added))
     for line in (line for line in before if now[line] not in (0, before[line])):
         quoted, times = one_line(line, MAX_LABEL), pluralize(now[line], "time")
-        sentence = f"The cell now prints “{quoted}” {times}."
+        sentence = f"The cell now shows “{quoted}” {times}."
         differences.append(Difference(quoted, pluralize(before[line], "time"), times, sentence, True))
     return [*dict.fromkeys(differences)]
+
+
+def _find_counterpart(old: str, removed: list[str], added: list[str]) -> str:
+    """Return the added line that resembles a removed one, if no other line does; otherwise ""."""
+    before, now = ([line for line in lines if _is_similar(old, line)] for lines in (removed, added))
+    return now[0] if len(before) == len(now) == 1 else ""
 
 
 def _compare_unpaired(removed: list[str], added: list[str]) -> Difference:
@@ -183,7 +191,7 @@ def _compare_line(old: str, new: str) -> Difference:
     varies = bool(_VARYING.search(new))
     old, new = old.removeprefix(_MEASURED), new.removeprefix(_MEASURED)
     start, before, now, end = _split_common(old, new)
-    name, colon, rest = ("", "", start) if start.startswith(("{", "[")) else start.partition(": ")
+    name, colon, rest = ("", "", start) if "{" in start.partition(": ")[0] else start.partition(": ")
     if (
         not (before and now and start + end)
         or len(start + end) > MAX_LABEL
@@ -203,7 +211,7 @@ def _compare_line(old: str, new: str) -> Difference:
 
 
 def _announce(line: str, when: str = "now") -> str:
-    return f"The cell {when} prints “{one_line(line.removesuffix('.'), MAX_VALUE)}”."
+    return f"The cell {when} shows “{one_line(line.removesuffix('.'), MAX_VALUE)}”."
 
 
 def _count_common(a: Sequence[str], b: Sequence[str]) -> int:

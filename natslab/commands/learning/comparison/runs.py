@@ -73,7 +73,7 @@ def list_differences(
     ranked += compare_incidents(original.outcome, yours.outcome)
     if not ranked:
         ranked, reports = reports, []
-    stated = {each.values for each in (*answer, *specific)} - {("0", "1"), ("1", "0")}  # often a coincidence
+    stated = {each.values for each in ranked} - {("0", "1"), ("1", "0")}  # often a coincidence
     counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
     counts = [d for d in counts if not (d.varies and ranked)]
     others = [*counts, *(each for each in picture if each.varies), *reports]
