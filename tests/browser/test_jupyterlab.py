@@ -232,7 +232,10 @@ def test_views_escape_untrusted_text(notebook: Callable[..., Any]) -> None:
 
 def test_a_lesson_runs_and_shows_its_pictures(notebook: Callable[..., Any], jupyter) -> None:
     (jupyter.docs / "run-all").mkdir()
-    shutil.copy(jupyter.docs / "00-meet-the-lab.ipynb", jupyter.docs / "run-all")
+    lesson = nbformat.read(jupyter.docs / "00-meet-the-lab.ipynb", as_version=4)
+    first_picture = next(i for i, cell in enumerate(lesson.cells) if "%natslab picture" in cell.source)
+    lesson.cells.insert(first_picture, nbformat.v4.new_code_cell("%natslab view routing"))
+    nbformat.write(lesson, jupyter.docs / "run-all" / "00-meet-the-lab.ipynb")
     nb = notebook("run-all/00-meet-the-lab.ipynb")
     page = nb.page
     nb.command("notebook:run-all-cells")

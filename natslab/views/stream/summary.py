@@ -217,24 +217,34 @@ def _describe_full(stream: Stream) -> str:
     return first_short(f"{start}{until}.", f"{start}.", f"{name} is full ({size}).")
 
 
-def _format_share(stream: Stream) -> str:
-    """Return a predicate such as "keeps 3 of 5", or "is empty" if the stream has never stored a message."""
-    return f"keeps {format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "is empty"
+def _rank_by_removals(streams: list[Stream]) -> list[Stream]:
+    """Return the streams by the share of their messages that is gone, most first; [] if none is gone."""
+    shares = {s.name: (s.came - s.messages) / max(s.came, 1) if s.exists else 1 for s in streams}
+    return sorted(streams, key=lambda s: -shares[s.name]) if max(shares.values()) > 0 else []
+
+
+def _describe_fate(stream: Stream) -> str:
+    return describe_stream(stream) if stream.exists else f"{display_name(stream)} {describe_end(stream)}."
 
 
 def _describe_streams(streams: list[Stream]) -> str:
-    """Return the headline for several streams: each one's message count, or the total if that is too long."""
-    parts = [f"{display_name(s, 14)} {_format_share(s) if s.exists else describe_end(s)}" for s in streams]
-    total = f"{len(streams)} streams store {pluralize(sum(s.messages for s in streams), 'message')}."
-    return first_short(f"{', '.join(parts)}.", total)
+    """Return the headline for several streams: that of the one that keeps least, or what all have in common."""
+    if ranked := _rank_by_removals(streams):
+        return _describe_fate(ranked[0])
+    total = sum(s.messages for s in streams)
+    predicate = f"keep all they have stored: {pluralize(total, 'message')}" if total else "are empty"
+    names = join_names([display_name(s, 14) for s in streams])
+    return first_short(f"{names} {predicate}.", f"{len(streams)} streams {predicate}.")
 
 
 def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
-    """Yield note sentences for several streams: outages, retention, origins, and streams not shown.
+    """Yield note sentences for several streams: outages, the other streams, retention and origins.
 
     The first is "" if nothing is stale.
     """
     yield describe_stale(state, streams)
+    if len(streams) <= MAX_CARDS:
+        yield from map(_describe_fate, _rank_by_removals(streams)[1:])
     if (
         len({s.came for s in streams}) == 1
         and len({s.limits.retention for s in streams}) > 1
