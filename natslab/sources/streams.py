@@ -76,7 +76,7 @@ class StreamSource:
         # A Snap older than a client's latest event proves nothing, so it is emitted again with a newer time.
         self._emitted_at: dict[Key, float] = {}  # time of each snap, tape seconds
         self._active_at: dict[Key, float] = {}  # consumer -> time of its last Deliver or Ack
-        self._reset_at: dict[Key, float] = {}  # consumer -> time of its last reset
+        self._changed_at: dict[Key, float] = {}  # time of a stream's last update, or a consumer's reset
         self._started_at: dict[str, float] = {}  # server -> time of its latest start
         self._streams: dict[str, TrackedStream] = {}
         self._early: deque[Event] = deque(maxlen=10_000)  # of streams that were not reported yet
@@ -216,8 +216,8 @@ class StreamSource:
         for key, asset in present.items():
             if len(key) > 1 and key[:1] not in self._emitted:
                 continue  # its stream was deleted while this report was made
-            if asset.requested < self._reset_at.get(key, -math.inf):
-                continue  # it may show the deliveries that were discarded
+            if asset.requested < self._changed_at.get(key, -math.inf):
+                continue  # it may show the previous configuration, or deliveries that were discarded
             if key in self._emitted and asset.requested < self._started_at.get(asset.leader, -math.inf):
                 continue  # after a restart, what this older report lacks would look lost
             data = consumer_data(key[0], asset.info) if len(key) > 1 else self._update_stream(asset, present)
@@ -315,7 +315,7 @@ class StreamSource:
         place = self._leaders.pop(key)
         self._emitted_at.pop(key, None)
         self._active_at.pop(key, None)
-        self._reset_at.pop(key, None)
+        self._changed_at.pop(key, None)
         if len(key) == 1:
             data = {"name": key[0], "gone": True}
             if tracked := self._streams.pop(key[0], None):  # its last messages can no longer be read
@@ -489,9 +489,12 @@ class StreamSource:
             elif isinstance(event, Snap) and event.what == "reset":
                 key = event.data["stream"], event.data["consumer"]
                 if key in self._emitted:
-                    self._reset_at[key] = event.t
+                    self._changed_at[key] = event.t
                     self._emitted_at[key], self._active_at[key] = -math.inf, event.t  # repeat its report
-            elif isinstance(event, Snap) and event.source == "advisories" and event.what != "advisory":
+            elif isinstance(event, Snap) and event.what == "advisory":
+                if event.data.get("action") == "modify" and (event.data.get("stream"),) in self._emitted:
+                    self._changed_at[(event.data["stream"],)] = event.t
+            elif isinstance(event, Snap) and event.source == "advisories":
                 key = tuple(event.data[part] for part in ("stream", "name") if part in event.data)
                 if key in self._emitted:
                     self._emitted_at[key] = -math.inf  # repeat its report, which may be newer

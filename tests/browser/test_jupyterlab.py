@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import contextlib
 import re
-import shutil
 from collections.abc import Callable
 from typing import Any
 
+import nbformat
 import pytest
 from playwright.sync_api import Page, expect
 

@@ -479,3 +479,20 @@ def test_unknown_or_encrypted_block_format_is_rejected(tmp_path: Path) -> None:
         BlockReader(tmp_path).read()
     (tmp_path / "meta.key").write_bytes(b"")
     assert not BlockReader(tmp_path).readable
+
+
+@pytest.mark.slow
+def test_poll_from_before_an_update_does_not_bring_back_the_old_configuration() -> None:
+    async def go() -> None:
+        async with watching() as w:
+            js, reports = (await w.connect("a")).jetstream(), []
+            await make(js, max_msgs=5)
+            w.monitor.add_listener(reports.append)
+            await agree(w, js)
+            outdated = reports[-1]
+            await js.update_stream(name=S, subjects=["s.>"], max_msgs=2)
+            await agree(w, js)
+            w.streams._on_report(outdated)
+            assert w.all(Snap, what="stream")[-1].data["config"]["max_msgs"] == 2
+
+    run(go())

@@ -18,6 +18,7 @@ from natslab.commands.common.server_names import pick_server
 from natslab.commands.jobs.job import running_jobs
 from natslab.commands.lab import programs
 from natslab.errors import CommandError
+from natslab.playback.player import Player
 from natslab.playback.view import Picture, View
 from natslab.session import DEFAULT_SESSION, current_session
 from natslab.tape.order import Position
@@ -109,14 +110,26 @@ def view(
 @click.argument("name", required=False)
 @click.argument("of", nargs=-1)
 @switch("--film", help="show the most recent activity as a series of frames")
-def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool) -> Picture:
+@switch("--latest", help="in the flow view, show only the traffic of the latest experiment")
+def picture(context: Context, name: str | None, of: tuple[str, ...], film: bool, latest: bool) -> Picture:
     """Show a static picture of a view, which is saved with the notebook."""
     opened = _open_view(name, of)
+    if latest:
+        if opened.name != "flow":
+            raise CommandError("--latest applies only to the flow view.", "Leave it out.")
+        opened._settle()
+        opened = _open_view(name, (*of, f"since={_find_experiment_start(opened.player):.6f}"))
     if level := frontend.choose_picture_level():
         from natslab.playback.lesson_picture import LessonPicture
 
         return LessonPicture(opened, film=film, detail=level == "detailed")
     return opened.film() if film else opened.picture()
+
+
+def _find_experiment_start(flow: Player) -> float:
+    """Return the tape seconds at which the latest experiment with any traffic began."""
+    last_used = max((channel.last_used for channel in flow.at().channels.values()), default=0.0)
+    return max((t for t in map(flow.time_of, tuple(flow.tape.pictures)) if t < last_used), default=0.0)
 
 
 def _open_view(name: str | None, filters: tuple[str, ...]) -> View:

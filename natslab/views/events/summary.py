@@ -6,7 +6,7 @@ from natslab._util.text import format_int, join_names, pluralize
 from natslab.drawing.text import NOTE, SENTENCE, sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views.events.state import KINDS, Entry, State
-from natslab.views.events.text import format_entry, format_sentence, importance_of
+from natslab.views.events.text import format_detail, format_entry, format_sentence, importance_of
 
 MAX_ROWS = 18  # entries that are drawn
 POLLING_NOTE = (
@@ -26,7 +26,7 @@ def count_older(state: State) -> int:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return the newest notable entry, or else the newest, as the headline, and a note with event counts.
+    """Return the newest notable entry, or else the newest, as the headline, and its cause or the counts.
 
     Neither has times. Without entries, say that nothing happened; an attached NATS gets POLLING_NOTE.
     """
@@ -52,7 +52,15 @@ def describe(state: State) -> tuple[str, str]:
     headline = format_sentence(notable[-1])
     if len(headline) > SENTENCE:
         headline = f"{headline[: SENTENCE - 2].rstrip()}…"
-    return headline, POLLING_NOTE if state.foreign else _describe_counts(state)
+    if state.foreign:
+        return headline, POLLING_NOTE
+    return headline, _describe_cause(notable[-1]) or _describe_counts(state)
+
+
+def _describe_cause(entry: Entry) -> str:
+    """Return a sentence with the reason why a client's connection ended; "" if the entry has none."""
+    reason = format_detail(entry) if entry.kind == "client" else ""
+    return reason and f"The reason was “{short_name(reason, 80)}”."
 
 
 def _describe_counts(state: State) -> str:

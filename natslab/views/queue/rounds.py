@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from natslab._util.text import format_int, join_names, pluralize
+from natslab._util.text import join_names, pluralize
 from natslab.drawing.text import first_short, short_name
+from natslab.views._shares import format_shares
 from natslab.views.queue.state import Group, State, iter_lanes
 
 PAUSE = 1.0  # seconds without a delivery that end a round
@@ -23,13 +24,8 @@ def describe_shares(group: Group) -> str:
     total = sum(lane.count - lane.before for lane in lanes)
     if not 1 < total < group.total:
         return ""
-    shares = [(short_name(lane.label), format_int(lane.count - lane.before)) for lane in lanes]
-    lead = f"Of the last {pluralize(total, 'message')},"
-    return first_short(
-        f"{lead} {join_names(f'{name} got {count}' for name, count in shares)}.",
-        f"{lead} the {len(lanes)} members got {join_names(count for _, count in shares)}.",
-        "",
-    )
+    shares = format_shares([(lane.label, lane.count - lane.before) for lane in lanes], "members")
+    return first_short(f"Of the last {pluralize(total, 'message')}, {join_names(shares)}.", "")
 
 
 def describe_origin(state: State, group: Group) -> str:

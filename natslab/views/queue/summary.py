@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
+from natslab.views._shares import format_shares
 from natslab.views._unobserved import REMEDY
 from natslab.views.queue.consumers import count_unattributed, describe_consumer, explain_consumers
 from natslab.views.queue.counters import build_chart
@@ -107,12 +108,9 @@ def describe_simply(state: State) -> tuple[str, str]:
         sentence = (
             f"{members} members of {short_name(group.name)} shared {pluralize(group.total, 'message')}."
         )
-        shares = ", ".join(
-            f"{short_name(lane.label)} got {format_int(lane.count)}" for lane in _notable_lanes(group)
-        )
+        shares = format_shares([(lane.label, lane.count) for lane in _notable_lanes(group)], "members")
         lead = f"{short_name(group.name)} shared {pluralize(group.total, 'message')}"
-        counts = ", ".join(f"{short_name(x.label)} ({format_int(x.count)})" for x in _notable_lanes(group))
-        sentence = first_short(f"{lead}: {shares}.", f"{lead}: {counts}.", sentence)
+        sentence = first_short(f"{lead}: {join_names(shares)}.", sentence)
         if only := next((lane for lane in group.lanes.values() if lane.count == group.total), None):
             sentence = f"All {pluralize(group.total, 'message')} went to {short_name(only.label)}."
         sentence = describe_shares(group) or sentence

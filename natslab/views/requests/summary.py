@@ -81,9 +81,14 @@ def latency_of(r: Request) -> float:
 
 
 def timed_headline(state: State) -> str:
-    """Return the scene's headline: request counts by outcome, with the answers' latency if that fits."""
+    """Return the scene's headline: request counts by outcome, with the answers' latency if that fits.
+
+    At the simple level, it is about the only request that is drawn.
+    """
     if not state.total:
         return describe(state)[0]
+    if not state.detail and state.requests:
+        return _describe_newest(state)
     parts = []
     for outcome, n in state.outcomes.items():
         text = state.name_outcome(outcome)
@@ -101,6 +106,23 @@ def timed_headline(state: State) -> str:
     counts = ", ".join(f"{n} {text}".strip() for n, text in parts)
     sentence = f"{state.total} request{'s' if state.total > 1 else ''}: {counts}."
     return sentence if len(sentence) <= SENTENCE else describe(state)[0]
+
+
+def _describe_newest(state: State) -> str:
+    """Return a sentence on how the newest request ended, or all of them if they are alike."""
+    newest = state.requests[-1]
+    subject, outcome = short_name(newest.subject, 24), state.name_outcome(newest.outcome)
+    alike = sum((r.subject, r.outcome) == (newest.subject, newest.outcome) for r in state.requests)
+    lead = f"The {'latest ' * (state.total > 1)}request to {subject}"
+    if newest.outcome in ("waiting", "abandoned"):
+        return f"{lead} {'is' if newest.outcome == 'waiting' else 'was'} {outcome}."
+    if newest.outcome == "answered" and newest.replies[1:]:
+        replies = pluralize(len(newest.replies) + newest.more, "reply", "replies")
+        return f"{lead} caused {replies}."
+    if alike == state.total > 1:
+        return f"{'Both' if alike == 2 else f'All {alike}'} requests to {subject} {outcome}."
+    latency = f" in {format_latency(latency_of(newest))}" if newest.outcome == "answered" else ""
+    return f"{lead} {outcome}{latency}."
 
 
 def _note(state: State) -> str:

@@ -12,6 +12,7 @@ from natslab.tape.observations import Observation, Significance
 from natslab.tape.observations.observation import quote
 from natslab.tape.subject import matches, tokens
 from natslab.views._faults import is_fault
+from natslab.views._shares import format_shares
 from natslab.views.routing.rules import relevant_mappings, shown_rules
 from natslab.views.routing.state import GAP, MAX_NAMED, Message, Series, State, Subscription
 from natslab.views.routing.summary import build_headline, build_note, describe_untraced
@@ -234,7 +235,7 @@ def _describe_series(series: Series) -> str:
     """Return a sentence on who got how many messages of a series, and how many reached nobody."""
     lead = f"Of the last {pluralize(series.count, 'message')},"
     lost = [f"{format_int(series.undelivered)} reached nobody"] * bool(series.undelivered)
-    shares = [f"{short_name(name)} got {format_int(n)}" for name, n in sorted(series.shares.items())]
+    shares = format_shares(sorted(series.shares.items()), "subscribers")
     total = [f"{format_int(series.count - series.undelivered)} arrived"]
     return first_short(*(f"{lead} {join_names(parts)}." for parts in (shares + lost, total + lost) if parts))
 

@@ -2,14 +2,11 @@
 
 from __future__ import annotations
 
-from collections import Counter
-
 from msgspec.structs import replace
 
 from natslab._util.subjects import matches
-from natslab._util.text import join_names, pluralize
-from natslab.drawing.text import first_fitting, sanitize_text, short_name
-from natslab.tape.observations import Observation, Significance
+from natslab.drawing.text import SENTENCE, sanitize_text, short_name
+from natslab.tape.observations import Observation, Significance, merge_similar
 from natslab.views._notes import fill_note
 from natslab.views._stories import OUTAGES
 from natslab.views.sequence.state import State, Step, Tone, is_wanted
@@ -44,17 +41,6 @@ _NOTES = {
     "closed": "disconnected",
     "disconnected": "connection lost",
     "reconnected": "reconnected",
-}
-#: The kinds of observation that the headline counts, with their singular and plural.
-_COUNTED = {
-    "published": ("publish", "publishes"),
-    "received": ("message received", "messages received"),
-    "requested": ("request", "requests"),
-    "replied": ("reply", "replies"),
-    "stored": ("message stored", "messages stored"),
-    "written": ("write", "writes"),
-    "delivered": ("delivery", "deliveries"),
-    "acked": ("ack", "acks"),
 }
 
 
@@ -100,7 +86,7 @@ def keeps_headline(state: State) -> bool:
 
 
 def summarize_story(state: State) -> tuple[str, str] | None:
-    """Return a headline and a note on the whole experiment; None if nothing of it has been observed."""
+    """Return how the experiment ended, and a note on what led there; None if nothing has been observed."""
     if state.observed is None:
         return None
     story = [each for each in state.observed.observations if each.significance]
@@ -109,21 +95,19 @@ def summarize_story(state: State) -> tuple[str, str] | None:
     for name in (name for each in story if each.kind == "disconnected" for name in each.actors):
         if absent.get(name) == "disconnected":
             return f"{short_name(name)} lost its connection, and has not reconnected.", ""
-    counts: Counter[str] = Counter()
-    for each in story:
-        if each.kind in _COUNTED and not (faults and each.first < faults[-1].n):
-            counts[each.kind] += each.count
-    totals = join_names([pluralize(n, *_COUNTED[kind]) for kind, n in counts.items()])
-    if faults and faults[-1] is story[-1]:
-        return sanitize_text(story[-1].sentence), sanitize_text(story[-1].cause)
-    if faults:
-        headline, note = f"Earlier: {faults[-1].sentence}", f"Observed since: {totals}." if counts else ""
-    elif counts:
-        headline, note = first_fitting(f"Observed: {totals}.", "Many messages were observed."), ""
-    else:
+    if not story:
         return None
-    last = story[-1] if len(story[-1].sentence) < 100 else replace(story[-1], payloads=())
-    return sanitize_text(headline), fill_note(state, [note, sanitize_text(f"Last: {last.sentence}")])
+    latest = [each for each in story if not faults or each.n >= faults[-1].n]
+    *earlier, outcome = merge_similar(latest, key=lambda each: (each.key, each.subjects, each.others))
+    cause = next((each for each in reversed([*earlier, *faults]) if each.n < outcome.n), None)
+    notes = [sanitize_text(outcome.cause), f"Earlier: {_to_sentence(cause)}" if cause else ""]
+    return _to_sentence(outcome), fill_note(state, notes)
+
+
+def _to_sentence(observation: Observation) -> str:
+    """Return an observation's sentence, without payloads that make it too long."""
+    is_short = len(observation.sentence) <= SENTENCE
+    return sanitize_text((observation if is_short else replace(observation, payloads=())).sentence)
 
 
 def add_notes(state: State) -> tuple[list[Step], list[int]]:

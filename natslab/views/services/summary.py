@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from statistics import median
 
 from natslab._util.text import format_int, format_wait, pluralize, spell_number
-from natslab.drawing.text import first_fitting, join_note, short_name
+from natslab.drawing.text import join_note, short_name
 from natslab.tape.observations import Observation
 from natslab.tape.subject import matches
 from natslab.views._contract import Table, describe_outage, describe_staleness
@@ -57,7 +57,7 @@ def _format_running(instances: list[Instance]) -> str:
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline with the numbers of instances, requests and errors, and a note on anomalies.
+    """Return a headline with the number of instances, and a note on anomalies and requests.
 
     Without services, say so and give a hint.
     """
@@ -79,12 +79,8 @@ def describe(state: State) -> tuple[str, str]:
         if len(services) == 1
         else f"{len(services)} services are running"
     )
-    opening = f"{subject} on {_format_running(instances)}"
-    sentence = (
-        first_fitting(f"{opening}: {format_counts(endpoints_of(instances))}.", f"{opening}.")
-        if endpoints_of(instances)
-        else f"{opening}."
-    )
+    sentence, stats = f"{subject} on {_format_running(instances)}.", endpoints_of(instances)
+    totals = f"So far: {format_counts(stats)}." if stats else ""
     notes = [
         note
         for find in (
@@ -98,7 +94,7 @@ def describe(state: State) -> tuple[str, str]:
         for note in find(hull)
     ]
     return sentence, join_note(
-        [describe_staleness(state), _stats_hint(state, instances), *dict.fromkeys(notes)]
+        [describe_staleness(state), _stats_hint(state, instances), *dict.fromkeys(notes), totals]
     )
 
 

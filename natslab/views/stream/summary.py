@@ -228,7 +228,7 @@ def _describe_fate(stream: Stream) -> str:
 
 
 def _describe_streams(streams: list[Stream]) -> str:
-    """Return the headline for several streams: that of the one that keeps least, or what all have in common."""
+    """Return the headline for several streams: that of the one that keeps least, or what they share."""
     if ranked := _rank_by_removals(streams):
         return _describe_fate(ranked[0])
     total = sum(s.messages for s in streams)
