@@ -6,7 +6,7 @@ from collections import Counter
 from itertools import chain, islice
 
 from natslab._util.text import format_int, pluralize
-from natslab.drawing.text import short_name, shorten
+from natslab.drawing.text import first_short, short_name, shorten
 from natslab.tape.observations import Observation
 from natslab.views._contract import Table, describe_outage, describe_staleness
 from natslab.views._stories import concerns_streams
@@ -37,11 +37,21 @@ STATUS: dict[Status, tuple[str, str]] = {
     "dead again": ("failed again", "A redrive helps only after the cause of the failure is fixed."),
     "done": ("eventually acked", "No dead letters need attention."),
 }
+#: Status -> the headline's words for one dead letter, and for several.
+_PREDICATES: dict[Status, tuple[str, str]] = {
+    "gone": ("was removed", "were removed"),
+    "stored": ("is still stored where it failed", "are still stored where they failed"),
+    "parked": ("is parked", "are parked"),
+    "redriven": ("was redriven", "were redriven"),
+    "not known": ("could not be traced", "could not be traced"),
+    "dead again": ("failed again", "failed again"),
+    "done": ("was eventually acked", "were eventually acked"),
+}
 FAST_NOTE = "A consumer was too fast for every ack to be observed, so there may be more dead letters."
 
 
 def describe(state: State) -> tuple[str, str]:
-    """Return a headline that counts the dead letters by status, and a note on the most urgent status.
+    """Return a headline on the dead letters with the most urgent status, and a note that explains it.
 
     A single dead letter is described instead of counted; without any, the headline says so.
     """
@@ -58,14 +68,19 @@ def describe(state: State) -> tuple[str, str]:
                 "worker terminates it."
             ),
         )
-    sentence = f"{format_counts(state, trails)}."
+    counts = Counter(trail.status for trail in trails)
+    urgent = next(status for status in STATUS if counts[status])
+    among = f"{'the newest ' * bool(state.earlier)}{pluralize(len(trails), 'dead letter')}"
+    sentence = f"{counts[urgent]} of {among} {_PREDICATES[urgent][counts[urgent] > 1]}."
+    if (newest := trails[-1]).status != urgent:
+        sentence = first_short(f"{sentence} The latest {_PREDICATES[newest.status][0]}.", sentence)
     if state.total == 1:
         letter, current = trails[0].letter, trails[0].status
         ending = "was terminated" if letter.terminated else "reached max_deliver"
         where = "" if current == "not known" else f" ({STATUS[current][0]})"
         after = pluralize(letter.attempts, "attempt")
         sentence = f"Message {letter.seq} in {short_name(letter.stream)} {ending} after {after}{where}."
-    note = next(texts[1] for status, texts in STATUS.items() if any(t.status == status for t in trails))
+    note = STATUS[urgent][1]
     if any(trail.redrive and trail.redrive.duplicate for trail in select_trails(trails)):
         note = (
             "A redriven message was discarded as a duplicate because it reused its Nats-Msg-Id. Give "

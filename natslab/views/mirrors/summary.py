@@ -91,11 +91,12 @@ def _headline(state: State, links: list[Link]) -> str:
         return f"{_short(link.copy)} is now an independent stream and no longer copies {_short(link.origin)}."
     if len(active) == 1:
         return f"{_describe_caught_up(state, active[0])}."
-    mirrors = sum(li.mirror for li in active)
-    parts = [pluralize(mirrors, "mirror")] if mirrors else []
-    if len(active) > mirrors:
-        parts.append(pluralize(len(active) - mirrors, "source"))
-    return f"{join_names(parts).capitalize()}: every copy is caught up."
+    copies, origins = (
+        [*dict.fromkeys(li.copy for li in active)],
+        dict.fromkeys(li.origin for li in active),
+    )
+    start = f"{join_names(map(_short, copies))} {'are' if copies[1:] else 'is'} caught up"
+    return first_short(f"{start} with {join_names(map(_short, origins))}.", "Every copy is caught up.")
 
 
 def cut_off_reason(state: State, link: Link) -> str:

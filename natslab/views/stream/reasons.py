@@ -48,7 +48,7 @@ LONG_REASONS = {
     "new max_bytes": "discarded by the new max_bytes",
     "new max_msgs_per_subject": "discarded by the new per-subject limit",
     "restart": "lost from memory",
-    "lost": "lost in a crash",
+    "lost": "lost in an outage",
     "": "removed for an unknown reason",
 }
 LIMITS = ("max_age", "max_msgs", "max_bytes", "max_msgs_per_subject")
