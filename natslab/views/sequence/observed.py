@@ -99,7 +99,9 @@ def summarize_story(state: State) -> tuple[str, str] | None:
         return None
     since = faults[-1].n if faults else 0
     latest = [each for each in story if each.n > since and each.kind not in ("back", "server back")]
-    *earlier, outcome = merge_similar(latest or story[-1:], key=lambda each: (each.key, each.subjects, each.others))
+    *earlier, outcome = merge_similar(
+        latest or story[-1:], key=lambda each: (each.key, each.subjects, each.others)
+    )
     cause = next((each for each in reversed([*earlier, *faults]) if each.n < outcome.n), None)
     notes = [sanitize_text(outcome.cause), f"Earlier: {_to_sentence(cause)}" if cause else ""]
     return _to_sentence(outcome), fill_note(state, notes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
-from natslab.drawing.text import SENTENCE, first_short, join_note, sanitize_text, short_name
+from natslab.drawing.text import NOTE, SENTENCE, first_short, join_note, sanitize_text, short_name
 from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
 from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
 from natslab.views.stream.readers import Reader
@@ -217,6 +217,11 @@ def _describe_full(stream: Stream) -> str:
     return first_short(f"{start}{until}.", f"{start}.", f"{name} is full ({size}).")
 
 
+def _format_share(stream: Stream) -> str:
+    """Return a predicate such as "keeps 3 of 5", or "is empty" if the stream has never stored a message."""
+    return f"keeps {format_int(stream.messages)} of {format_int(stream.came)}" if stream.came else "is empty"
+
+
 def _rank_by_removals(streams: list[Stream]) -> list[Stream]:
     """Return the streams by the share of their messages that is gone, most first; [] if none is gone."""
     shares = {s.name: (s.came - s.messages) / max(s.came, 1) if s.exists else 1 for s in streams}
@@ -243,8 +248,12 @@ def _notes_for_streams(state: State, streams: list[Stream]) -> Iterator[str]:
     The first is "" if nothing is stale.
     """
     yield describe_stale(state, streams)
-    if len(streams) <= MAX_CARDS:
-        yield from map(_describe_fate, _rank_by_removals(streams)[1:])
+    if len(streams) <= MAX_CARDS and (others := _rank_by_removals(streams)[1:]):
+        fates = " ".join(map(_describe_fate, others))
+        shares = (
+            f"{display_name(s, 14)} {_format_share(s) if s.exists else describe_end(s)}" for s in others
+        )
+        yield fates if len(fates) <= NOTE else first_short(f"{', '.join(shares)}.", "")
     if (
         len({s.came for s in streams}) == 1
         and len({s.limits.retention for s in streams}) > 1
