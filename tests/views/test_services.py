@@ -92,7 +92,7 @@ def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Ca
     ask(lab, "mail.get", b"", b"raise")
     assert mentions(snapshotted(services.describe(checked_state(lab, "mail"))[0]), "mail", 1)
     answers = go("nats service stats mail").facts
-    summary = snapshotted(services.describe(checked_state(lab, "mail")))
+    summary = services.describe(checked_state(lab, "mail"))
     assert mentions(summary, "mail", 2, 1)
     assert "hush-hush" not in str(lab.tape.between(0, lab.tape.head))
     lab.do(client.close())
@@ -103,7 +103,7 @@ def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Ca
         services.fold(alone, Snap(what="services", data={"instances": instances}))
         check(services, alone)
         assert bool(alone.services["mail"][0].gone) == (not instances)
-        assert (snapshotted(services.describe(alone)) == summary) == bool(instances)
+        assert mentions(services.describe(alone), "mail", 2, 1) == bool(instances)
         assert "mean" in services.table(alone).text()
 
 

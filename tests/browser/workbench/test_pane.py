@@ -44,7 +44,7 @@ def test_pane_follows_the_lesson_and_replays_its_pictures(notebook, path, jupyte
     lesson.run(1)
     expect(stage).to_have_attribute("data-view", "requests")
     lesson.run(2)
-    expect(pane.locator("[data-key=sentence]")).to_contain_text("2 requests")
+    expect(pane.locator("[data-key=sentence]")).to_contain_text("Both requests")
     expect(requests).to_have_count(1)
     pane.get_by_role("button", name="More detail").click()
     expect(requests).to_have_count(2)
