@@ -103,7 +103,8 @@ def test_external_service_is_counted_after_stats_request(go: Bench, wait_for: Ca
         services.fold(alone, Snap(what="services", data={"instances": instances}))
         check(services, alone)
         assert bool(alone.services["mail"][0].gone) == (not instances)
-        assert mentions(services.describe(alone), "mail", 2, 1) == bool(instances)
+        assert mentions(services.describe(alone), "mail", 2, 1)
+        assert (services.describe(alone)[0] == summary[0]) == bool(instances)
         assert "mean" in services.table(alone).text()
 
 

@@ -121,8 +121,7 @@ def _describe_newest(state: State) -> str:
         return f"{lead} caused {replies}."
     if alike == state.total > 1:
         return f"{'Both' if alike == 2 else f'All {alike}'} requests to {subject} {outcome}."
-    latency = f" in {format_latency(latency_of(newest))}" if newest.outcome == "answered" else ""
-    return f"{lead} {outcome}{latency}."
+    return f"{lead} {outcome}."
 
 
 def _note(state: State) -> str:

@@ -327,6 +327,8 @@ def _notes(state: State, stream: Stream) -> Iterator[str]:
     yield from _retention_notes(stream)
     if gap is not None:
         yield f"Message {format_int(gap.seq)} was deleted, and its sequence number is never reused."
+    if limits.replicas == 1 and stream.place and len(state.servers) > 1:
+        yield f"Its only replica is on {short_name(stream.place)}."
     if stream.by_events:
         cause = (
             "The stream is stored in memory"
