@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from natslab.playback.player import Player
 from natslab.tape.event import Sub
-from natslab.tape.ledger.records import Ledger
+from natslab.tape.ledger.records import Consumer, Ledger
 from natslab.tape.order import Position
 
 #: Their headlines have elected servers, random shares or measurements.
@@ -35,6 +35,8 @@ def read_facts(player: Player, n: int) -> PictureFacts:
         if name in player.filters or (player.name == "stream" and not player.filters):
             is_reported = stream.says_t >= stream.active
             figures[f"message count of {name}"] = stream.says if is_reported else stream.messages
+            for consumer in ledger.of_stream(name) if player.name == "stream" else ():
+                figures |= _read_backlog(ledger, consumer, consumer.key)
     return PictureFacts(headline, figures, _remove_chance(headline, player, n))
 
 
@@ -53,6 +55,10 @@ def _read_consumers(ledger: Ledger) -> dict[str, int]:
             name = consumer.name if ledger.of else consumer.key
             figures[f"ack floor of {name}"] = consumer.floor
             figures[f"ack pending count of {name}"] = ledger.count_unacked(consumer)
-            if (undelivered := ledger.find_undelivered(consumer)) is not None:
-                figures[f"undelivered count of {name}"] = undelivered
+            figures |= _read_backlog(ledger, consumer, name)
     return figures
+
+
+def _read_backlog(ledger: Ledger, consumer: Consumer, name: str) -> dict[str, int]:
+    undelivered = ledger.find_undelivered(consumer)
+    return {} if undelivered is None else {f"undelivered count of {name}": undelivered}

@@ -105,11 +105,12 @@ class YourRunCard(Card):
 
     def _list_caveats(self) -> list[str]:
         hidden = len(self._rows[MAX_ROWS:])
+        uses_counts = not (self._rows or self._quoted) or any(row.label in self._counts for row in self._rows)
         caveats = {
             f"{pluralize(hidden, 'more row is', 'more rows are')} left out.": hidden,
             _VARIES: any(row and row.varies for row in (self._quoted, *self._rows[:MAX_ROWS])),
             _UNCOMPARED: self.original and not self._has_outputs and self.yours.output != CellOutput(),
-            _UNOBSERVED: self.yours.outcome.has_unobserved and self._counts,
+            _UNOBSERVED: self.yours.outcome.has_unobserved and self._counts and uses_counts,
         }
         return [text for text, applies in caveats.items() if applies]
 
