@@ -40,14 +40,16 @@ def _list_names(tree: ast.AST, use: type[ast.expr_context]) -> set[str]:
     return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, use)}
 
 
-def is_outdated(text: str, changes: Iterable[tuple[str, str]]) -> bool:
-    """Return whether a text has a name or a number that a change (old source, new source) has removed."""
+def is_outdated(question: str, changes: Iterable[tuple[str, str]]) -> bool:
+    """Return whether a change (old source, new source) adds a step, or removes a word of a question."""
     removed: set[str] = set()
     for old, new in changes:
         before, after = set(old.splitlines()), set(new.splitlines())
+        if len(new.strip().splitlines()) > len(old.strip().splitlines()):
+            return True
         removed |= _list_words("\n".join(before - after)) - _list_words("\n".join(after - before))
     removed |= {spell_number(int(word)) for word in removed if word.isdecimal() and len(word) < 3}
-    return not removed.isdisjoint(_list_words(text))
+    return not removed.isdisjoint(_list_words(question))
 
 
 def _list_words(text: str) -> set[str]:

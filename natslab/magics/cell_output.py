@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import sys
 from collections import Counter
-from collections.abc import Callable
 from typing import Any
 
 from natslab._util.cell_titles import remove_title
@@ -23,14 +22,18 @@ class OutputRecorder:
     def __init__(self, ip: Any) -> None:
         self._ip = ip
         self._printed: list[str] = []
-        self._restore: Callable[[], None] = lambda: None
+        self._logged: list[str] = []
+        self._patches = contextlib.ExitStack()
 
     def start(self, _: object = None) -> None:
-        """Begin to copy what is written to stdout. Before version 9, IPython keeps no record of that."""
+        """Begin to copy what is written to stdout and stderr. Before version 9, IPython keeps no record."""
         self.stop()
         display.shown.clear()
-        stream: Any = sys.stdout
-        printed = self._printed = []
+        self._printed, self._logged = [], []
+        self._copy_writes(sys.stdout, self._printed)
+        self._copy_writes(sys.stderr, self._logged)
+
+    def _copy_writes(self, stream: Any, printed: list[str]) -> None:
         write = stream.write
 
         def copy(text: str) -> Any:
@@ -43,7 +46,8 @@ class OutputRecorder:
                 stream.write = write
 
         with contextlib.suppress(AttributeError):  # a stream with read-only methods
-            stream.write, self._restore = copy, restore
+            stream.write = copy
+            self._patches.callback(restore)
 
     def _is_shell_writing(self) -> bool:
         """Return whether IPython is showing a value or a traceback, which go to stdout in a terminal."""
@@ -53,11 +57,14 @@ class OutputRecorder:
 
     def read(self) -> tuple[str | None, list[object]]:
         """Return what the latest cell printed (None if too much), and the results before its last line."""
-        return "".join(self._printed) if len(self._printed) < MAX_WRITES else None, display.shown[:]
+        # natslab's own notes and progress lines are no result of the code.
+        logged = [text for text in self._logged if not text.startswith(("Note: ", "\r"))]
+        is_whole = max(len(self._printed), len(self._logged)) < MAX_WRITES
+        return "".join([*self._printed, "\n", *logged]) if is_whole else None, display.shown[:]
 
     def stop(self) -> None:
-        """Leave stdout as it was."""
-        self._restore()
+        """Leave the streams as they were."""
+        self._patches.close()
 
     def finish(self, result: Any) -> None:
         """Give the lab's tape the output of the cell in IPython's ExecutionResult."""

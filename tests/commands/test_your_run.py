@@ -154,6 +154,11 @@ def test_another_split_of_the_same_total_may_be_chance():
     assert compare(4, 6) == [("4", True), ("6", True)] and compare(5, 9) == [("9", False)]
 
 
+def test_a_much_longer_wait_is_a_difference():
+    quick, similar, slow = (record(outcome=Outcome(seconds=n)) for n in (0.2, 0.9, 5))
+    assert rows(quick, slow) and not rows(quick, similar)
+
+
 def test_printed_markup_stays_text():
     card = YourRunCard(record("<img>: <img>\nx", "<img>"), record("<img>: <img 1>\n<img>", 1))
     assert "<img" not in card.html(True) and "&lt;img" in card.html(True)

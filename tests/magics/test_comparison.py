@@ -61,6 +61,11 @@ def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
     assert "105" not in change_price(learner, "count = 2", "count = 3")
 
 
+def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):
+    card = change_price(learner, "35", "41\nimport logging; logging.warning('dear')")
+    assert "dear" in card and "82" not in card
+
+
 def test_a_printed_password_stays_out_of_the_card(learner):
     card = change_price(learner, ", price)", ", natslab.current().login['password'])")
     assert "35" in card and learner.own("print(natslab.current().login['password'])") not in card

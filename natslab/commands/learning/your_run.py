@@ -59,7 +59,7 @@ class YourRunCard(Card):
             if lead.is_quoted and not self.result:
                 self._quoted = self._rows.pop(self._rows.index(lead))
         elif self._rows:
-            self.headline = "Your run differs from the original."
+            self.headline = self._describe_unchanged() or "Your run differs from the original."
         elif compared := self._list_compared(original):
             self.headline = f"No change in {join_names(compared).replace(' and ', ' or ')}."
         if surprise and not (self.result or self._has_failed):
@@ -89,7 +89,8 @@ class YourRunCard(Card):
         before = (
             f"In the original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
         )
-        return [] if self.result else [*filter(None, (before, self.reason, self._describe_unchanged()))]
+        texts = () if self.result else (before, self.reason, self._describe_unchanged())
+        return [text for text in texts if text not in ("", self.headline)]
 
     def _describe_unchanged(self) -> str:
         """Return a sentence if the experiment's result is the same, although something else differs."""
@@ -98,6 +99,8 @@ class YourRunCard(Card):
             return ""
         if yours.answer and yours.answer == original.answer:
             return f"{yours.answer.question} As in the original: {yours.answer.value}."
+        if yours.answer or yours.picture != original.picture:
+            return ""
         is_same = (
             self._has_outputs and CellOutput() != yours.output == original.output and not self._has_failed
         )

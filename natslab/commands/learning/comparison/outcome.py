@@ -21,6 +21,7 @@ from natslab.tape.tape import Tape
 
 MAX_INCIDENTS = 50
 MIN_PACED = 10  # tenths of a second with a publish, from which counts may depend on the run's duration
+MIN_DELAY = 1.0  # seconds
 LEAD_TIME = 3.0  # seconds before a run that count towards MIN_PACED
 #: A kind of observation -> the row that counts it. A redelivery or a late ack counts in two rows.
 _ROWS = {
@@ -88,6 +89,7 @@ class Outcome:
     is_paced: bool = False  # messages were sent throughout, as by a background publisher
     receivers: Counter[str] = field(default_factory=Counter)  # messages by client
     connections: Counter[str] = field(default_factory=Counter)  # new ones by server
+    seconds: float = 0.0
 
     def is_exact(self, kind: str) -> bool:
         """Return whether a count is complete, and not just a lower bound."""
@@ -149,6 +151,7 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
         name: dataclasses.replace(
             _summarize(found[name], name in fast),
             has_unobserved=any(a < end and start <= b for a, b in visits),
+            seconds=end - start,
             is_paced=_is_paced(sent, start, end),
             connections=Counter(
                 each.place for each in opened if start <= each.t < end and not is_user(each.client)
@@ -226,10 +229,23 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
             label, now = _ROWS[kind], yours.format(kind)
             sentence = news.get(kind, f"The number of {label} is now {now}.")
             varies = lower.counts[kind] > 0 and (kind == "empty fetch" or is_paced)
-            differences.append(Difference(label, original.format(kind), now, sentence, varies=varies))
+            differences.append(
+                Difference(label, original.format(kind), now, "" if varies else sentence, varies=varies)
+            )
     differences += _compare_shares("messages received by", original.receivers, yours.receivers, is_paced)
     differences += _compare_shares("new connections to", original.connections, yours.connections, is_paced)
     return sorted(differences, key=lambda each: each.varies)
+
+
+def compare_durations(original: Outcome, yours: Outcome) -> list[Difference]:
+    """Return a difference if one run took much longer than the other."""
+    shorter, longer = sorted((original.seconds, yours.seconds))
+    if longer < 1.5 * shorter + MIN_DELAY:
+        return []
+    before, now = f"{original.seconds:.1f} s", f"{yours.seconds:.1f} s"
+    return [
+        Difference("duration", before, now, f"The cell took {now} this time.", is_quoted=True, varies=True)
+    ]
 
 
 def _compare_shares(label: str, before: Counter[str], now: Counter[str], varies: bool) -> list[Difference]:

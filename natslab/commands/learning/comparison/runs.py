@@ -10,6 +10,7 @@ from natslab.commands.learning.comparison.difference import ABSENT, Difference
 from natslab.commands.learning.comparison.outcome import (
     Outcome,
     compare_counts,
+    compare_durations,
     compare_incidents,
     find_mention,
 )
@@ -78,7 +79,8 @@ def list_differences(
     counts = [d for d in counts if not (d.varies and ranked)]
     others = [*counts, *(each for each in picture if each.varies), *reports]
     ranked += others[: max(0, ENOUGH_ROWS - len(ranked))]
-    return ranked or find_mention(original.outcome, yours.outcome, yours.typed)
+    outcomes = original.outcome, yours.outcome
+    return ranked or [*find_mention(*outcomes, yours.typed), *compare_durations(*outcomes)]
 
 
 def _is_same_fact(row: Difference, other: Difference) -> bool:
