@@ -8,8 +8,8 @@ from natslab.learning.experiment_starts import find_experiment_starts
 
 #: It does nothing in a kernel that has not loaded natslab.
 BEGIN_EXPERIMENT = (
-    "if 'natslab.magics.boundaries' in __import__('sys').modules:\n"
-    "    __import__('natslab').magics.boundaries.begin_experiment()"
+    "if 'natslab.magics.rewind.boundaries' in __import__('sys').modules:\n"
+    "    __import__('natslab').magics.rewind.boundaries.begin_experiment()"
 )
 
 

@@ -19,7 +19,7 @@ import natslab""",
     "picture": "%natslab picture acks J c",
     "bet": "%%natslab predict total\nWhat do two cost?",
     "price": "price = 35\ncount = 2\nprices = [price] * count\nprint('price:', price)",
-    "measure": "total = sum(prices)",
+    "measure": "total = sum(prices)\nassert price < 100",
     "answer": "%%natslab answer total {=total}\nThey cost {}.",
     "route": "%nats sub a --as ann\n%nats sub b --as bob --queue q\n%nats pub a x\n%nats pub b x",
     "routing": "%natslab picture routing",
@@ -52,9 +52,8 @@ def test_the_answer_and_the_printed_value_are_compared(learner):
     assert "82" in card.splitlines()[0] and "70" in card and "price: 41 (original: 35)" in card
 
 
-def test_the_value_of_an_earlier_run_is_no_answer(learner):
-    change_price(learner, "35", "41")
-    assert "82" not in change_price(learner, "35", "None")
+def test_a_measurement_whose_assumption_fails_gives_no_answer(learner):
+    assert "246" not in change_price(learner, "35", "123")
 
 
 def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
@@ -67,8 +66,8 @@ def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):
 
 
 def test_a_printed_password_stays_out_of_the_card(learner):
-    card = change_price(learner, ", price)", ", natslab.current().login['password'])")
-    assert "35" in card and learner.own("print(natslab.current().login['password'])") not in card
+    card = change_price(learner, ", price)", ", 'nats://ann:sesame@shop')")
+    assert "@shop" in card and "sesame" not in card
 
 
 def test_the_headline_of_the_picture_is_compared_and_a_queue_member_is_marked(learner):

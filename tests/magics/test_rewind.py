@@ -16,7 +16,7 @@ from natslab.learning import editions, progress
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 
-pytestmark = pytest.mark.slow
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_kernels")]
 NAME = "70-shop.ipynb"
 WORKERS = """import asyncio, nats
 nc = await nats.connect(lab.url, name="worker")

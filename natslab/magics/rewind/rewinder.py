@@ -24,7 +24,7 @@ from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.lesson_page import LessonPage
 from natslab.learning.rewinding import History, Plan, Run
-from natslab.magics.boundaries import begin_experiment
+from natslab.magics.rewind.boundaries import begin_experiment
 from natslab.magics.rewind.leftovers import Leftovers
 from natslab.magics.rewind.notes import (
     Note,

@@ -23,7 +23,7 @@ _MEASURED = "measured: "
 _VARYING = re.compile(rf"^{_MEASURED}|^\[\w+(?<=[a-z])\] |, (the (meta )?leader|a follower)\b")
 _NO_DIGITS = str.maketrans("", "", "0123456789")
 _TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
-#: NUIDs, public keys, UUIDs, addresses in memory, the lab's ports and times of day, which are new in each run.
+#: NUIDs, public keys, UUIDs, memory addresses, the lab's ports and times of day, which are new in each run.
 _RANDOM = re.compile(
     r"\b(?!(?:[A-Z]?[a-z]{2,}+)++\b)(?=\w*[A-Z])(?=\w*[a-z\d])([^\W_]{22}|[A-Z\d]{56})\b"
     r"|\b[\da-f]{8}(-?[\da-f]{4}){6}\b"
