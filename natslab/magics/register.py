@@ -20,12 +20,12 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 from natslab._util import cell_titles
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
-from natslab.magics.rewind.boundaries import ConclusionWatcher
 from natslab.magics.cell_commands import CellCommands
 from natslab.magics.cell_output import OutputRecorder
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.obstacles import ObstacleHints
 from natslab.magics.proofs import PROOF_LINE, ProofTransformer
+from natslab.magics.rewind.boundaries import ConclusionWatcher
 from natslab.magics.rewind.hook import RewindHook
 from natslab.magics.rewind.shell import Shell
 

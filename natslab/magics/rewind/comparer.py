@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import contextlib
+import dataclasses
+import re
 import uuid
 from dataclasses import dataclass
 from typing import Any
@@ -88,6 +90,8 @@ class Comparer:
         if kept or (name in self._outputs and self._session.lab is None):  # then nothing is counted
             outcome = kept.outcome if kept else Outcome()
             run.original = RunRecord(outcome, self._outputs.get(name), None, self._answers.get(name))
+        elif run.cell.original.startswith("%%natslab snippet"):  # its own card says what happened
+            run.record.outcome = dataclasses.replace(run.record.outcome, incidents=())
         for edited, source in run.edits.items():
             run.record.typed |= list_words(source) - list_words(self._lesson.cells[edited].original)
         run.is_measurable = run.cell.may_fail == bool(run.record.output and run.record.output.error)
@@ -155,9 +159,11 @@ class Comparer:
 
 
 def _read_picture(cell: LessonCell, tape: Tape, n: int) -> PictureFacts | None:
-    """Return the facts of a picture cell at event `n`; None unless it names a built-in view literally."""
+    """Return the facts of a picture cell at event `n`; None unless it just names a built-in view."""
     with contextlib.suppress(NatslabError):
         match [word for word in shell_words.split(cell.source.partition("\n")[0]) if word != "--film"]:
-            case [_, _, name, *filters] if name in list_views() and "{" not in cell.source:
+            case [_, _, name, *filters] if name in list_views() and not re.search(
+                r"\{| --latest", cell.source
+            ):
                 return read_facts(Player(tape, name, tuple(filters)), n)
     return None
