@@ -152,9 +152,8 @@ class LoginSource:
         )
         if attempt.answer or not internal or self._was_refused(data["id"]):
             key = "login", data["id"]
-            if not attempt.answer and self._emitted_at.get(key, 0) <= max(
-                tuple(self._tape.pictures), default=0
-            ):
+            start = max(tuple(self._tape.pictures), default=0)
+            if not attempt.answer and self._emitted_at.get(key, 0) <= start:
                 self._emitted.pop(key, None)  # that it still works can be the point of a new experiment
             if self._emitted.get(key) != data:
                 self._reread_jwts()

@@ -21,6 +21,7 @@ import natslab""",
     "price": "price = 35\ncount = 2\nprices = [price] * count\nprint('price:', price)",
     "measure": "total = sum(prices)\nassert price < 100",
     "answer": "%%natslab answer total {=total}\nThey cost {}.",
+    "proof": "%%natslab proves A pair is sold.\nassert count == 2",
     "route": "%nats sub a --as ann\n%nats sub b --as bob --queue q\n%nats pub a x\n%nats pub b x",
     "routing": "%natslab picture routing",
 }
@@ -58,6 +59,7 @@ def test_a_measurement_whose_assumption_fails_gives_no_answer(learner):
 
 def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
     assert "105" not in change_price(learner, "count = 2", "count = 3")
+    assert "A pair is sold" in read_card(learner.run("proof"))  # nothing else shows the change
 
 
 def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):

@@ -62,6 +62,8 @@ class YourRunCard(Card):
             self.headline = self._describe_unchanged() or "Your run differs from the original."
         elif compared := self._list_compared(original):
             self.headline = f"No change in {join_names(compared).replace(' and ', ' or ')}."
+            if claim := self.yours.failed_claim:
+                self.reason = f"But your run does not pass the lesson's test of “{claim.removesuffix('.')}”."
         if surprise and not (self.result or self._has_failed):
             self.reason = surprise.text.removeprefix(self.headline).strip()
             self._rows = [row for row in self._rows if row.yours != surprise.sentence]

@@ -104,10 +104,14 @@ class Comparer:
     def _find_recording(self, run: EditedRun) -> OriginalRun | None:
         return self._session.state(OriginalRuns).get(run.cell.id) if self._session.lab else None
 
-    def note_failure(self) -> None:
-        """Note that a hidden cell has failed, so that its variables may be wrong, or those of another run."""
-        if self._latest:
-            self._latest.is_measurable = False
+    def note_failure(self, cell: LessonCell, *, has_raised: bool) -> None:
+        """Note that a hidden cell has a false assert, or `has_raised` another error."""
+        if (run := self._latest) is None:
+            return
+        run.is_measurable &= cell.role == "proof" and not has_raised
+        if cell.claim and not run.record.failed_claim and self._lesson.find_experiment(cell) == run.cell:
+            run.record.failed_claim = cell.claim.replace("`", "")
+            self._publish(run)
 
     def complete(self, cell: LessonCell) -> None:
         """Add a picture or an answer to the card of its experiment, if that is the latest to have run."""

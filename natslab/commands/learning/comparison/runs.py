@@ -47,6 +47,7 @@ class RunRecord:
     output: CellOutput | None = None
     picture: PictureFacts | None = None
     answer: MeasuredAnswer | None = None
+    failed_claim: str = ""  # of the first proof that does not pass
     typed: frozenset[str] = frozenset()  # the words that the learner's edits have added
 
 
