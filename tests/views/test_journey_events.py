@@ -193,7 +193,7 @@ def test_untraced_outcome_comes_from_puback_or_error():
     assert untraced() == ([], {}) and replay.case.gap
     assert untraced(Store(id="c/1/99", stream="ORDERS", seq=1)) == ([], {"ORDERS": "stored"})
     full = Store(id="c/1/99", stream="ORDERS", error="maximum messages exceeded")
-    assert untraced(full) == ([("n1", "interest")], {"ORDERS": "lost"})
+    assert untraced(full) == ([("NATS", "interest")], {"ORDERS": "lost"})
     assert untraced(Conn(client="shop", no=1, place="n1", why=PUBLISH_DENIED)) == ([("n1", "permission")], {})
 
 

@@ -35,7 +35,8 @@ def case_of(state: State) -> Case | None:
 def _diagnose_untraced(state: State, publish: Untraced) -> Case:
     """Return the diagnosis of an untraced publish, from its permission error or stream ack if any."""
     pub, ack = publish.pub, publish.ack
-    column = Column(pub.place or "server")
+    # A PubAck does not say which server holds the stream.
+    column = Column("NATS" if ack and len(state.servers) > 1 else pub.place or "server")
     case = Case(pub.id, pub.client, pub.subject, pub.dry, [column], traced=False)
     if publish.refusal:
         _blame_refusal(state, case, column, pub.client, publish.refusal)
