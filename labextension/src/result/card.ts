@@ -121,7 +121,8 @@ export class ResultCard {
     const content = extractContent(html, this.sanitizer);
     const sentences = claims.map(claim => h('p', {}, ...renderInline(claim)));
     if (!content[0]?.matches('.nl-main')) {
-      const headline = pictures.length ? h('p', {}, pictures[0].headline) : sentences.shift();
+      // The pane already shows the picture's headline.
+      const headline = sentences.shift() ?? (pictures.length ? h('p', {}, pictures[0].headline) : undefined);
       headline?.classList.add('nl-main');
       content.unshift(...(headline ? [headline] : []));
     }

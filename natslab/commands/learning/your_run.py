@@ -59,7 +59,13 @@ class YourRunCard(Card):
             if lead.is_quoted and not self.result:
                 self._quoted = self._rows.pop(self._rows.index(lead))
         elif self._rows:
-            self.headline = self._describe_unchanged() or "Your run differs from the original."
+            is_chance = all(row.varies for row in self._rows)
+            summary = (
+                "Only figures that can vary anyway differ."
+                if is_chance
+                else "Your run differs from the original."
+            )
+            self.headline = self._describe_unchanged() or summary
         elif compared := self._list_compared(original):
             self.headline = f"No change in {join_names(compared).replace(' and ', ' or ')}."
             if claim := self.yours.failed_claim:

@@ -167,7 +167,9 @@ def describe_stream(stream: Stream, *, has_two_lines: bool = False) -> str:
         reasons = head + verb + rest.replace("discarded ", "")
         if len(start + reasons) <= SENTENCE + 10:
             return f"{start}: {reasons}."
+    causes = join_names([f"{format_int(k)} {_reason_predicate(why, k)}" for why, k in gone.items()])
     return first_short(
+        f"{start}, because {causes}.",
         f"{start}: {_format_reasons(gone)}.",
         f"{start}: {pluralize(total - n, 'was', 'were')} "
         f"removed{' for several reasons' if len(gone) > 1 else ''}.",
