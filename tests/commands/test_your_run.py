@@ -95,6 +95,17 @@ def test_chance_is_marked_and_gives_way_to_a_certain_difference():
     ]
 
 
+def test_another_elected_leader_is_no_headline():
+    old, new = (record(picture=PictureFacts(f"n{n} leads.", {}, "n leads")) for n in (1, 2))
+    assert "n2" not in YourRunCard(new, old).headline
+
+
+def test_without_a_difference_the_card_names_a_proof_and_prefers_a_false_one():
+    assert "Kept" in YourRunCard(record("a", proofs={"Kept.": True}), record("a")).reason
+    assert "Sent" in YourRunCard(record("a", proofs={"Kept.": True, "Sent.": False}), record("a")).reason
+    assert not YourRunCard(record("b", proofs={"Sent.": False}), record("a")).reason
+
+
 def test_only_a_new_kind_of_surprise_is_given_as_the_reason():
     refused = Outcome(incidents=(Incident("rejected", Significance.SURPRISE, "Refused.", "It is full."),))
     yours = record(value=2, outcome=refused)

@@ -17,6 +17,7 @@ MAX_ROWS = 5
 MAX_FIGURE = 12  # characters; a table with longer values is aligned as text
 _UNOBSERVED = "A client that natslab does not observe was connected. Its own messages are not counted."
 _UNCOMPARED = "Output is compared only if it is short, and you have run the original yourself."
+_CHANCE = "The runs differ only in values that can vary by chance."
 _VARIES = "* This may also differ between two runs of the same code."
 
 
@@ -59,20 +60,23 @@ class YourRunCard(Card):
             if lead.is_quoted and not self.result:
                 self._quoted = self._rows.pop(self._rows.index(lead))
         elif self._rows:
-            is_chance = all(row.varies for row in self._rows)
-            summary = (
-                "Only figures that can vary anyway differ."
-                if is_chance
-                else "Your run differs from the original."
-            )
+            summary = _CHANCE if self._is_chance else "Your run differs from the original."
             self.headline = self._describe_unchanged() or summary
         elif compared := self._list_compared(original):
             self.headline = f"No change in {join_names(compared).replace(' and ', ' or ')}."
-            if claim := self.yours.failed_claim:
-                self.reason = f"But your run does not pass the lesson's test of “{claim.removesuffix('.')}”."
+        if self.headline and self._is_chance:
+            self.reason = self._describe_proofs()
         if surprise and not (self.result or self._has_failed):
             self.reason = surprise.text.removeprefix(self.headline).strip()
             self._rows = [row for row in self._rows if row.yours != surprise.sentence]
+
+    def _describe_proofs(self) -> str:
+        """Return a sentence on the first proof that fails, or else on the first; "" without any."""
+        if not (proofs := self.yours.proofs):
+            return ""
+        claim = min(proofs, key=proofs.__getitem__)
+        verdict = "also passes" if proofs[claim] else "does not pass"
+        return f"Your run {verdict} the lesson's test of “{claim.removesuffix('.')}”."
 
     def _list_compared(self, original: RunRecord) -> list[str]:
         parts = {
@@ -82,6 +86,11 @@ class YourRunCard(Card):
             "the counts of messages": self._counts,
         }
         return [name for name, is_compared in parts.items() if is_compared]
+
+    @property
+    def _is_chance(self) -> bool:
+        """Whether no difference is certain to come from the edit."""
+        return not self._quoted and all(row.varies for row in self._rows)
 
     @property
     def is_empty(self) -> bool:
@@ -97,7 +106,9 @@ class YourRunCard(Card):
         before = (
             f"In the original: {row.original}{' *' * row.varies}" if row and row.original != ABSENT else ""
         )
-        texts = () if self.result else (before, self.reason, self._describe_unchanged())
+        is_cause = row and row.label == "event"  # then the reason continues the headline
+        pair = (self.reason, before) if is_cause else (before, self.reason)
+        texts = () if self.result else (*pair, self._describe_unchanged())
         return [text for text in texts if text not in ("", self.headline)]
 
     def _describe_unchanged(self) -> str:
@@ -107,7 +118,7 @@ class YourRunCard(Card):
             return ""
         if yours.answer and yours.answer == original.answer:
             return f"{yours.answer.question} As in the original: {yours.answer.value}."
-        if yours.answer or yours.picture != original.picture:
+        if yours.answer or (yours.picture != original.picture and not self._is_chance):
             return ""
         is_same = (
             self._has_outputs and CellOutput() != yours.output == original.output and not self._has_failed

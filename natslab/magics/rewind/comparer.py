@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
-import re
 import uuid
 from dataclasses import dataclass
 from typing import Any
@@ -44,6 +43,7 @@ class EditedRun:
     failure: str = ""
     original: RunRecord | None = None
     display_id: str = ""  # of its card, once it has one
+    text: str = ""  # of that card
     is_measurable: bool = True  # its variables are those that the prediction's answer expects
 
 
@@ -104,13 +104,14 @@ class Comparer:
     def _find_recording(self, run: EditedRun) -> OriginalRun | None:
         return self._session.state(OriginalRuns).get(run.cell.id) if self._session.lab else None
 
-    def note_failure(self, cell: LessonCell, *, has_raised: bool) -> None:
-        """Note that a hidden cell has a false assert, or `has_raised` another error."""
+    def note_hidden_run(self, cell: LessonCell, failures: list[object]) -> None:
+        """Take the outcome of a proof or a measurement: its errors, and the lines of its false asserts."""
         if (run := self._latest) is None:
             return
-        run.is_measurable &= cell.role == "proof" and not has_raised
-        if cell.claim and not run.record.failed_claim and self._lesson.find_experiment(cell) == run.cell:
-            run.record.failed_claim = cell.claim.replace("`", "")
+        if any(cell.role == "measure" or isinstance(failure, Exception) for failure in failures):
+            run.is_measurable = False
+        if cell.claim and self._lesson.find_experiment(cell) == run.cell:
+            run.record.proofs[cell.claim.replace("`", "")] = not failures
             self._publish(run)
 
     def complete(self, cell: LessonCell) -> None:
@@ -146,14 +147,13 @@ class Comparer:
         return run.record.answer is not None
 
     def _publish(self, run: EditedRun) -> bool:
-        """Display or update a run's card, unless it has nothing to say."""
+        """Display or update a run's card, unless it has nothing new to say."""
         card = YourRunCard(run.record, run.original, run.result, output_varies=run.cell.output_varies)
-        if card.is_empty and not run.failure:
+        if (card.is_empty and not run.failure) or card.text() == run.text:
             return False
-        metadata: dict[str, object] = {
-            "your_run": card.json()
-            | {"failure": run.failure, "has_original": bool(self._find_recording(run))}
-        }
+        run.text = card.text()
+        fields = {"failure": run.failure, "has_original": bool(self._find_recording(run))}
+        metadata: dict[str, object] = {"your_run": card.json() | fields}
         if run.edits:
             metadata["edited_cells"] = [*run.edits]
         publish: Any = update_display if run.display_id else display
@@ -164,10 +164,10 @@ class Comparer:
 
 def _read_picture(cell: LessonCell, tape: Tape, n: int) -> PictureFacts | None:
     """Return the facts of a picture cell at event `n`; None unless it just names a built-in view."""
+    if "{" in cell.source or " --latest" in cell.source:
+        return None
     with contextlib.suppress(NatslabError):
         match [word for word in shell_words.split(cell.source.partition("\n")[0]) if word != "--film"]:
-            case [_, _, name, *filters] if name in list_views() and not re.search(
-                r"\{| --latest", cell.source
-            ):
+            case [_, _, name, *filters] if name in list_views():
                 return read_facts(Player(tape, name, tuple(filters)), n)
     return None

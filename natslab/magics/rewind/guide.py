@@ -273,8 +273,7 @@ class Guide:
             self._shell.muted(),
         ):
             failures = await self._shell.run_leniently(source)
-        if failures:
-            self._comparer.note_failure(cell, has_raised=any(isinstance(f, Exception) for f in failures))
+        self._comparer.note_hidden_run(cell, failures)
         if failures and self._is_comparable(cell.section):
             self._diverged.add(cell.section)
         if cell.role == "proof" and self._is_comparable(cell.section):

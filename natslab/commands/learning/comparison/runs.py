@@ -47,7 +47,7 @@ class RunRecord:
     output: CellOutput | None = None
     picture: PictureFacts | None = None
     answer: MeasuredAnswer | None = None
-    failed_claim: str = ""  # of the first proof that does not pass
+    proofs: dict[str, bool] = field(default_factory=dict)  # whether each passes, by its claim
     typed: frozenset[str] = frozenset()  # the words that the learner's edits have added
 
 
@@ -107,4 +107,5 @@ def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None)
     if figures or original.headline == yours.headline:
         return figures
     varies = original.gist == yours.gist
-    return [Difference("picture", original.headline, yours.headline, yours.headline, True, varies)]
+    sentence = "" if varies else yours.headline
+    return [Difference("picture", original.headline, yours.headline, sentence, True, varies)]
