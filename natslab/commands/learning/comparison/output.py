@@ -13,9 +13,8 @@ from dataclasses import dataclass
 from natslab._util.escaping import one_line
 from natslab._util.text import pluralize
 from natslab.commands.common.results import Result
-from natslab.commands.learning.card import Card
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
-from natslab.playback.view import Picture, View
+from natslab.playback.view import Picture
 
 MAX_LINES, MAX_LENGTH = 200, 19_000  # a longer text is not compared; `OutputRecorder` keeps more
 MAX_VALUE, MAX_LABEL, MAX_QUOTED_LINES = 100, 48, 3  # that are shown
@@ -86,7 +85,7 @@ def _format_result(result: object) -> str:
     """Return a result's text, with a table's headings beside their values; "" if it shows no text."""
     if isinstance(result, Picture):
         return result.text.partition("\n")[0]
-    if result is None or isinstance(result, View | Card):
+    if result is None or hasattr(type(result), "widget"):  # a live view or a card
         return ""
     if isinstance(result, Result) and result.quiet:
         return ""
