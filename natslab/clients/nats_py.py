@@ -168,7 +168,9 @@ def list_subscriptions(client: Client) -> list[Subscription]:
 
 def is_reply_subscription(sub: Subscription) -> bool:
     """Return whether a subscription is the one that a client makes, only once, for all its requests."""
-    return getattr(sub._cb, "__name__", "") == "_request_sub_callback"
+    from nats.aio.client import Client
+
+    return getattr(sub._cb, "__name__", "") == Client._request_sub_callback.__name__
 
 
 def tls_connection(client: Client) -> ssl.SSLObject | None:
