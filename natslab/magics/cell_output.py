@@ -78,7 +78,8 @@ class OutputRecorder:
             return  # its output is no result of an experiment
         from natslab._util.redaction import redact
 
-        printed = "".join(self._printed)
+        # A long text is not quoted, and searching all of it for secrets would be slow.
+        printed = "".join(text[: MAX_LENGTH + 1] for text in self._printed[: MAX_LENGTH + 1])
         is_short = len(printed) <= MAX_LENGTH
         sentences = _describe(source, printed if is_short else "", result.result, result.error_in_exec)
         has_secret = any(redact(tape.secrets.mask(text)) != text for text in (printed, *sentences))
