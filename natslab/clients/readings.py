@@ -88,7 +88,7 @@ class Backlogs:
             behind = (
                 backlog.reported
                 or backlog.dropped
-                or (pending and closed and sub._cb is not None)
+                or (pending and closed and now.data["has_handler"])
                 or (pending and backlog.first and now.at - backlog.first.at >= MIN_BACKLOG_TIME)
             )
             previous = backlog.reported if exact else backlog.reported | {"received": now.data["received"]}
@@ -118,6 +118,7 @@ def _read_backlog(sub: Subscription, backlog: _Backlog) -> Reading:
         "pending_bytes_limit": sub._pending_bytes_limit,
         "dropped": backlog.dropped,
         "received": sub.delivered,
+        "has_handler": sub._cb is not None,
     }
     return Reading(time.time(), backlog.client, data)
 

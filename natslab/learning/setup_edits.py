@@ -22,6 +22,9 @@ _FILE_MAGIC = re.compile(r"\s*%%(?!(nats|js|natslab)\b)")  # `%%writefile`, or a
 _DECLARES = re.compile(
     r"%(nats|js|natslab) \w+ (add|create)\b|\.(add_(stream|consumer)|create_(key_value|object_store))\("
 )
+_STORES = re.compile(
+    r"%js pub\b|%(nats|js) \w+ put\b|%nats pub .* (-J|--jetstream)\b|\bjs\.publish\(|\.put\("
+)
 _KEEPS_RUNNING = re.compile(r"(cb|handler)=|\bcreate_task\(")
 _ACTS = re.compile(r"\bawait |= ['\"][%!]")
 _CONDITION = re.compile(r"\A\s*%%natslab needs.*")
@@ -59,8 +62,9 @@ def reaches(lesson: LessonCopy, cell: LessonCell, source: str, target: LessonCel
     changed = set(_split(source)) ^ set(_split(cell.original))
     if _FILE_MAGIC.match(cell.original) or any(_CONFIGURES.search(each.code) for each in changed):
         return True
-    # Elsewhere, a stream's or a user's settings are what the section's own experiment is about.
-    if not _list_verdicts(lesson, cell.section) and any(_DECLARES.search(each.code) for each in changed):
+    # Elsewhere, a stream's settings and messages are what the section's own experiment is about.
+    is_lasting = any(_DECLARES.search(each.code) or _STORES.search(each.code) for each in changed)
+    if is_lasting and not _list_verdicts(lesson, cell.section):
         return True
     rest = [c for c in lesson.cells.values() if c.section == target.section and c.index >= target.index]
     return _is_used_later(cell, source, changed, [*way[way.index(cell) :], *rest])

@@ -11,9 +11,10 @@ from natslab.tape.ledger.records import Consumer, Ledger
 from natslab.tape.order import Position
 
 #: Their headlines have elected servers, random shares or measurements.
-_VARYING_VIEWS = frozenset(("raft", "topology", "queue", "latency", "servers", "slow"))
+_VARYING_VIEWS = frozenset(("raft", "topology", "queue", "latency", "slow"))
 _DURATION = re.compile(r"[\d.]+\s[µm]?s\b")
 _LOG_VIEWS = frozenset(("sequence", "events"))  # they have no state but their latest entry
+_POLLED_VIEWS = frozenset(("overview", "servers", "trust"))  # they have no data until someone opens them
 
 
 @dataclass(frozen=True)
@@ -28,7 +29,7 @@ class PictureFacts:
 def read_facts(player: Player, n: int) -> PictureFacts:
     """Return the facts of a built-in view right after event `n`."""
     state = player.at(Position(n))
-    headline = "" if player.name in _LOG_VIEWS else player.view.describe(state)[0]
+    headline = "" if player.name in _LOG_VIEWS | _POLLED_VIEWS else player.view.describe(state)[0]
     ledger: Ledger = state._ledger
     figures = _read_consumers(ledger) if player.name == "acks" else {}
     for name, stream in ledger.streams.items():

@@ -7,8 +7,10 @@ import pytest
 
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.learning.comparison.difference import ABSENT
-from natslab.commands.learning.comparison.outcome import Incident, Outcome, compare_counts
-from natslab.commands.learning.comparison.output import compare_lines, read_output
+from natslab.commands.learning.comparison.outcome import Incident, Outcome
+from natslab.commands.learning.comparison.outcome_diff import compare_counts
+from natslab.commands.learning.comparison.output import read_output
+from natslab.commands.learning.comparison.output_diff import compare_lines
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
 from natslab.commands.learning.your_run import YourRunCard
 from natslab.learning.answer_validity import is_measurement
@@ -61,6 +63,13 @@ def test_a_value_in_a_table_keeps_its_heading():
     assert rows(old, new) == [("Name tea, Instances …", "2", "3")]
 
 
+def test_a_dictionary_is_compared_by_key_unless_its_keys_differ():
+    old = record(value={"new": [], "last": [8]})
+    assert rows(old, record(value={"new": [], "last": [9]})) == [("total['last']", "[8]", "[9]")]
+    for other in {"new": []}, {"last": [8], "new": []}, {"new": [], "last": range(2)}:
+        assert rows(old, record(value=other)) == [("total", old.output.value, repr(other))]
+
+
 def test_one_change_is_stated_once():
     old, new = (
         record(value=n, answer=MeasuredAnswer("How many?", str(n)), outcome=Outcome(Counter(received=n)))
@@ -70,7 +79,7 @@ def test_one_change_is_stated_once():
 
 
 def test_a_new_error_is_not_followed_by_the_steps_that_did_not_run():
-    old = record(value=Text("Published"), outcome=Outcome(Counter(published=1)))
+    old = record("done", value=Text("Published"), outcome=Outcome(Counter(published=1)))
     assert rows(old, record(error=ValueError("no"))) == [("error", ABSENT, "ValueError: no")]
 
 

@@ -24,6 +24,18 @@ import natslab""",
     "proof": "%%natslab proves A pair is sold.\nassert count == 2",
     "route": "%nats sub a --as ann\n%nats sub b --as bob --queue q\n%nats pub a x\n%nats pub b x",
     "routing": "%natslab picture routing",
+    "unread": """%natslab instrument
+import asyncio, nats
+nc = await nats.connect(natslab.current().url)
+sub = await nc.subscribe("u")
+for _ in range(5):
+    await nc.publish("u")
+while sub.pending_msgs < 5:
+    await asyncio.sleep(0.01)
+await asyncio.sleep(0.06)  # from 50 ms on, it counts as a backlog
+await nc.close()
+natslab.current().settle()""",
+    "load": "%natslab picture servers",
 }
 
 
@@ -76,6 +88,13 @@ def test_the_headline_of_the_picture_is_compared_and_a_queue_member_is_marked(le
     learner.go("price", "route", "routing")
     assert "ann" in learner.run("route", "pub b", "pub a").your_run["headline"]
     assert "*" in read_card(learner.run("route", "bob", "cem"))
+
+
+def test_what_only_a_poll_finds_is_not_compared(learner):
+    learner.go("route", "unread", "load")
+    reply = learner.run("unread", "0.06", "0.07")
+    assert "picture" not in read_card(reply) and "load" not in read_card(reply)
+    assert not any("unhandled" in label for label in reply.your_run["counts"])
 
 
 def test_the_figure_of_the_picture_leads_and_equal_ones_are_left_out(learner):

@@ -13,8 +13,8 @@ from natslab._util.files import load_json
 from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import flag
-from natslab.commands.common.registry import NATSLAB
-from natslab.commands.common.shell_words import find_expressions, interpolate, split
+from natslab.commands.common.registry import NATSLAB, parse_command
+from natslab.commands.common.shell_words import find_expressions
 from natslab.commands.learning import attendance, evidence
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.evidence import Evidence
@@ -354,14 +354,10 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
 def evaluate_answer(session: Session, source: str) -> Answer:
     """Return the result of a `%%natslab answer` cell, without scoring or showing it. Raises CommandError."""
     line, _, body = source.lstrip().partition("\n")
-    words = split(re.sub(r" --band=", " --band ", line))[2:]
-    band = ""
-    if "--band" in words[:-1]:
-        band = words.pop(words.index("--band") + 1)
-        words.remove("--band")
-    if not words or (card := session.state(BetCards).get(words[0])) is None:
+    values = parse_command(line).values
+    if (card := session.state(BetCards).get(values.get("name", ""))) is None:
         raise CommandError("The prediction has not been shown in this kernel yet.", "Run its cell first.")
-    return bets.parse_answer(card.bet, _flatten_values(tuple(map(interpolate, words[1:]))), body, band)
+    return bets.parse_answer(card.bet, _flatten_values(values["seen"]), body, values["band"] or "")
 
 
 def _follows_bet_directly(name: str) -> bool:

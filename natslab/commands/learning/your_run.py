@@ -9,7 +9,7 @@ from natslab._util.escaping import escape_controls
 from natslab._util.text import join_names, pluralize
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
-from natslab.commands.learning.comparison.outcome import find_surprise, list_counts
+from natslab.commands.learning.comparison.outcome_diff import find_surprise, list_counts
 from natslab.commands.learning.comparison.output import CellOutput
 from natslab.commands.learning.comparison.runs import RunRecord, list_differences
 

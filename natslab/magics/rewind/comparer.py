@@ -15,7 +15,8 @@ from natslab._util.redaction import redact
 from natslab._util.text import join_names
 from natslab.commands.common import shell_words
 from natslab.commands.learning.bet import AnswerCard, evaluate_answer
-from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome, list_words
+from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome
+from natslab.commands.learning.comparison.outcome_diff import list_words
 from natslab.commands.learning.comparison.output import MAX_VALUE, CellOutput, read_output
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.commands.learning.your_run import YourRunCard

@@ -1,30 +1,27 @@
-"""The outcome of an experiment as its tape shows it, and how two outcomes differ."""
+"""The outcome of an experiment as its tape shows it."""
 
 from __future__ import annotations
 
 import dataclasses
 import math
-import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass, field
 
-from natslab._util.text import format_int, natural_key
-from natslab.commands.learning.comparison.difference import ABSENT, Difference
+from natslab._util.text import format_int
 from natslab.drawing.text import sanitize_text
 from natslab.playback.recording import Recording
 from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Pub, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, merge_similar, observe
 from natslab.tape.observations.observation import is_user
-from natslab.tape.observations.texts.kinds import FAULT, ROUTINE, SURPRISE
+from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.tape.tape import Tape
 
 MAX_INCIDENTS = 50
 MIN_PACED = 10  # tenths of a second with a publish, from which counts may depend on the run's duration
-MIN_DELAY = 1.0  # seconds
 LEAD_TIME = 3.0  # seconds before a run that count towards MIN_PACED
 #: A kind of observation -> the row that counts it. A redelivery or a late ack counts in two rows.
-_ROWS = {
+COUNT_LABELS = {
     "subscribed": "subscriptions",
     "published": "messages published",
     "requested": "requests",
@@ -136,8 +133,8 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
             sent[event.subject].add(round(event.t, 1))
         observations = [each for each in observe(context, event) if each.kind != "actor"]
         is_copy = isinstance(event, Deliver | Ack) and event.consumer.startswith(COPYING_CONSUMERS)
-        if is_copy or (isinstance(event, Sub) and event.source == "monitor"):
-            continue  # a poll finds only some of the short-lived ones, so two runs would differ by chance
+        if is_copy or _is_sampled(event):
+            continue
         is_counted = isinstance(event, Many) or (isinstance(event, Store) and event.count > 1)
         since = event.since if isinstance(event, Many) else event.t  # totals can be reported after the period
         for name, (start, end) in latest_first if observations or is_counted else ():
@@ -161,6 +158,13 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
     }
 
 
+def _is_sampled(event: Event) -> bool:
+    """Return whether a poll finds only the longer-lived events of this kind, so runs differ by chance."""
+    if isinstance(event, Snap):
+        return event.what == "backlog" and not event.data.get("has_handler", True)
+    return isinstance(event, Sub) and event.source == "monitor"
+
+
 def _list_unobserved_visits(events: Iterable[Event]) -> list[tuple[float, float]]:
     """Return from when until when each external client was connected, in tape seconds."""
     visits, connected = [], {}
@@ -181,7 +185,7 @@ def _summarize(observations: list[Observation], is_partial: bool) -> Outcome:
     if has_requests and is_partial:  # a total has no payloads
         observations = [each for each in observations if each.kind != "published" or each.payloads]
     for each in observations:
-        for kind in {each.kind, _ALSO.get(each.kind, "")} & _ROWS.keys():
+        for kind in {each.kind, _ALSO.get(each.kind, "")} & COUNT_LABELS.keys():
             counts[kind] += each.count
     merged = [each for each in merge_similar(observations) if each.significance and each.kind != "left"]
     complete = _list_exact_kinds(counts) - ({"received"} if has_requests else set())  # no text has requests
@@ -205,91 +209,6 @@ def _is_paced(sent: Mapping[str, set[float]], start: float, end: float) -> bool:
 
 def _rank(observation: Observation) -> tuple[int, bool]:
     """Return a sort key by significance. What happened to messages outranks the set-up before it."""
-    return (ROUTINE if observation.kind == "created" else observation.significance), observation.kind in _ROWS
-
-
-def list_counts(original: Outcome | None, yours: Outcome) -> dict[str, list[str]]:
-    """Return by label each count of the original, or "" without one, and of the edited run."""
-    return {
-        label: [original.format(kind) if original else "", yours.format(kind)]
-        for kind, label in _ROWS.items()
-        if yours.counts[kind] or (original and original.counts[kind])
-    }
-
-
-def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
-    """Return the counts that are known to differ, the most significant first."""
-    ranks = {each.kind: each.significance for each in (*original.incidents, *yours.incidents)}
-    news = {each.kind: each.sentence for each in yours.incidents[::-1] if each not in original.incidents}
-    differences, is_paced = [], original.is_paced or yours.is_paced
-    for kind in sorted(_ROWS, key=lambda kind: (kind not in news, -ranks.get(kind, 0))):
-        lower, higher = sorted((original, yours), key=lambda outcome: outcome.counts[kind])
-        is_idling = kind == "empty fetch" and kind not in ranks
-        if lower.counts[kind] < higher.counts[kind] and lower.is_exact(kind) and not is_idling:
-            label, now = _ROWS[kind], yours.format(kind)
-            sentence = news.get(kind, f"The number of {label} is now {now}.")
-            varies = lower.counts[kind] > 0 and (kind == "empty fetch" or is_paced)
-            differences.append(
-                Difference(label, original.format(kind), now, "" if varies else sentence, varies=varies)
-            )
-    differences += _compare_shares("messages received by", original.receivers, yours.receivers, is_paced)
-    differences += _compare_shares("new connections to", original.connections, yours.connections, is_paced)
-    return sorted(differences, key=lambda each: each.varies)
-
-
-def compare_durations(original: Outcome, yours: Outcome) -> list[Difference]:
-    """Return a difference if one run took much longer than the other."""
-    shorter, longer = sorted((original.seconds, yours.seconds))
-    if longer < 1.5 * shorter + MIN_DELAY:
-        return []
-    before, now = f"{original.seconds:.1f} s", f"{yours.seconds:.1f} s"
-    return [
-        Difference("duration", before, now, f"The cell took {now} this time.", is_quoted=True, varies=True)
-    ]
-
-
-def _compare_shares(label: str, before: Counter[str], now: Counter[str], varies: bool) -> list[Difference]:
-    """Return the changed parts of a total that has several. Chance can divide the same total differently."""
-    names = sorted({*before, *now}, key=natural_key)
-    varies |= before.total() == now.total()
-    return [
-        Difference(f"{label} {name}", format_int(before[name]), format_int(now[name]), varies=varies)
-        for name in names
-        if before[name] != now[name] and len(names) > 1
-    ]
-
-
-def _list_unmatched(outcome: Outcome, other: Outcome, significance: int) -> list[Incident]:
-    """Return the incidents from this significance on whose kind the `other` run is known not to have."""
-    if other.is_partial or len(other.incidents) == MAX_INCIDENTS:
-        return []
-    kinds = {each.kind for each in other.incidents}
-    return [
-        each for each in outcome.incidents if each.significance >= significance and each.kind not in kinds
-    ]
-
-
-def list_words(text: str) -> frozenset[str]:
-    """Return the names, subjects and values in code or in a sentence."""
-    return frozenset(re.findall(r"[\w*>]+(?:[.-][\w*>]+)*", text))
-
-
-def find_mention(original: Outcome, yours: Outcome, words: frozenset[str]) -> list[Difference]:
-    """Return a difference for the first incident with one of these words that the original lacks."""
-    words -= list_words(" ".join(each.text for each in original.incidents))
-    texts = [each.text for each in yours.incidents if words & list_words(each.text)]
-    return [Difference("event", ABSENT, text, text, is_quoted=True) for text in texts[:1]]
-
-
-def find_surprise(original: Outcome, yours: Outcome) -> Incident | None:
-    """Return the most significant refusal, loss or repetition of a kind that only the edited run has."""
-    return next(iter(_list_unmatched(yours, original, SURPRISE)), None)
-
-
-def compare_incidents(original: Outcome, yours: Outcome) -> list[Difference]:
-    """Return one difference for the most significant fault or surprise that only one run has, if any."""
-    gone = [each.sentence for each in _list_unmatched(original, yours, FAULT) if each.kind not in _ROWS]
-    new = [each.sentence for each in _list_unmatched(yours, original, FAULT)]
-    if not new:
-        return [Difference("event", gone[0], ABSENT)] if gone else []
-    return [Difference("event", gone[0] if gone else ABSENT, new[0], new[0], is_quoted=True)]
+    return (
+        ROUTINE if observation.kind == "created" else observation.significance
+    ), observation.kind in COUNT_LABELS

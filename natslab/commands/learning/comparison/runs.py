@@ -7,15 +7,15 @@ from dataclasses import dataclass, field
 
 from natslab._util.text import format_int
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
-from natslab.commands.learning.comparison.outcome import (
-    Outcome,
+from natslab.commands.learning.comparison.outcome import Outcome
+from natslab.commands.learning.comparison.outcome_diff import (
     compare_counts,
     compare_durations,
     compare_incidents,
     find_mention,
 )
-from natslab.commands.learning.comparison.output import (
-    CellOutput,
+from natslab.commands.learning.comparison.output import CellOutput
+from natslab.commands.learning.comparison.output_diff import (
     compare_errors,
     compare_lines,
     compare_values,
@@ -71,7 +71,7 @@ def list_differences(
     unstated = [d for d in specific if d not in named and d not in repeated]
     ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
-        return ranked
+        return [each for each in ranked if each.yours != ABSENT]
     ranked += compare_incidents(original.outcome, yours.outcome)
     if not ranked:
         ranked, reports = reports, []
