@@ -33,6 +33,7 @@ def rows(original, yours):
     [
         ("same\nacks: 1, balance: 75", "same\nacks: 1, balance: 4975", ("balance", "75", "4975")),
         ("measured: took 1.5 s", "measured: took 1.7 s", ("took … s", "1.5", "1.7")),
+        ("# 1, Message hello", "# 1, Message hi", ("# 1, Message …", "hello", "hi")),
         ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
         ("late\nlate\nlate", "late\nlate", ("late", "3 times", "2 times")),
         ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
@@ -68,6 +69,12 @@ def test_a_dictionary_is_compared_by_key_unless_its_keys_differ():
     assert rows(old, record(value={"new": [], "last": [9]})) == [("total['last']", "[8]", "[9]")]
     for other in {"new": []}, {"last": [8], "new": []}, {"new": [], "last": range(2)}:
         assert rows(old, record(value=other)) == [("total", old.output.value, repr(other))]
+
+
+def test_the_picture_leads_if_it_explains_a_new_error():
+    old, new = (PictureFacts(text, {}, text) for text in ("It arrived.", "Nobody got it."))
+    card = YourRunCard(record(error=TimeoutError(), picture=new), record(picture=old))
+    assert card.headline == new.headline and old.headline in card.text()
 
 
 def test_one_change_is_stated_once():

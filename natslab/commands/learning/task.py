@@ -89,7 +89,7 @@ class TaskCard(Card):
         if self.verdict.state == "nothing tried":
             if self.task.click:
                 return f"{self.task.click}, or run a command in the cell above. Then run this cell again."
-            return "Write your code in the cell above and run it, then run this cell again."
+            return "Write your code in the cell above and run it. This cell checks it."
         return ""
 
     def _hints(self) -> list[str]:

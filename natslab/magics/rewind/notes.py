@@ -127,7 +127,8 @@ def describe_rewind(plan: Plan, before: History, report: Report) -> str:
             _list_after("Undid", undone),
             _list_after("Removed", report.removed),
         ]
-    return " ".join(filter(None, [*sentences, _list_after("This part runs without", report.dropped)]))
+    dropped = _list_after("This part runs", [f"without {edit}" for edit in report.dropped])
+    return " ".join(filter(None, [*sentences, dropped]))
 
 
 def _list_after(start: str, phrases: list[str]) -> str:

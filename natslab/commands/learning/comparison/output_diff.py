@@ -106,9 +106,11 @@ def _compare_unpaired(removed: list[str], added: list[str]) -> Difference:
 
 
 def _is_similar(old: str, new: str) -> bool:
-    """Return whether two lines have the same label, or differ only in their digits."""
-    return old.partition(": ")[0] == new.partition(": ")[0] or old.translate(_NO_DIGITS) == new.translate(
-        _NO_DIGITS
+    """Return whether two lines have the same label, or differ only in their digits or their last field."""
+    return (
+        old.partition(": ")[0] == new.partition(": ")[0]
+        or old.rsplit(", ", 1)[0] == new.rsplit(", ", 1)[0]
+        or old.translate(_NO_DIGITS) == new.translate(_NO_DIGITS)
     )
 
 

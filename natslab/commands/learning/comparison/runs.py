@@ -71,7 +71,8 @@ def list_differences(
     unstated = [d for d in specific if d not in named and d not in repeated]
     ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
-        return [each for each in ranked if each.yours != ABSENT]
+        headline = [each for each in figures if each.is_quoted]  # the error itself is in sight
+        return headline or [each for each in ranked if each.yours != ABSENT]
     ranked += compare_incidents(original.outcome, yours.outcome)
     if not ranked:
         ranked, reports = reports, []
