@@ -16,14 +16,16 @@ from natslab.learning.variables import list_bound, list_inputs, parse_statements
 
 #: Code that configures the servers, writes a file or sets the environment. Any later cell may depend on it.
 _CONFIGURES = re.compile(
-    r"%natslab (up|leaf|super|conf)\b|%env |\.(configure|write_text|write_bytes)\(|\benviron\[[^]]*] = "
+    r"%natslab (up|leaf|super|conf|instrument)\b|%env "
+    r"|\.(configure|write_text|write_bytes)\(|\benviron\[[^]]*] = "
 )
 _FILE_MAGIC = re.compile(r"\s*%%(?!(nats|js|natslab)\b)")  # `%%writefile`, or a lesson's own variant
 _DECLARES = re.compile(
     r"%(nats|js|natslab) \w+ (add|create)\b|\.(add_(stream|consumer)|create_(key_value|object_store))\("
 )
 _STORES = re.compile(
-    r"%js pub\b|%(nats|js) \w+ put\b|%nats pub .* (-J|--jetstream)\b|\bjs\.publish\(|\.put\("
+    r"%js pub\b|%(nats|js) \w+ put\b|%nats pub\b.* (-J|--jetstream)\b"
+    r"|\b(js|jetstream\(\))\.publish\(|\bawait \w+\.(put|create|update)\([^,]+,"
 )
 _KEEPS_RUNNING = re.compile(r"(cb|handler)=|\bcreate_task\(")
 _ACTS = re.compile(r"\bawait |= ['\"][%!]")

@@ -10,8 +10,11 @@ from natslab.tape.event import Sub
 from natslab.tape.ledger.records import Consumer, Ledger
 from natslab.tape.order import Position
 
-#: Their headlines have elected servers, random shares or measurements.
-_VARYING_VIEWS = frozenset(("raft", "topology", "queue", "latency", "slow"))
+#: By view, the numbers in its headline that elections, random shares or measurements decide.
+_VARYING = {
+    **dict.fromkeys(("raft", "topology"), r"(?<=[a-z-])\d+|(?i:term|entry|up to|by) \(?\d+|\d+ entr\w+"),
+    **dict.fromkeys(("queue", "latency", "slow"), r"[\d.]"),
+}
 _DURATION = re.compile(r"[\d.]+\s[µm]?s\b")
 _LOG_VIEWS = frozenset(("sequence", "events"))  # they have no state but their latest entry
 _POLLED_VIEWS = frozenset(("overview", "servers", "trust"))  # they have no data until someone opens them
@@ -42,11 +45,11 @@ def read_facts(player: Player, n: int) -> PictureFacts:
 
 
 def _remove_chance(headline: str, player: Player, n: int) -> str:
-    """Return a headline without durations and members of queue groups, and in some views without numbers."""
+    """Return a headline without durations and members of queue groups, and without numbers that vary."""
     events = player.tape.between(player.tape.first, n)
     members = {event.client for event in events if isinstance(event, Sub) and event.queue}
     text = re.sub(r"[\w#-]+", lambda word: "" if word[0] in members else word[0], _DURATION.sub("", headline))
-    return re.sub(r"[\d.]", "", text) if player.name in _VARYING_VIEWS else text
+    return re.sub(_VARYING[player.name], "", text) if player.name in _VARYING else text
 
 
 def _read_consumers(ledger: Ledger) -> dict[str, int]:

@@ -34,6 +34,8 @@ def rows(original, yours):
         ("same\nacks: 1, balance: 75", "same\nacks: 1, balance: 4975", ("balance", "75", "4975")),
         ("measured: took 1.5 s", "measured: took 1.7 s", ("took … s", "1.5", "1.7")),
         ("# 1, Message hello", "# 1, Message hi", ("# 1, Message …", "hello", "hi")),
+        ("balance: -10", "balance: -20", ("balance", "-10", "-20")),
+        ("a: 1, acks: 3\nb: 1, acks: 3", "a: 1, acks: 3\nb: 1, acks: 4", ("b: 1, acks", "3", "4")),
         ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
         ("late\nlate\nlate", "late\nlate", ("late", "3 times", "2 times")),
         ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
@@ -71,10 +73,14 @@ def test_a_dictionary_is_compared_by_key_unless_its_keys_differ():
         assert rows(old, record(value=other)) == [("total", old.output.value, repr(other))]
 
 
-def test_the_picture_leads_if_it_explains_a_new_error():
-    old, new = (PictureFacts(text, {}, text) for text in ("It arrived.", "Nobody got it."))
-    card = YourRunCard(record(error=TimeoutError(), picture=new), record(picture=old))
-    assert card.headline == new.headline and old.headline in card.text()
+def test_unchanged_output_admits_what_was_not_compared():
+    plain, timed = (YourRunCard(record(text), record(text)).text() for text in ("at noon", "at 12:00:00"))
+    assert timed.startswith(plain + "\n")
+
+
+def test_reports_have_a_mask_of_their_own():
+    output = read_output("", "a", [Text("b")], None, str.upper, str)
+    assert (output.printed, output.reported) == (("A",), ("b",))
 
 
 def test_one_change_is_stated_once():
@@ -174,11 +180,13 @@ def test_lines_of_one_shape_are_not_paired_by_guessing():
 
 
 def test_another_split_of_the_same_total_may_be_chance():
-    def compare(ann, bob):
+    def compare(ann, bob, is_group=True):
         shares = Counter(ann=5, bob=5), Counter(ann=ann, bob=bob)
-        return [(d.yours, d.varies) for d in compare_counts(*(Outcome(receivers=each) for each in shares))]
+        outcomes = (Outcome(receivers=each, has_queue_group=is_group) for each in shares)
+        return [(d.yours, d.varies) for d in compare_counts(*outcomes)]
 
     assert compare(4, 6) == [("4", True), ("6", True)] and compare(5, 9) == [("9", False)]
+    assert compare(4, 6, False) == [("4", False), ("6", False)]
 
 
 def test_a_much_longer_wait_is_a_difference():

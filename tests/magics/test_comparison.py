@@ -79,6 +79,15 @@ def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):
     assert "dear" in card and "82" not in card
 
 
+def test_a_random_value_is_marked(learner):
+    assert "*" in change_price(learner, "price = 35", "import random; price = random.randint(40, 50)")
+
+
+def test_a_proof_that_cannot_run_gives_no_verdict(learner):
+    replies = learner.run("price", ", price)", ", price); del count"), *map(learner.run, ("measure", "proof"))
+    assert "A pair is sold" not in read_card(*replies)
+
+
 def test_a_printed_password_stays_out_of_the_card(learner):
     card = change_price(learner, ", price)", ", 'nats://ann:sesame@shop')")
     assert "@shop" in card and "sesame" not in card

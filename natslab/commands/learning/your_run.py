@@ -17,6 +17,7 @@ MAX_ROWS = 5
 MAX_FIGURE = 12  # characters; a table with longer values is aligned as text
 _UNOBSERVED = "A client that natslab does not observe was connected. Its own messages are not counted."
 _UNCOMPARED = "Output is compared only if it is short, and you have run the original yourself."
+_GAPS = "Random ids, ports and times of day are not compared."
 _CHANCE = "The runs differ only in values that can vary by chance."
 _VARIES = "* This may also differ between two runs of the same code."
 
@@ -132,6 +133,7 @@ class YourRunCard(Card):
             f"{pluralize(hidden, 'more row is', 'more rows are')} left out.": hidden,
             _VARIES: any(row and row.varies for row in (self._quoted, *self._rows[:MAX_ROWS])),
             _UNCOMPARED: self.original and not self._has_outputs and self.yours.output != CellOutput(),
+            _GAPS: self._has_outputs and self._is_chance and self.yours.output and self.yours.output.has_gaps,
             _UNOBSERVED: self.yours.outcome.has_unobserved and self._counts and uses_counts,
         }
         return [text for text, applies in caveats.items() if applies]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import dataclasses
+import re
 import uuid
 from dataclasses import dataclass
 from typing import Any
@@ -31,6 +32,8 @@ from natslab.playback.player import Player
 from natslab.session import Session
 from natslab.tape.tape import Tape
 from natslab.views._contract import list_views
+
+_DRAWS = re.compile(r"\b(random\.(?!Random\(\w)|secrets\.|os\.urandom)")
 
 
 @dataclass
@@ -61,15 +64,23 @@ class Comparer:
     def read_output(self, source: str, execution: Any, error: BaseException | None) -> CellOutput:
         """Return the output of the cell that has just run, without secrets."""
         printed, results = self._shell.read_shown()
-        return read_output(source, printed, [*results, execution.result], error, self._mask)
+        return read_output(
+            source, printed, [*results, execution.result], error, self._mask, self._mask_report
+        )
 
     def _mask(self, text: str) -> str:
         lab = self._session.lab
         return redact(lab.tape.secrets.mask(text) if lab else text)
 
+    def _mask_report(self, text: str) -> str:
+        lab = self._session.lab
+        return redact(lab.tape.secrets.mask_names(text) if lab else text)
+
     def _to_measured(self, answer: Answer) -> MeasuredAnswer:
         value = one_line(self._mask(join_names(answer.seen)), MAX_VALUE) or "none"
-        return MeasuredAnswer(answer.bet.question.replace("`", ""), value, answer.band is not None)
+        place = "outside" if answer.is_outside_band else "within"
+        usual = f"which is {place} the original's usual range" if answer.band else ""
+        return MeasuredAnswer(answer.bet.question.replace("`", ""), value, usual)
 
     def keep_output(self, cell: LessonCell, execution: Any) -> None:
         """Keep the output of an unedited run, from IPython's ExecutionResult."""
@@ -95,6 +106,8 @@ class Comparer:
             run.record.outcome = dataclasses.replace(run.record.outcome, incidents=())
         for edited, source in run.edits.items():
             run.record.typed |= list_words(source) - list_words(self._lesson.cells[edited].original)
+        code = run.edits.get(name, run.cell.original)
+        run.record.is_random = bool(_DRAWS.search(code)) and "random.seed(" not in code
         run.is_measurable = run.cell.may_fail == bool(run.record.output and run.record.output.error)
         for cell in self._lesson.list_followers(run.cell):
             if cell.is_hidden:  # it may change the lab before the picture is taken
@@ -109,9 +122,10 @@ class Comparer:
         """Take the outcome of a proof or a measurement: its errors, and the lines of its false asserts."""
         if (run := self._latest) is None:
             return
-        if any(cell.role == "measure" or isinstance(failure, Exception) for failure in failures):
+        has_error = any(isinstance(failure, Exception) for failure in failures)
+        if has_error or (failures and cell.role == "measure"):
             run.is_measurable = False
-        if cell.claim and self._lesson.find_experiment(cell) == run.cell:
+        if cell.claim and not has_error and self._lesson.find_experiment(cell) == run.cell:
             run.record.proofs[cell.claim.replace("`", "")] = not failures
             self._publish(run)
 

@@ -87,6 +87,7 @@ class Outcome:
     receivers: Counter[str] = field(default_factory=Counter)  # messages by client
     connections: Counter[str] = field(default_factory=Counter)  # new ones by server
     seconds: float = 0.0
+    has_queue_group: bool = False
 
     def is_exact(self, kind: str) -> bool:
         """Return whether a count is complete, and not just a lower bound."""
@@ -142,6 +143,7 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
                 found[name] += observations
                 fast |= {name} if is_counted else set()
                 break
+    has_queue_group = any(isinstance(event, Sub) and event.queue for event in events)
     visits = _list_unobserved_visits(events)
     opened = [event for event in events if isinstance(event, Conn) and event.state == "open" and event.no]
     return {
@@ -149,6 +151,7 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
             _summarize(found[name], name in fast),
             has_unobserved=any(a < end and start <= b for a, b in visits),
             seconds=end - start,
+            has_queue_group=has_queue_group,
             is_paced=_is_paced(sent, start, end),
             connections=Counter(
                 each.place for each in opened if start <= each.t < end and not is_user(each.client)

@@ -37,8 +37,12 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
             differences.append(
                 Difference(label, original.format(kind), now, "" if varies else sentence, varies=varies)
             )
-    differences += _compare_shares("messages received by", original.receivers, yours.receivers, is_paced)
-    differences += _compare_shares("new connections to", original.connections, yours.connections, is_paced)
+    for label, before, after, is_random in (
+        ("messages received by", original.receivers, yours.receivers, yours.has_queue_group),
+        ("new connections to", original.connections, yours.connections, True),
+    ):
+        varies = is_paced or (is_random and before.total() == after.total())
+        differences += _compare_shares(label, before, after, varies)
     return sorted(differences, key=lambda each: each.varies)
 
 
@@ -54,9 +58,8 @@ def compare_durations(original: Outcome, yours: Outcome) -> list[Difference]:
 
 
 def _compare_shares(label: str, before: Counter[str], now: Counter[str], varies: bool) -> list[Difference]:
-    """Return the changed parts of a total that has several. Chance can divide the same total differently."""
+    """Return the changed parts of a total that has several."""
     names = sorted({*before, *now}, key=natural_key)
-    varies |= before.total() == now.total()
     return [
         Difference(f"{label} {name}", format_int(before[name]), format_int(now[name]), varies=varies)
         for name in names

@@ -38,6 +38,11 @@ class CellOutput:
         """Whether all of it can be compared."""
         return None not in (self.printed, self.reported, self.value)
 
+    @property
+    def has_gaps(self) -> bool:
+        """Whether parts were left out, such as random ids."""
+        return any("…" in line for line in (*(self.printed or ()), *(self.reported or ()), self.value or ""))
+
 
 def read_output(
     source: str,
@@ -45,10 +50,14 @@ def read_output(
     results: Sequence[object],
     error: BaseException | None,
     mask: Callable[[str], str],
+    mask_report: Callable[[str], str] | None = None,
 ) -> CellOutput:
-    """Return a cell's output. `results` are those that it displayed, then its value; `mask` hides secrets."""
+    """Return a cell's output. `results` are those that it displayed, then its value.
 
-    def split(text: str | None) -> tuple[str, ...] | None:
+    `mask` hides secrets; `mask_report`, if given, does so in the results of natslab's commands.
+    """
+
+    def split(text: str | None, mask: Callable[[str], str] = mask) -> tuple[str, ...] | None:
         if text is None or len(text) > MAX_LENGTH or text.count("\n") > MAX_LINES:
             return None
         return tuple(
@@ -63,7 +72,7 @@ def read_output(
     failure = "" if error is None else getattr(error, "what", "") or traceback.format_exception_only(error)[0]
     return CellOutput(
         split(printed),
-        split(reports),
+        split(reports, mask_report or mask),
         mask(last_line) if is_plain and is_named else "",
         None if lines is None else " ".join(lines),
         "" if error is None else (split(str(failure)) or [type(error).__name__])[0],

@@ -18,7 +18,7 @@ MAX_QUOTED_LINES = 3
 _MEASURED = "measured: "
 _VARYING = re.compile(rf"^{_MEASURED}|^\[\w+(?<=[a-z])\] |, (the (meta )?leader|a follower)\b")
 _NO_DIGITS = str.maketrans("", "", "0123456789")
-_TOKEN = re.compile(r"\w+(?:[.,-]\w+)*|.")
+_TOKEN = re.compile(r"(?:-(?=\d))?\w+(?:[.,-]\w+)*|.")
 _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 
 
@@ -74,7 +74,11 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
         return [Difference(f"from line {start + 1}", *quotes, "The same lines come in another order.")]
     if len(original) == len(yours) and all(map(_is_similar, original, yours)):
         pairs = zip(original, yours, strict=True)
-        return [*dict.fromkeys(row for old, new in pairs if old != new for row in _compare_fields(old, new))]
+        return [
+            *dict.fromkeys(
+                row for old, new in pairs if old != new for row in _compare_fields(old, new, yours)
+            )
+        ]
 
     differences = []
     removed, added = [a for a in original if a not in now], [b for b in yours if b not in before]
@@ -82,7 +86,7 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
         if new := _find_counterpart(old, removed, added):
             removed.remove(old)
             added.remove(new)
-            differences += _compare_fields(old, new)
+            differences += _compare_fields(old, new, yours)
     if removed or added:
         differences.append(_compare_unpaired(removed, added))
     for line in (line for line in before if now[line] not in (0, before[line])):
@@ -114,14 +118,16 @@ def _is_similar(old: str, new: str) -> bool:
     )
 
 
-def _compare_fields(old: str, new: str) -> list[Difference]:
+def _compare_fields(old: str, new: str, lines: Sequence[str]) -> list[Difference]:
     """Return a difference for each changed value in lines such as "acks: 3, naks: 1"; otherwise just one."""
     whole = _compare_line(old, new)
     before, now = (_NEXT_FIELD.split(line.removeprefix(_MEASURED)) for line in (old, new))
     if [field.partition(": ")[0] for field in before] != [field.partition(": ")[0] for field in now]:
         return [whole]
     fields = [_compare_line(a, b) for a, b in zip(before, now, strict=True) if a != b]
-    return [dataclasses.replace(each, varies=whole.varies) for each in fields] or [whole]
+    has_peers = any(sum(f"{each.label}: " in line for line in lines) > 1 for each in fields)
+    owner = f"{one_line(now[0], MAX_LABEL)}, " if has_peers and before[0] == now[0] else ""
+    return [dataclasses.replace(d, label=owner + d.label, varies=whole.varies) for d in fields] or [whole]
 
 
 def _compare_line(old: str, new: str) -> Difference:

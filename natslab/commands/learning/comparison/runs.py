@@ -31,12 +31,12 @@ class MeasuredAnswer:
 
     question: str
     value: str
-    varies: bool = False
+    usual: str = ""  # for a random value, how it relates to the original's range
 
     @property
     def sentence(self) -> str:
         """The question, followed by the value."""
-        return f"{self.question} In your run: {self.value}."
+        return f"{self.question} In your run: {self.value}{self.usual and ', '}{self.usual}."
 
 
 @dataclass
@@ -49,12 +49,20 @@ class RunRecord:
     answer: MeasuredAnswer | None = None
     proofs: dict[str, bool] = field(default_factory=dict)  # whether each passes, by its claim
     typed: frozenset[str] = frozenset()  # the words that the learner's edits have added
+    is_random: bool = False  # its code draws random values
 
 
 def list_differences(
     original: RunRecord, yours: RunRecord, *, output_varies: bool = False
 ) -> list[Difference]:
     """Return the differences between two runs, those that say most about the experiment first."""
+    rows = _rank_differences(original, yours, output_varies)
+    if yours.is_random:
+        return [dataclasses.replace(row, varies=row.label != "error") for row in rows]
+    return rows
+
+
+def _rank_differences(original: RunRecord, yours: RunRecord, output_varies: bool) -> list[Difference]:
     errors, values, reports = [], [], []
     if original.output and yours.output:
         errors = compare_errors(original.output, yours.output)
@@ -71,15 +79,14 @@ def list_differences(
     unstated = [d for d in specific if d not in named and d not in repeated]
     ranked = [*errors, *(named[:1] or answer), *unstated]
     if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
-        headline = [each for each in figures if each.is_quoted]  # the error itself is in sight
-        return headline or [each for each in ranked if each.yours != ABSENT]
+        return [each for each in ranked if each.yours != ABSENT]
     ranked += compare_incidents(original.outcome, yours.outcome)
     if not ranked:
         ranked, reports = reports, []
     stated = {each.values for each in ranked} - {("0", "1"), ("1", "0")}  # often a coincidence
     counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
     counts = [d for d in counts if not (d.varies and ranked)]
-    others = [*counts, *(each for each in picture if each.varies), *reports]
+    others = [*counts, *(each for each in picture if each.varies and not answer), *reports]
     ranked += others[: max(0, ENOUGH_ROWS - len(ranked))]
     outcomes = original.outcome, yours.outcome
     return ranked or [*find_mention(*outcomes, yours.typed), *compare_durations(*outcomes)]
@@ -93,7 +100,7 @@ def _is_same_fact(row: Difference, other: Difference) -> bool:
 def _compare_answers(original: MeasuredAnswer | None, yours: MeasuredAnswer | None) -> list[Difference]:
     if not (original and yours) or original.value == yours.value:
         return []
-    return [Difference(yours.question, original.value, yours.value, yours.sentence, True, yours.varies)]
+    return [Difference(yours.question, original.value, yours.value, yours.sentence, True, bool(yours.usual))]
 
 
 def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None) -> list[Difference]:
