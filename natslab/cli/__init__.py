@@ -498,6 +498,15 @@ def snippet(words: tuple[str, ...]) -> None:
     sys.exit(snippets.main(words))
 
 
+@main.command(context_settings=_PASS_THROUGH, add_help_option=False)
+@click.argument("words", nargs=-1, type=click.UNPROCESSED)
+def download(words: tuple[str, ...]) -> None:
+    """Download the NATS client for snippets in Go, TypeScript, Java or Rust."""
+    from natslab.cli import snippets
+
+    sys.exit(snippets.main(words, "download"))
+
+
 @main.command("completion")
 @click.argument("shell", type=click.Choice(["bash", "zsh", "fish"]))
 def print_completion_script(shell: str) -> None:

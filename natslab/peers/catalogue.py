@@ -15,6 +15,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 
 from natslab.errors import CommandError
+from natslab.peers.downloads import find_download
 
 #: If this environment variable is 1, a missing peer fails a cell instead of skipping it.
 REQUIRE_VARIABLE = "NATSLAB_REQUIRE_PEERS"
@@ -84,7 +85,7 @@ def _project_folders() -> list[Path]:
 
 
 def _find_nats_js() -> Found | None:
-    """Return the node_modules folder that has the nats.js packages: a project's, or else npm's global one."""
+    """Return the node_modules folder with nats.js: a project's, the download's, or else npm's global one."""
     prefixes = [os.environ.get("NPM_CONFIG_PREFIX"), os.environ.get("npm_config_prefix")]  # noqa: SIM112
     if node := _find_program("node"):
         prefixes += [str(Path(node.path).parents[1]), str(Path(node.path).resolve().parents[1])]
@@ -92,6 +93,7 @@ def _find_nats_js() -> Found | None:
     folders = [
         *(folder / "node_modules" for folder in _project_folders()),
         *(Path(folder).absolute() for folder in os.environ.get("NODE_PATH", "").split(os.pathsep) if folder),
+        *(folder / "node_modules" for folder in [find_download("node")] if folder),
         *(Path(prefix, "lib", "node_modules") for prefix in prefixes if prefix),
     ]
     for folder in folders:
@@ -100,12 +102,26 @@ def _find_nats_js() -> Found | None:
     return None
 
 
+def find_project(pattern: str, dependency: str, home: Path | None = None) -> Path | None:
+    """Return the nearest project file that names a dependency: from `home` up, or else from the notebook."""
+    for folder in (home, *home.parents) if home else _project_folders():
+        with contextlib.suppress(OSError):
+            for path in sorted(folder.glob(pattern)):
+                if dependency.encode() in path.read_bytes():
+                    return path
+    return None
+
+
+def _find_download(language: str) -> Found | None:
+    return Found(str(folder)) if (folder := find_download(language)) else None
+
+
 def _find_nats_go() -> Found | None:
-    """Return a project's go.mod that requires nats.go, or else the folder of Debian's package."""
-    for folder in _project_folders():
-        with contextlib.suppress(OSError):  # most folders have no go.mod
-            if _GO_PACKAGE.encode() in (folder / "go.mod").read_bytes():
-                return Found(str(folder / "go.mod"))
+    """Return the go.mod of a project or of the download, or else the folder of Debian's package."""
+    if project := find_project("go.mod", _GO_PACKAGE):
+        return Found(str(project))
+    if folder := find_download("go"):
+        return Found(str(folder / "go.mod"), {"GOWORK": str(folder / "go.work")})
     source = os.path.join(_DEBIAN_GOPATH, "src", _GO_PACKAGE)
     return Found(source, {"GO111MODULE": "off", "GOPATH": _DEBIAN_GOPATH}) if os.path.isdir(source) else None
 
@@ -138,20 +154,36 @@ PEERS = {
     "nats.js": Peer(
         "the NATS client for JavaScript",
         _find_nats_js,
-        f"in the notebook's folder, run: npm install {' '.join(_NPM_PACKAGES)}",
+        "%natslab download typescript",
         requires=("node",),
     ),
     "go": Peer(
         "the Go compiler",
         lambda: _find_program("go", also_in=["/usr/local/go/bin"]),
-        "apt install golang-go, or brew install go",
+        "install Go from https://go.dev/dl/, or brew install go",
     ),
     "nats.go": Peer(
         "the NATS client for Go",
         _find_nats_go,
-        "apt install golang-github-nats-io-go-nats-dev, "
-        f"or in the notebook's folder, run: go mod init lessons && go get {_GO_PACKAGE}",
+        "%natslab download go",
         requires=("go",),
+    ),
+    "javac": Peer(
+        "the Java compiler",
+        lambda: _find_program("javac", also_in=[f"{os.environ.get('JAVA_HOME') or '/usr'}/bin"]),
+        "apt install default-jdk, or brew install openjdk (17 or newer)",
+    ),
+    "mvn": Peer("Maven", lambda: _find_program("mvn"), "apt install maven, or brew install maven"),
+    "nats.java": Peer(
+        "the NATS client for Java", lambda: _find_download("java"), "%natslab download java", ("javac",)
+    ),
+    "cargo": Peer(
+        "Cargo and the Rust compiler",
+        lambda: _find_program("cargo", also_in=["~/.cargo/bin"]),
+        "install Rust from https://rustup.rs",
+    ),
+    "nats.rs": Peer(
+        "the NATS client for Rust", lambda: _find_download("rust"), "%natslab download rust", ("cargo",)
     ),
     "cc": Peer("a C compiler", lambda: _find_program("cc"), "apt install gcc, or xcode-select --install"),
     "nats.c": Peer(

@@ -17,6 +17,8 @@ _BRACES = r"\{(?:[^{}]|\{(?:[^{}]|\{[^{}]*+\})*+\})*+\}"
 _ESCAPE = r"\\(?:x[\da-fA-F]{2}|u[\da-fA-F]{4}|U[\da-fA-F]{8}|[uN]\{[\w -]+\}|[0-7]{1,3}|.)"
 _COMMON = r"|(?P<name>[\w$]+)|(?P<mark>[=!]==?|=>|[<>:+]=|(?:\|\||\?\?|&&)=?|\?\.|\n\s*|\\?\S)"
 _C_COMMENT = r"(?P<comment>//[^\n]*|/\*.*?(?:\*/|\Z))"
+_CHARACTER = r"'(?:[^'\\\n]|\\.[\w{}]*+)'"  # but not a lifetime in Rust
+_DOUBLE_QUOTED, _TEXT_BLOCK = r'"(?:[^"\\\n]|\\.)*+"', r'"""(?:[^\\]|\\.)*?"""'
 _TOKENS = {
     "python": r"\\\n|(?P<comment>#[^\n]*)|(?P<string>(?i:[rbuft]{0,2})"
     r"(?P<quote>'''|\"\"\")(?:(?!(?P=quote))[^\\]|\\.)*+(?P=quote)"
@@ -27,6 +29,11 @@ _TOKENS = {
     r"|(?:(?<=[(,=:!&|?>])|(?<=return)) ?/(?![/*])(?:[^/\\\n\[]|\\.|\[[^\]\n]*+\])++/"
     rf"|(?P<string>{_STRING}|`(?:\${_BRACES}|[^`\\]|\\.)*+`){_COMMON}",
     "go": rf"{_C_COMMENT}|'(?:[^'\\\n]|\\.)*+'|(?P<string>{_STRING}|`[^`]*+`){_COMMON}",
+    "java": rf"{_C_COMMENT}|{_CHARACTER}|(?P<string>{_TEXT_BLOCK}|{_DOUBLE_QUOTED}){_COMMON}",
+    "csharp": rf"{_C_COMMENT}|{_CHARACTER}"
+    rf'|(?P<string>\$*{_TEXT_BLOCK}|\$?@\$?"(?:[^"]|"")*+"|\$?{_DOUBLE_QUOTED}){_COMMON}',
+    "rust": rf"{_C_COMMENT}|b?{_CHARACTER}"
+    rf'|(?P<string>b?r(?P<hashes>#*)".*?"(?P=hashes)|b?"(?:[^"\\]|\\.)*+"){_COMMON}',
 }
 _SHELL_VARIABLE = re.compile(rf"\$(?:[A-Za-z_]\w*|[\d@*#?$!]|{_BRACES}|\(\([^\n]*?\)\))")
 _HERE_DOCUMENT = re.compile(r"""<<-? *(["'\\]?)([\w-]+)["']?""")
@@ -66,7 +73,7 @@ class Token:
 
 
 def split_program(code: str, language: str, span: Span) -> tuple[list[Token], list[Text]]:
-    """Return the tokens and the comments in a part of some Python, JavaScript or Go."""
+    """Return the tokens and the comments in a part of a program."""
     groups: list[list[Token]] = [[]]
     comments = []
     for match in re.compile(_TOKENS[language], re.DOTALL).finditer(code, *span):
@@ -88,19 +95,31 @@ def split_program(code: str, language: str, span: Span) -> tuple[list[Token], li
     return groups[0], comments
 
 
+def blank_literals(code: str, language: str) -> str:
+    """Return code of the same length and lines, with spaces for comments and for the contents of strings."""
+
+    def blank(match: re.Match[str]) -> str:
+        if match["name"] or match["mark"]:
+            return match[0]
+        spaces = re.sub(".", " ", match[0])
+        return spaces if match["comment"] else f'"{spaces[1:-1]}"'
+
+    return re.sub(_TOKENS[language], blank, code, flags=re.DOTALL)
+
+
 def _decode_string(match: re.Match[str], language: str) -> Text:
-    quoted = match[0].lstrip("rbuftRBUFT")
+    quoted = match[0].lstrip("rbuftRBUFT#$@")
     prefix, width = match[0].removesuffix(quoted).lower(), 3 if quoted[:3] in ('"""', "'''") else 1
-    is_raw = "r" in prefix or (language == "go" and quoted[0] == "`")
-    if "f" in prefix or "t" in prefix:
+    is_raw = "r" in prefix or "@" in prefix or (language == "go" and quoted[0] == "`")
+    if "f" in prefix or "t" in prefix or "$" in prefix:
         hole = r"\{\{|\}\}|\\(?=[{}])|" + f"(?P<hole>{_BRACES})"
     elif language == "javascript" and quoted[0] == "`":
         hole = rf"(?P<hole>\${_BRACES})"
     else:  # the fields of a format
         hole = r"(?<![^\W_])(?P<hole>%(?:\(\w+\))?[sdvq]|\$?\{\w*\})(?![^\W_])"
     escape = r"""\\[\\"']""" if is_raw else _ESCAPE
-    start, text = match.start() + len(prefix) + width, Text()
-    for part in re.compile(f"(?s){hole}|{escape}|.").finditer(match.string, start, match.end() - width):
+    start, end, text = match.start() + len(prefix) + width, match.end() - width - prefix.count("#"), Text()
+    for part in re.compile(f"(?s){hole}|{escape}|.").finditer(match.string, start, end):
         if part["hole"]:
             text.add(HOLE, *part.span())
         elif is_raw and part[0].startswith("\\"):

@@ -80,6 +80,7 @@ class _Search:
     """The secrets in some code: their `values`, and their `spans`. `texts` has all its literal text."""
 
     def __init__(self, code: str, language: str, depth: int = 0) -> None:
+        language = "javascript" if language == "typescript" else language
         self.values: set[str] = set()
         self.spans: set[Span] = set()
         self._code, self._language, self._depth = code, language, depth

@@ -21,7 +21,7 @@ from natslab.snippets.source import Language
 
 #: Runs natslab's own `nats`. With -P, a file such as nats.py in the working directory hides no package.
 RUNNER = (sys.executable, "-P", "-m", "natslab.cli.nats_script")
-#: Go has no hook, so it finds stand-ins for these on PATH.
+#: A compiled program has no hook for its children, so it finds stand-ins for these on PATH.
 _INTERPRETERS = ("python", "python3", "node", "bash", "sh", "env")
 
 
@@ -31,7 +31,7 @@ def install(lab: Lab, folder: Path, language: Language) -> dict[str, str]:
     commands = ["nats", "nats-server"] if language == "shell" else ["nats"]
     _write_hooks(folder, launcher)
     programs: dict[str, str | None] = {name: name for name in commands}
-    if language == "go":
+    if language in ("go", "java", "rust", "csharp"):
         programs |= {name: shutil.which(name, path=search_path()) for name in _INTERPRETERS}
     (folder / children.ANNOUNCEMENTS).mkdir()
     (folder / "bin").mkdir()

@@ -26,9 +26,11 @@ MAX_RANGES = 6  # of skipped lines in a note
 
 _BY_SUFFIX: dict[str, Language] = {
     ".py": "python", ".sh": "shell", ".bash": "shell", ".go": "go",
-    **dict.fromkeys((".js", ".mjs", ".cjs", ".ts", ".mts"), "javascript"),
+    ".java": "java", ".rs": "rust", ".cs": "csharp",
+    **dict.fromkeys((".js", ".mjs", ".cjs"), "javascript"),
+    **dict.fromkeys((".ts", ".mts", ".cts"), "typescript"),
 }  # fmt: skip
-_OTHER_SUFFIXES = (".java", ".cs", ".rs", ".c", ".cpp", ".rb", ".php", ".kt", ".swift", ".ex", ".exs")
+_OTHER_SUFFIXES = (".c", ".cpp", ".rb", ".php", ".kt", ".swift", ".ex", ".exs")
 _POLICIES = (
     "none",
     "all",
@@ -93,6 +95,11 @@ class Source:
             raise CommandError(f"Nothing was run, because {place} {e.reason}.", e.hint) from None
         text, notes = "\n".join(code.lines), (_describe_skipped(code, first),) if code.skipped else ()
         return cls(text, code.language, path.absolute() if path else None, notes, text == pasted)
+
+    @property
+    def home(self) -> Path:
+        """The folder in which the search for its project begins."""
+        return self.path.parent if self.path else Path.cwd()
 
     @property
     def numbered(self) -> str:

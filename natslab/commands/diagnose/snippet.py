@@ -231,9 +231,10 @@ def snippet(
 ) -> SnippetCard:
     """Run pasted NATS code unchanged, show what it does, and explain any surprise.
 
-    The cell body or the file is Python, JavaScript, Go or nats command lines. It runs in its own process, and
-    its NATS connections are redirected to the lab, which is started if necessary. This is not a sandbox: the
-    code can do whatever you can. Running it again replaces its earlier run.
+    The cell body or the file is Python, JavaScript, TypeScript, Go, Java, Rust, C# or nats command lines. It
+    runs in its own process, and its NATS connections are redirected to the lab, which is started if
+    necessary. This is not a sandbox: the code can do whatever you can. Running it again replaces its earlier
+    run.
     """
     if context.body is not None:
         source = Source.from_cell(context.body, language)

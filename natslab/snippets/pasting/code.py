@@ -5,10 +5,13 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 from typing import Literal, get_args
 
-Language = Literal["python", "shell", "javascript", "go"]
+Language = Literal["python", "shell", "javascript", "go", "typescript", "java", "rust", "csharp"]
 LANGUAGES: tuple[Language, ...] = get_args(Language)
 
-PASTE_CODE = "Paste Python, JavaScript, Go or nats commands. If it is one of those, name it with --language."
+PASTE_CODE = (
+    "Paste Python, JavaScript, TypeScript, Go, Java, Rust, C# or nats commands. "
+    "If it is one of those, name it with --language."
+)
 SPLIT_LANGUAGES = "Run each language as a snippet of its own."
 
 

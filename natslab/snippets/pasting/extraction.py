@@ -20,12 +20,20 @@ from natslab.snippets.pasting.markdown import Block, convert_markup, is_markup, 
 from natslab.snippets.pasting.terminal import Transcript, is_invocation
 
 MAX_BLOCKS = 500
-RUNNABLE: dict[str, Language] = {"Python": "python", "shell": "shell", "JavaScript": "javascript", "Go": "go"}
+RUNNABLE: dict[str, Language] = {
+    "Python": "python",
+    "shell": "shell",
+    "JavaScript": "javascript",
+    "TypeScript": "typescript",
+    "Go": "go",
+    "Java": "java",
+    "Rust": "rust",
+    "C#": "csharp",
+}
 _NAMES = {language: name for name, language in RUNNABLE.items()}
 _SHEBANG = re.compile(r"#!.*\b((?:ba|z)?sh|python|node)[\d.]*\b")
 _OUTPUT_LABELS = ("output", "out", "log", "logs", "stdout", "json", "yaml", "yml")
 _HINTS = {
-    "TypeScript": "Remove its types, or save it as a .ts file, which Node.js runs from version 22.18 on.",
     "the output of `nats stream info`": "To create such a stream, paste a `nats stream add` command.",
     "the output of `nats consumer info`": "To create such a consumer, paste a `nats consumer add` command.",
     "a server's log": "To have it explained, paste it below %%natslab explain.",
@@ -46,7 +54,7 @@ def refuse_language(finding: Finding) -> PasteError:
     """Return the error for code in a language that snippets do not support."""
     hint = "Build it yourself, connect it to NATS_URL, and run it with: %natslab program add NAME -- COMMAND"
     reason = f"is {finding.name}, which natslab cannot run as a snippet"
-    return PasteError(finding.line, reason, _HINTS.get(finding.name, hint))
+    return PasteError(finding.line, reason, hint)
 
 
 class _Extractor:

@@ -1,0 +1,182 @@
+"""Build Go code with a nats.go that connects only to the lab."""
+
+from __future__ import annotations
+
+import json
+import os
+import re
+import shutil
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from natslab._system.files import EXECUTABLE_SUFFIX, read_stamp
+from natslab._system.sockets import is_port_in_use
+from natslab.errors import CommandError
+from natslab.peers.catalogue import Found, find_project
+from natslab.servers.programs.launch import prepare
+from natslab.snippets import cache
+from natslab.snippets.languages.go.fragments import CLIENT, FILE, complete
+from natslab.snippets.literals import blank_literals
+from natslab.snippets.plan import Plan
+from natslab.snippets.redirect import DEFAULT_PORT
+from natslab.snippets.source import Source
+from natslab.snippets.tools import CompileError, ToolResult, require, run_tool
+
+_PROGRAM = f"snippet{EXECUTABLE_SUFFIX}"
+_HOOK = Path(__file__).with_name("redirect.go")
+_CONNECT = b"func (o Options) Connect() (*Conn, error) {"
+#: This fails to compile if any other copy of the client is used.
+_GUARD = f'package main\n\nimport natslab_ "{CLIENT}"\n\nvar natslabLinger = natslab_.NatslabLinger\n'
+_ERROR = re.compile(rf"(?m)^.*\b{re.escape(FILE)}:(\d+)(?::\d+)?: (.*(?:\n\t.*)*)")
+_OTHER_CLIENT = re.compile(r'"github\.com/nats-io/(?:go-nats|nats|nats\.go/v\d+)"')
+
+
+@dataclass(frozen=True)
+class _Project:
+    """The folder and the environment in which Go finds nats.go. Only natslab changes a pinned one."""
+
+    folder: Path
+    env: dict[str, str]
+    is_pinned: bool = False
+
+    @classmethod
+    def from_library(cls, library: Found) -> _Project:
+        """Return the project of the peer nats.go."""
+        if "GOWORK" not in library.env:
+            return cls(Path(library.path).parent, library.env)
+        return cls(Path(library.path).parent, {"GOWORK": "off", "GO111MODULE": "on", "GOPROXY": "off"}, True)
+
+    def run(self, *arguments: str | Path) -> ToolResult:
+        """Run a go command."""
+        return run_tool("compiling Go", [require("go").path, *arguments], self.folder, self.env)
+
+
+def _find_project(source: Source) -> _Project:
+    require("go")
+    own = find_project("go.mod", CLIENT, source.home)
+    return _Project(own.parent, {}) if own else _Project.from_library(require("nats.go"))
+
+
+def check(source: Source, arguments: Sequence[str]) -> None:
+    """Raise CommandError if Go or nats.go is missing, or the code could reach a NATS without that client."""
+    if other := _OTHER_CLIENT.search(source.text):
+        raise CommandError(
+            f"The snippet was not run, because natslab cannot redirect {other[0]}.", f'Import "{CLIENT}".'
+        )
+    if foreign := _list_dialled_hosts(source, arguments) - {"", "localhost", "127.0.0.1"}:
+        raise CommandError(
+            f"The snippet was not run, because it names {min(foreign)[:80]}, and opens a socket itself.",
+            'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
+        )
+    _find_project(source)
+
+
+def _list_dialled_hosts(source: Source, arguments: Sequence[str]) -> set[str]:
+    """Return the hosts that code names with NATS's port, if it opens sockets without nats.go."""
+    bare = blank_literals(source.text, "go")
+    # A custom dialer passes on the address that it is given, and nats.go will not call it.
+    if not re.search(r"\.Dial\w*\(", bare) or "CustomDialer" in bare:
+        return set()
+    strings = [source.text[slice(*match.span())] for match in re.finditer(r'"\s*"', bare)]
+    return {*re.findall(rf"(?<![\w.-])([\w.-]*):{DEFAULT_PORT}\b", " ".join([*strings, *arguments]))}
+
+
+def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
+    """Build a program or a fragment, and return how to run it."""
+    code, notes = complete(source.numbered)
+    built = _build(code, _find_project(source))
+    result = Plan(prepare([str(built / _PROGRAM), *arguments], None, env), built / FILE, notes=notes)
+    if _list_dialled_hosts(source, arguments):
+        if any(is_port_in_use(host, DEFAULT_PORT) for host in ("127.0.0.1", "0.0.0.0", "::1", "::")):
+            raise CommandError(
+                f"The snippet was not run, because it opens a socket to port {DEFAULT_PORT}, which is in use.",
+                'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
+            )
+        result.port = DEFAULT_PORT
+        result.notes.append(f"The lab listens on localhost:{DEFAULT_PORT} for this snippet.")
+    if re.search(r'"os/exec"|\.(?:StartProcess|ForkExec)\(|\b(?:syscall|unix)\.Exec\(', code):
+        result.warning = "not every program that Go code starts is redirected, so one may reach another NATS."
+    return result
+
+
+def download() -> str:
+    """Download and compile the pinned nats.go, and return its name and version."""
+    go = require("go")
+
+    def install(folder: Path) -> None:
+        env = {"GOWORK": "off", "GO111MODULE": "on"}
+        run_tool("downloading nats.go", [go.path, "mod", "download"], folder, env).check(
+            "Go could not download nats.go", "Check your network, and that Go is version 1.21 or newer."
+        )
+        code, _ = complete("var _ jetstream.Msg\nvar _ micro.Request")
+        _build(code, _Project(folder, env))
+
+    manifest = (cache.download("go", install) / "go.mod").read_text(encoding="utf-8")
+    return f"nats.go {manifest.partition(f'{CLIENT} v')[2].split()[0]}"
+
+
+def _build(code: str, project: _Project) -> Path:
+    """Return the folder with the built program."""
+
+    def make(folder: Path) -> None:
+        files = {FILE: code, "natslab.go": _GUARD, "overlay.json": _create_overlay(project, folder)}
+        for name, text in files.items():
+            (folder / name).write_text(text, encoding="utf-8")
+        flags = f"-overlay={folder / 'overlay.json'}", "-ldflags=-s -w", f"-o={folder / _PROGRAM}"
+        result = project.run("build", *flags, folder / FILE, folder / "natslab.go")
+        if errors := [(int(line), text) for line, text in _ERROR.findall(result.output)]:
+            raise CompileError("Go", errors, _advise(result.output))
+        result.check("The Go code does not compile", _advise(result.output))
+
+    inputs = code, project, read_stamp(require("go").path), _HOOK.read_bytes()
+    return cache.build("go", inputs, make, always=not project.is_pinned)
+
+
+def _advise(output: str) -> str:
+    if package := re.search(r'(?:provid\w+|cannot find) package "?([\w./~-]+)', output):
+        return f"It needs a project of your own. In its folder, run: go mod init app && go get {CLIENT} {package[1]}"
+    if names := dict.fromkeys(re.findall(r"(?m)undefined: (\w+)$", output)):
+        return f"Add the code that defines or imports {', '.join(names)}."
+    if "GOPROXY=off" in output:
+        return "To download the client again, run: %natslab download go"
+    return "Correct it, and run it again."
+
+
+def _create_overlay(project: _Project, folder: Path) -> str:
+    """Return the JSON by which Go builds with the redirection, while the project's files stay as they are."""
+    output = project.run("list", "-find", "-json", CLIENT).check(
+        "Go cannot find nats.go",
+        "Run: %natslab download go" if project.is_pinned else f"In {project.folder}, run: go get {CLIENT}",
+    )
+    package = json.JSONDecoder().raw_decode(output, output.index("{\n"))[0]
+    library, module, contents = Path(package["Dir"]), package.get("Module", {}), {}
+    if module.get("Dir") and module.get("Replace", module).get("Version"):
+        # Go refuses an overlay in its module cache.
+        library = cache.build("nats.go", [library], lambda copy: _copy_module(Path(package["Dir"]), copy))
+        target = json.dumps(str(library), ensure_ascii=False)
+        manifest = project.folder / "go.mod"
+        contents[manifest] = (
+            manifest.read_bytes() + f"\nreplace {CLIENT} {module['Version']} => {target}\n".encode()
+        )
+    if _CONNECT not in (original := (library / "nats.go").read_bytes()):
+        raise CommandError(
+            "The snippet was not run, because natslab cannot redirect your project's version of nats.go.",
+            "Run it outside that project.",
+        )
+    renamed = _CONNECT.replace(b"Connect", b"natslabOriginalConnect")
+    contents[library / "nats.go"] = original.replace(
+        _CONNECT, b"%b return natslabConnect(o) }; %b" % (_CONNECT, renamed)
+    )
+    contents[library / "natslab.go"] = _HOOK.read_bytes()
+    for path, content in contents.items():
+        (folder / f"{path.name}.overlay").write_bytes(content)
+    return json.dumps({"Replace": {str(path): str(folder / f"{path.name}.overlay") for path in contents}})
+
+
+def _copy_module(module: Path, copy: Path) -> None:
+    """Copy a module without its tests, and without the read-only permissions of Go's cache."""
+    for parent, _, names in os.walk(module):
+        (target := copy / Path(parent).relative_to(module)).mkdir(exist_ok=True)
+        for name in (name for name in names if not name.endswith("_test.go")):
+            shutil.copyfile(Path(parent, name), target / name)
