@@ -175,4 +175,5 @@ def render(error: NatslabError | Cancelled) -> list[str]:
 
     Both may quote untrusted names, so control characters and line feeds in them are escaped.
     """
-    return [escape_line(line) for line in (error.what, error.hint) if line]
+    quoted = [f"  {line}" for line in getattr(error, "quoted", ())]  # the output of a compiler
+    return [escape_line(line) for line in (error.what, *quoted, error.hint) if line]

@@ -21,6 +21,7 @@ from natslab.snippets.languages import load_toolchain
 from natslab.snippets.masking import find_secrets
 from natslab.snippets.plan import Plan
 from natslab.snippets.source import Source
+from natslab.snippets.tools import ToolError
 
 _QUOTED = re.compile(r"""\\\n|'[^']*'|"(?:[^"\\$`]|\\.)*"|(?<!\S)#.*""")
 _PLAIN_LINE = re.compile(r"\s*(?:(?:nats|nats-server|sleep|echo|wait)(?: [^|&;<>()$`\"]*)?&?)?\s*")
@@ -57,10 +58,11 @@ def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], pytho
 def _plan_masked(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
     try:
         return load_toolchain(source.language).plan(source, env, folder, arguments)
-    except CommandError as e:  # a compiler quotes the code
+    except ToolError as e:  # a compiler quotes the code
         secrets = Secrets()
         secrets.add(*find_secrets(source))
-        raise CommandError(secrets.mask(e.what), secrets.mask(e.hint)) from None
+        e.quoted = [secrets.mask(line) for line in e.quoted]
+        raise
 
 
 def _write(path: Path, text: str) -> Path:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from natslab._system.files import read_shared
 from natslab._system.signals import Signal
-from natslab._util.escaping import escape_controls, one_line
+from natslab._util.escaping import one_line
 from natslab._util.redaction import redact
 from natslab.errors import CommandError, ServerError
 from natslab.frontend import Progress
@@ -21,19 +21,24 @@ from natslab.servers.process.supervisor import supervisor
 from natslab.servers.process.uninterrupted import uninterrupted
 
 TIMEOUT = 1800  # seconds; a first build also compiles the client's dependencies
-MAX_QUOTED = 2000  # characters of a tool's output in an error
-MAX_ERRORS = 5
+MAX_LINES, MAX_LENGTH = 8, 400  # of a tool's output in an error
 
 
-class CompileError(CommandError):
+class ToolError(CommandError):
+    """A tool has failed. `quoted` has lines of its output."""
+
+    def __init__(self, what: str, hint: str, lines: Sequence[str] = ()) -> None:
+        super().__init__(what, hint)
+        self.quoted = [one_line(redact(line), MAX_LENGTH) for line in lines[:MAX_LINES]]
+        self.quoted += [f"and {len(lines) - MAX_LINES} more"] * (len(lines) > MAX_LINES)
+
+
+class CompileError(ToolError):
     """A compiler's `errors`, each with the line that the user sees."""
 
     def __init__(self, language: str, errors: Sequence[tuple[int, str]], hint: str) -> None:
-        lines = [f"line {line}: {one_line(redact(text), MAX_QUOTED // MAX_ERRORS)}" for line, text in errors]
-        more = [f"There are {len(lines)} errors in all."] * (len(lines) > MAX_ERRORS)
-        super().__init__(
-            f"The {language} code does not compile.", "\n".join([*lines[:MAX_ERRORS], *more, hint])
-        )
+        lines = [f"line {line}: {text}" for line, text in errors]
+        super().__init__(f"The {language} code does not compile.", hint, lines)
 
 
 class ToolResult(NamedTuple):
@@ -45,13 +50,8 @@ class ToolResult(NamedTuple):
     def check(self, failure: str, hint: str) -> str:
         """Return the output. Raises CommandError, which quotes its end, if the tool has failed."""
         if self.exit_code:
-            raise CommandError(f"{failure}.", f"{quote_output(redact(self.output)[-MAX_QUOTED:])}\n{hint}")
+            raise ToolError(f"{failure}.", hint, self.output.strip().splitlines()[-MAX_LINES:])
         return self.output
-
-
-def quote_output(text: str) -> str:
-    """Return the beginning of a tool's output for an error. A mirror's address may contain a password."""
-    return escape_controls(redact(text).strip()[:MAX_QUOTED])
 
 
 def require(name: str) -> Found:
@@ -104,7 +104,7 @@ async def _run(argv: list[str], cwd: Path, env: dict[str, str], report: Callable
                 return ToolResult(exited.result(), output)
             if (seconds := time.monotonic() - started) > TIMEOUT:
                 raise CommandError(f"{Path(argv[0]).name} did not end within {TIMEOUT} s.", "Run it again.")
-            latest = one_line(quote_output(output.rstrip().rpartition("\n")[2]), 60)
+            latest = one_line(redact(output.rstrip().rpartition("\n")[2]), 60)
             report(f", {seconds:.0f} s" + f" ({latest})" * bool(latest))
     finally:
         with contextlib.suppress(ServerError):  # the supervisor has died, and the tool with it

@@ -90,7 +90,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     if _list_dialled_hosts(source, arguments):
         if any(is_port_in_use(host, DEFAULT_PORT) for host in ("127.0.0.1", "0.0.0.0", "::1", "::")):
             raise CommandError(
-                f"The snippet was not run, because it opens a socket to port {DEFAULT_PORT}, which is in use.",
+                f"The snippet was not run, because it connects to port {DEFAULT_PORT}, which is in use.",
                 'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
             )
         result.port = DEFAULT_PORT
@@ -135,7 +135,7 @@ def _build(code: str, project: _Project) -> Path:
 
 def _advise(output: str) -> str:
     if package := re.search(r'(?:provid\w+|cannot find) package "?([\w./~-]+)', output):
-        return f"It needs a project of your own. In its folder, run: go mod init app && go get {CLIENT} {package[1]}"
+        return f"It needs your own project. To start one: go mod init app && go get {CLIENT} {package[1]}"
     if names := dict.fromkeys(re.findall(r"(?m)undefined: (\w+)$", output)):
         return f"Add the code that defines or imports {', '.join(names)}."
     if "GOPROXY=off" in output:
