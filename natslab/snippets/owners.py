@@ -1,4 +1,4 @@
-"""Find what each string in Python, JavaScript or Go is assigned or passed to: the names that own it."""
+"""Find what each string in a program is assigned or passed to: the names that own it."""
 
 from __future__ import annotations
 
@@ -34,7 +34,9 @@ _CONVERSION = re.compile(
     r"str|string|bytes?|bytearray|from|field|\w*(?:en|de)code\w*|atob|btoa|quote\w*|dedent"
 )
 #: Functions whose first string names what they fetch.
-_LOOKUP = re.compile(r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete)|env")
+_LOOKUP = re.compile(
+    r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete|var$)|env"
+)
 _OUTPUT = re.compile(r"print|^(?:log|debug|info|warn|error|fatal|publish|request|subscribe|replace|join)")
 
 
@@ -117,9 +119,10 @@ class Owners:
             after = tokens[index + 1].word if index + 1 < len(tokens) else ""
             if before[-1] == "class":
                 owner = token.word
-            is_declared = before[-2] in ("def", "func", "function") or before[-3:-1] == ["func", "("]
+            is_declared = before[-2] in ("def", "fn", "func", "function") or before[-3:-1] == ["func", "("]
             if token.word == "(" and (
-                is_declared or (self._language == "javascript" and after in ("{", "=>"))
+                is_declared
+                or (self._language in ("javascript", "java", "csharp") and after in ("{", "=>", "throws"))
             ):
                 names = [self._find_target(_split(each, ("=",))[0]) for each in _split(token.tokens, (",",))]
                 function = owner if before[-1] in ("__init__", "constructor") else before[-1]
@@ -150,7 +153,7 @@ class Owners:
         if tokens[0].word == "import":
             return
         for keyword, name in itertools.pairwise(tokens):
-            if keyword.word in ("def", "func", "function"):
+            if keyword.word in ("def", "fn", "func", "function"):
                 self._function = name.word if name.kind == "name" else ""
         sides = _split(tokens, _ASSIGNMENTS)
         targets, values = self._unpack(sides[0]), self._unpack(sides[-1])

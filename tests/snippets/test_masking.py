@@ -59,6 +59,22 @@ os.Setenv("NATS_TOKEN", "«»"); token := os.Getenv("SHOP"); fmt.Printf("token=%
 nats.TokenHandler(func() string { return "«»" }); nats.UserCredentials("ann", "seed")
 a := "«»"; url := fmt.Sprintf("nats://%s:%s@host", user, a)
 """,
+    "typescript": 'const password: string = "«»", user = "ann";',
+    "java": r"""
+new Options.Builder().server("nats://ann:«»@host").userInfo("ann", "«»").connectionName("shop");
+String password = "«»"; char quote = '"'; builder.token("«»".toCharArray());
+void open(String token) throws Exception {}⏎open("«»");
+private static final String NATS_TOKEN = "«»"; String token = System.getenv("SHOP");
+""",
+    "rust": r"""
+ConnectOptions::with_user_and_password("ann".into(), "«»".into()).name("shop");
+let password: &'static str = r#"«a"b»"#; let mut token = String::from("«»");
+ConnectOptions::with_token("«»".to_string()); let token = env::var("SHOP");
+""",
+    "csharp": r"""
+var opts = new NatsAuthOpts { Username = "ann", Password = @"«»", Token = "«»" };
+string password = "«»"; var url = $"nats://ann:{password}@host";
+""",
     "shell": r"""
 export NATS_PASSWORD=«» NATS_USER=ann; local token='«a b;c»'
 out=$(nats --user ann --password \⏎ "«»" rtt --token=«»)

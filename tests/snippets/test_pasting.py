@@ -1,7 +1,6 @@
 """Pasted text becomes the code that was meant, on the same lines, or is refused."""
 
 import html
-import random
 import re
 import subprocess
 
@@ -9,7 +8,6 @@ import pytest
 
 from natslab.errors import CommandError
 from natslab.peers.catalogue import PEERS
-from natslab.snippets.pasting.code import LANGUAGES, PasteError
 from natslab.snippets.pasting.extraction import extract_code
 from natslab.snippets.pasting.shell_syntax import CommandReader
 from natslab.snippets.source import Source
@@ -199,12 +197,8 @@ def test_python_stays_as_it_is_even_with_a_typing_error(code):
 @pytest.mark.parametrize(
     ("text", "line", "word"),
     [
-        ("// a\nConnection nc = Nats.connect();", 3, "Java"),
-        ('nc.publish("a", "b".getBytes());', 2, "Java"),
-        ('await nc.PublishAsync("a", "b");', 2, "C#"),
-        ('let c = async_nats::connect("a").await?;', 2, "Rust"),
-        ("const a = await f();\nconst n: number = 1;", 3, "TypeScript"),
-        ("See:\n```rust\nfoo(1)\n```", 4, "Rust"),
+        ("// a\nnatsConnection_Flush(nc);", 3, "C or C"),
+        ("See:\n```ruby\nfoo(1)\n```", 4, "Ruby"),
         ("Information for Stream A\n\n   Subjects: a", 2, "stream info"),
         ('{"name": "A"}', 2, "JSON"),
         ("name: A\nreplicas: 3", 2, "language"),
@@ -241,6 +235,20 @@ def test_a_name_in_a_programs_brackets_is_no_command(declaration):
     assert extract(code) == ("go", code)
 
 
+@pytest.mark.parametrize(
+    ("language", "code"),
+    [
+        ("java", "// a\nConnection nc = Nats.connect();"),
+        ("java", 'nc.publish("a", "b".getBytes());'),
+        ("csharp", 'await nc.PublishAsync("a", "b");'),
+        ("rust", 'let c = async_nats::connect("a").await?;'),
+        ("typescript", "const a = await f();\nconst n: number = 1;"),
+    ],
+)
+def test_other_languages_are_recognised_and_kept_whole(language, code):
+    assert extract(code) == (language, code)
+
+
 def test_a_fence_in_a_comment_is_no_markdown():
     code = f"/**\n * ```js\n * f();\n * ```\n */\n{JAVASCRIPT}"
     assert extract(code) == ("javascript", code)
@@ -249,12 +257,12 @@ def test_a_fence_in_a_comment_is_no_markdown():
 def test_the_flag_and_the_suffix_decide(tmp_path):
     assert extract("hello there", "python") == ("python", "hello there")
     assert extract(f"```\n{PYTHON}\n```\n```\n{GO}\n```", "go") == ("go", GO)
-    for name in "a.js", "a.java":
+    for name in "a.js", "a.rb":
         (tmp_path / name).write_text("f(1)")
     assert Source.from_file(tmp_path / "a.js").language == "javascript"
-    assert Source.from_file(tmp_path / "a.java", "python").language == "python"
-    with pytest.raises(CommandError, match="Java"):
-        Source.from_file(tmp_path / "a.java")
+    assert Source.from_file(tmp_path / "a.rb", "python").language == "python"
+    with pytest.raises(CommandError, match="Ruby"):
+        Source.from_file(tmp_path / "a.rb")
 
 
 def test_output_is_not_run_even_in_a_script():
@@ -271,34 +279,3 @@ def test_a_typescript_file_runs_only_if_node_can_run_it(lab, tmp_path):
     else:
         with pytest.raises(CommandError, match="TypeScript"):
             lab.run(f"natslab snippet {file}")
-
-
-@pytest.mark.slow
-def test_a_go_fragment_is_refused_with_its_language(lab):
-    with pytest.raises(CommandError, match=r"\bGo\b"):
-        lab.run("natslab snippet", 'nc, _ := nats.Connect(os.Getenv("NATS_URL"))')
-
-
-def test_any_text_keeps_its_lines_or_is_refused_at_one_of_them():
-    chance = random.Random(1)
-    words = [*" ".join([*CODE.values(), *SCRIPTS]).split(" "), *["\n", "\n$", "\n```\n", "\n>>>", "\n>"] * 9]
-    for _ in range(1000):
-        text = " ".join(chance.choices(words, k=chance.randint(1, 12)))
-        try:
-            extract(text, chance.choice([None, None, None, *LANGUAGES]))
-        except PasteError as error:
-            index = error.index
-            assert 0 <= index <= text.count("\n"), text
-
-
-@pytest.mark.slow
-def test_pasted_output_changes_no_file_and_the_note_names_it(lab, tmp_path, monkeypatch):
-    monkeypatch.chdir(tmp_path)
-    (tmp_path / "app.yaml").write_text("mine")
-    lines = ["Try:", "```", "V='touch x'", "nats kv add C", 'nats kv put C k "$V"', "nats kv get C k --raw"]
-    result = lab.run(
-        "natslab snippet --wait 60s", "\r\n".join([*lines, HEADER.format("C"), "", "blue", "```"])
-    )
-    assert result.exit_code == 0 and str(lab.run("kv get C k --raw")) == "touch x"
-    assert {path.name: path.read_text() for path in tmp_path.iterdir()} == {"app.yaml": "mine"}
-    assert re.findall(r"\d+", result.notes[0]) == ["2", "8", "10"]

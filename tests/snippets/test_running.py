@@ -165,8 +165,8 @@ def test_a_shell_snippet_is_refused_if_the_only_bash_is_a_windows_program(tmp_pa
 def test_code_that_cannot_be_redirected_is_not_run(own, decoy):
     before = set(own.folder.iterdir())
     for code in (
-        f'package main\nvar url = "nats://{decoy}"',
-        'package main\nvar host = "nats.example.invalid"\nvar nc, _ = nats.Connect(host)',
+        'c, _ := net.Dial("tcp", "nats.example.invalid:4222")',
+        'package main\nimport "github.com/nats-io/go-nats"',
         f'const nc = await wsconnect("ws://{decoy}")',
     ):
         with pytest.raises(CommandError, match="redirect"):

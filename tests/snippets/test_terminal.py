@@ -15,13 +15,8 @@ BESIDE_A_SERVER = """import select, socket, subprocess, sys
 listener = socket.create_server(("127.0.0.1", 4222))
 status = subprocess.call(sys.argv[1:])
 sys.exit(99 if select.select([listener], [], [], 0)[0] else status)"""
-GO = """package main
-import "github.com/nats-io/nats.go"
-func main() {
-    nc, _ := nats.Connect(nats.DefaultURL) // not "nats://demo.nats.io"
-    nc.Publish("from.go", nil)
-    nc.Flush()
-}"""
+GO = """c, _ := net.Dial("tcp", "localhost:4222") // not "demo.nats.io:4222"
+fmt.Println(bufio.NewReader(c).ReadString(' '))"""
 
 
 def run(path, code, *, is_taken=True):
@@ -44,10 +39,10 @@ sys.exit(int(sys.argv[1]))"""
 
 
 @pytest.mark.skipif(not PEERS["nats.go"].locate(), reason="needs nats.go")
-def test_go_gets_the_default_port_only_if_it_is_free(tmp_path):
+def test_a_go_socket_gets_the_default_port_only_if_it_is_free(tmp_path):
     refused, done = run(tmp_path / "main.go", GO), run(tmp_path / "main.go", GO, is_taken=False)
     assert refused.returncode == 1 and "NATS_URL" in refused.stderr
-    assert done.returncode == 0 and "from.go" in done.stderr, done
+    assert done.returncode == 0 and "INFO" in done.stdout, done
 
 
 def test_a_closed_pipe_ends_it(tmp_path):

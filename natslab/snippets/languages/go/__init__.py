@@ -66,7 +66,7 @@ def check(source: Source, arguments: Sequence[str]) -> None:
         )
     if foreign := _list_dialled_hosts(source, arguments) - {"", "localhost", "127.0.0.1"}:
         raise CommandError(
-            f"The snippet was not run, because it names {min(foreign)[:80]}, and opens a socket itself.",
+            f"The snippet was not run, because natslab cannot redirect its socket to {min(foreign)[:80]}.",
             'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
         )
     _find_project(source)
