@@ -35,7 +35,7 @@ _CONVERSION = re.compile(
 )
 #: Functions whose first string names what they fetch.
 _LOOKUP = re.compile(
-    r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete|var$)|env"
+    r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete)|env"
 )
 _OUTPUT = re.compile(r"print|^(?:log|debug|info|warn|error|fatal|publish|request|subscribe|replace|join)")
 
@@ -242,6 +242,8 @@ class Owners:
 
     def _read_operand(self, tokens: list[Token], owners: Names) -> None:
         words = ["", "", "", *(token.word for token in tokens), "", ""]
+        if self._language == "rust":  # there, `var` is no keyword, but reads the environment
+            words = ["getenv" if word == "var" else word for word in words]
         joined: Text | None = None
         if "/" in words:  # the parts of a path
             owners = NOBODY

@@ -17,6 +17,7 @@ from natslab.snippets.run import Snippet
 from natslab.tape.event import Ack, Deliver, Drop, End, Event, Pub, Recv, Server, Store, Sub
 from natslab.why.answers import Answers
 from natslab.why.history import INBOXES, History
+from natslab.why.libraries import list_libraries
 
 MAX_STEPS = 60
 MAX_OUTPUT = 20_000  # characters
@@ -76,13 +77,8 @@ def _escape(text: str) -> str:
 
 def _list_libraries(snippet: Snippet, history: History) -> list[str]:
     """Return the client libraries, as their CONNECT names them."""
-    found = []
-    for frame in history.list_snaps("frame"):
-        text = str(frame.data.get("text"))
-        if frame.data.get("op") == "CONNECT" and str(frame.data.get("client")).startswith(snippet.name):
-            fields = dict(re.findall(r'"(lang|version)": ?"([^"]{1,40})"', text))
-            found.append(f"client: {fields.get('lang', 'unknown')} {fields.get('version', '')}".strip())
-    return list(dict.fromkeys(found))
+    own = (e for e in list_libraries(history) if e.n > snippet.since and e.client.partition("+")[0] == snippet.name)
+    return list(dict.fromkeys(f"client: {each.language or 'unknown'} {each.version}".strip() for each in own))
 
 
 def _list_configurations(snippet: Snippet, history: History) -> list[str]:

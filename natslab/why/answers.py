@@ -17,6 +17,7 @@ from natslab.tape.tape import Tape
 from natslab.why import pulls, settings
 from natslab.why.hindsight import find_in_hindsight
 from natslab.why.history import BUCKETS, INBOXES, Finding, History
+from natslab.why.libraries import Library, describe_options, list_libraries
 from natslab.why.misses import explain_miss
 from natslab.why.remedies import REMEDIES, Remedy
 
@@ -106,7 +107,8 @@ def ask(tape: Tape, name: str = "", seq: int = 0, since: int = 0, at: int = 0) -
     crashes = [
         sanitize_text(f"{o.sentence} {o.cause}") for o in history.observations if o.reason == "crashed"
     ]
-    return Answers([_answer(each) for each in findings], caveats, are_steps, "".join(crashes[-1:]))
+    libraries = list_libraries(history)
+    return Answers([_answer(each, libraries) for each in findings], caveats, are_steps, "".join(crashes[-1:]))
 
 
 def _find_end(history: History, stream: str, at: int) -> int:
@@ -254,7 +256,7 @@ def _convert(observation: Observation, topic: str, rank: int = NOTABLE, cause: s
     )  # fmt: skip
 
 
-def _answer(finding: Finding) -> Answer:
+def _answer(finding: Finding, libraries: list[Library]) -> Answer:
     remedy = REMEDIES.get(finding.topic)
     if remedy and finding.topic in ("request failed", "rejected"):
         for match in find_entries(finding.cause, is_about_nats=True)[:1]:
@@ -264,6 +266,8 @@ def _answer(finding: Finding) -> Answer:
         remedy = remedy._replace(advice="", lesson="")  # either would imply a cause
     elif remedy and finding.topic in _MISSES and all(s.startswith(INBOXES) for s in finding.subjects):
         remedy = remedy._replace(view="")  # the views take a message to an inbox for a reply
+    if remedy and remedy.advice:
+        remedy = remedy._replace(advice=" ".join([remedy.advice, *describe_options(finding, libraries)]))
     texts = sanitize_text(finding.sentence), sanitize_text(finding.cause)
     return Answer(finding.topic, *texts, remedy, int(finding.n), finding.rank, finding.stream)
 

@@ -70,6 +70,16 @@ def test_a_subscriber_stays_while_a_publisher_runs(lab, run):
 
 
 @pytest.mark.slow
+def test_a_remedy_names_the_option_of_the_client_concerned(lab, run):
+    lab.run("js stream add IDS --subjects ids.* --defaults")
+    run('for range 2 { js.Publish(ctx, "ids.go", nil, jetstream.WithMsgID("1")) }')
+    lab.run("pub ids.other x -J -H Nats-Msg-Id:2 --count 2")
+    for subject, is_named in ("ids.go", True), ("ids.other", False):
+        (answer,) = (each for each in lab.run(f"natslab why {subject}") if each.topic == "duplicate")
+        assert ("WithMsgID" in answer.remedy.advice) == is_named
+
+
+@pytest.mark.slow
 def test_a_compilers_error_has_the_cells_line_and_no_secret(run):
     with pytest.raises(CommandError, match=r"line 4: .*\bstream\b") as error:
         run('var token int = "hunter22"\nfunc f() {}\ninfo, _ := stream.Info(ctx)')
