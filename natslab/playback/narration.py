@@ -176,11 +176,15 @@ def _to_beats(story: list[Observation], find_end: Callable[[int], int]) -> list[
     """Return a story's beats. Overlapping observations share one if they fit, or else say "Meanwhile"."""
     beats: list[Beat] = []
     previous = start = 0  # the position of the last beat, and the index of its first observation
+    narrated: set[object] = set()
     for i, each in enumerate(story):
         summary = "delivered again" if each.kind == "redelivered" else each.kind
         if each.kind in ("created", "deleted"):
             summary = f"{'consumer' if each.consumer else 'stream'} {summary}"
-        sentences = to_sentences(each)
+        seqs = () if each.kind == "written" else each.seqs  # every write to a key has a new one
+        activity = each.key, *map(frozenset, (each.actors, each.others, each.subjects, seqs))
+        sentences = to_sentences(replace(each, is_continued=activity in narrated))
+        narrated.add(activity)
         beat = Beat(
             each.first,
             find_end(each.n),

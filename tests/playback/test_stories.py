@@ -240,6 +240,27 @@ def test_stale_read_and_lost_update(run):
     assert kinds == ["read", "stale read", "overwritten"]
 
 
+@pytest.mark.parametrize(("key", "count"), [("k", "60 more times"), ("other", "60 times")])
+def test_count_that_continues_an_earlier_step_is_not_given_as_a_total(key, count):
+    parts = [("written", "k", 40, 1), ("overwritten", "k", 1, 6), ("written", key, 60, 1)]
+    common = {"stream": "KV_B", "payloads": ("1",), "final": "9"}
+    story = [
+        Observation(kind, subjects=(subject,), count=times, significance=rank, first=n, n=n, **common)
+        for n, (kind, subject, times, rank) in enumerate(parts, 1)
+    ]
+    (first, _, last), _ = narrate(story, [], MAX_STEPS, lambda n: n)
+    assert "40 times" in first.sentences[0]
+    assert count in last.sentences[0]
+
+
+def test_filtered_sequence_marks_a_revoked_token(run):
+    run.emit(Snap(what="token revoked"))
+    run.emit(Sub(client="bank", sid=1, subject="pay"))
+    run.emit(Pub(id="c/1/1", client="shop", subject="pay"))
+    scene = Player(run.tape, "sequence", ("pay",)).scene(run.tape.head, detail=False)
+    assert "token revoked" in str(keyed(scene))
+
+
 def test_sequence_marks_a_timeout_that_later_traffic_would_hide(run):
     run.emit(Sub(client="bank", sid=1, subject="pay"))
     run.emit(Pub(id="c/1/1", client="shop", subject="pay", reply="_INBOX.1", timeout=1))

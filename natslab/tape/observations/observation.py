@@ -63,6 +63,7 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
     final: str = ""
     held: float = -math.inf
     is_sampled: bool = False  # it may have happened more than `count` times
+    is_continued: bool = False  # `count` adds to that of an earlier step of the replay
 
     @property
     def key(self) -> tuple[object, ...]:
@@ -191,7 +192,8 @@ class Observation(msgspec.Struct, omit_defaults=True, gc=False):
         if not is_one:
             attempts = f"{'up to ' * (self.attempt > 2)}{attempts} each"
         requests = "a request" if self.count == 1 else pluralize(self.count, "request")
-        times = ("at least " if self.is_sampled else "") + pluralize(self.count, "time")
+        unit = "more time" if self.is_continued else "time"
+        times = ("at least " if self.is_sampled else "") + pluralize(self.count, unit)
         has_pace = self.count > MAX_SAMPLES and len(self.actors) == 1 and self.held / self.count > MIN_PACE
         return {
             "pace": format_interval(float(f"{self.held / self.count:.2g}")) if has_pace else "",

@@ -36,6 +36,7 @@ _NOTES = {
     "timeout": "timeout for {subject}",
     "not delivered": "no subscriber for {subject}",
     "denied": "not permitted: {subject}",
+    "token revoked": "token revoked",
     "killed": "killed",
     "back": "{detail}",
     "closed": "disconnected",
@@ -49,7 +50,7 @@ def concerns(state: State, observation: Observation) -> bool:
     kind, stream = observation.kind, observation.stream
     if kind in _UNDRAWN or (kind == "removed" and observation.significance == Significance.ROUTINE):
         return False
-    if kind in ("shared", "logged in", "verdict"):  # where a message comes from, and what came of it
+    if kind in ("shared", "logged in", "token revoked", "verdict"):  # a message's origin, and what came of it
         return True
     if not state.of or observation.significance == Significance.FAULT or kind in OUTAGES or kind == "back":
         return True
