@@ -20,9 +20,25 @@ test('a link is absent when the kernel closes the comm, and live after the first
   kernel.comm.closeFromKernel();
   assert.equal(link.phase, 'absent');
   kernel.emitHello();
+  assert.equal(link.phase, 'connecting', 'natslab is loaded, although its first snapshot may take seconds');
   await waitUntil(() => kernel.comms.length === 2);
   kernel.comm.receive(STATE);
   assert.equal(link.phase, 'live');
+});
+
+test('a link that is loading survives a late refusal and a broken connection, but not a restart', async () => {
+  const kernel = new FakeKernel();
+  const link = await createLink(kernel);
+  kernel.emitHello();
+  kernel.comm.closeFromKernel();
+  assert.ok(link.isLoading);
+  await waitUntil(() => kernel.comms.length === 2);
+  kernel.connectionStatusChanged.emit('connecting');
+  kernel.connectionStatusChanged.emit('connected');
+  await waitUntil(() => kernel.comms.length === 3);
+  kernel.setStatus('restarting');
+  kernel.setStatus('idle');
+  assert.deepEqual([link.phase, link.isLoading], ['absent', false]);
 });
 
 test('a kernel that does not answer is tried twice, then marked mute', async () => {

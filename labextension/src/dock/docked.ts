@@ -336,13 +336,17 @@ export class DockedView extends Widget {
       };
     }
     const { link } = this;
+    const loading = { problem: trans.__('The view is loading.'), advice: '' };
+    if (link?.isLoading) {
+      return loading;
+    }
     const isStarting = link ? ['connecting', 'absent', 'live'].includes(link.phase) : !this.notebook.sessionContext.isReady;
     if (this.invite && isStarting && !this.tape && !hasTarget(link?.state)) {
       return this.invite();
     }
     return (
       placeholderFor(link?.phase ?? 'no kernel', !!this.docking.attached || !!this.tape || hasTarget(link?.state), !!link && links.isBusy(link), trans) ??
-      this.failure ?? { problem: trans.__('The view is loading.'), advice: '' }
+      this.failure ?? loading
     );
   }
 

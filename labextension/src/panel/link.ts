@@ -87,6 +87,11 @@ export class KernelLink {
     return this._loaded;
   }
 
+  /** Whether the kernel has announced natslab, but has not sent its first snapshot. */
+  get isLoading(): boolean {
+    return this.justLoaded && this.phase === 'connecting';
+  }
+
   /** Ask the kernel to start or stop sending snapshots, at most `hz` per second; does nothing if unchanged. */
   watch(on: boolean, hz: number): void {
     if (this.subscription.on !== on || this.subscription.hz !== hz) {
@@ -131,6 +136,7 @@ export class KernelLink {
       this.justLoaded = true;
       this.unsupported = null;
       this.tries = 0;
+      this.setPhase('connecting');
       void this.connect();
     }
   }
@@ -173,10 +179,11 @@ export class KernelLink {
         // The next comm must not get this one's subshell, which is about to be deleted.
         this.previousCommClosed = new Promise(resolve => setTimeout(resolve, 0));
         this.rejectPending();
-        this.setPhase('absent');
         // The refusal comes from a subshell's thread, so the hello of a running cell can overtake it.
         if (this.hellos > hellos) {
           void this.connect();
+        } else {
+          this.setPhase('absent');
         }
       }
     };
@@ -319,7 +326,7 @@ export class KernelLink {
   private onConnection(_: unknown, status: Kernel.ConnectionStatus): void {
     if (status === 'disconnected' || status === 'connecting') {
       // The hello of a kernel that loads natslab in the meantime may be lost too.
-      if (this.phase === 'live' || this.phase === 'absent') {
+      if (this.phase === 'live' || this.phase === 'absent' || this.isLoading) {
         this.disconnect('lost');
       }
     } else if (this.phase === 'lost' && !this.comm && this.kernel.status !== 'restarting') {
