@@ -1,7 +1,7 @@
 // The plugin that opens a folder's outline file as the course page, so that a URL can name the page.
 
 import * as React from 'react';
-import { ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
+import { ILabShell, ILayoutRestorer, type JupyterFrontEnd, type JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { Notification, ReactWidget, WidgetTracker } from '@jupyterlab/apputils';
 import { ABCWidgetFactory, DocumentWidget, type DocumentRegistry } from '@jupyterlab/docregistry';
 import { INotebookTracker, type NotebookPanel } from '@jupyterlab/notebook';
@@ -68,8 +68,8 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
   description: 'The course page: tracks, progress and search.',
   autoStart: true,
   requires: [IWorkbench, INotebookTracker],
-  optional: [ILayoutRestorer, IStateDB],
-  activate: (app: JupyterFrontEnd, { trans, lessons }: IWorkbench, notebooks: INotebookTracker, restorer: ILayoutRestorer | null, db: IStateDB | null) => {
+  optional: [ILayoutRestorer, IStateDB, ILabShell],
+  activate: (app: JupyterFrontEnd, { trans, lessons }: IWorkbench, notebooks: INotebookTracker, restorer: ILayoutRestorer | null, db: IStateDB | null, shell: ILabShell | null) => {
     const track = new TrackChoice(db);
     /** Select the task whose check is at the index `check` or, with -1, the cell at which the learner stopped. */
     const showPlace = async (panel: NotebookPanel, check: number): Promise<void> => {
@@ -147,10 +147,10 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
       restoreWork: () => runInBackground(app.commands.execute(COMMANDS.restore))
     };
     let isStartPage = window.location.pathname.endsWith(OUTLINE_FILE);
-    /** Replace the file browser, which JupyterLab opens for a URL and which clips the lessons' names, with the panel. */
-    const showPanel = async (widget: DocumentWidget): Promise<void> => {
+    /** Close the file browser, which JupyterLab opens for a URL: its list of lessons competes with the next step. */
+    const closeSidebar = async (widget: DocumentWidget): Promise<void> => {
       await Promise.all([app.restored, widget.revealed]);
-      await app.commands.execute(COMMANDS.panel);
+      shell?.collapseLeft();
     };
     const tracker = new WidgetTracker<DocumentWidget>({ namespace: FILE_TYPE });
 
@@ -162,7 +162,7 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
         runInBackground(tracker.add(widget));
         if (isStartPage) {
           isStartPage = false;
-          runInBackground(showPanel(widget));
+          runInBackground(closeSidebar(widget));
         }
         return widget;
       }

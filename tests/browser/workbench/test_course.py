@@ -56,6 +56,9 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     course = page.locator(".natslab-course")
     titles, first_hour = course.locator(".nlc-title"), course.locator(".nlc-track").first
     expect(first_hour).to_contain_text("1 of 3", timeout=SLOW)
+    page.wait_for_function("() => jupyterapp.restored.then(() => true)")
+    expect(page.locator("#jp-left-stack")).to_be_hidden()
+    page.evaluate("() => jupyterapp.commands.execute('natslab:open')")
     expect(page.locator(".natslab-panel").get_by_test_id("lesson-01")).to_contain_text("20 of", timeout=SLOW)
     expect(course.locator(".nlc-track")).to_have_count(3)
     assert len(course.inner_text().split()) <= 250
@@ -64,7 +67,6 @@ def test_course_page_has_tracks_search_and_continues_a_lesson(browser, jupyter, 
     expect(titles).to_have_count(len(list(folder.glob("*.ipynb"))), timeout=SLOW)
     expect(course.locator(".nlc-number")).to_have_text([name[:2] for name in lessons.catalogue()])
     expect(course.get_by_test_id(notebooks["33"].name)).to_contain_text("Decentralized JWT")
-    expect(page.locator(".natslab-panel")).to_be_visible()
     expect(course.get_by_test_id(notebooks["03"].name)).to_contain_text("unsolved", timeout=SLOW)
     first_hour.click()
     expect(titles).to_have_text(["Meet the lab", "Publish and subscribe", "Request and reply"])
