@@ -32,6 +32,17 @@ test('a result is tested only if every proof has run and holds', () => {
   assert.equal(combine([readCell('code', [printed('\u2713 It is.')], 0)]).isTested, false);
 });
 
+test('a failed proof joins the card only if the answer has already named its cause', () => {
+  const answer = output({ [CARD_MIME]: { html: '<p class="nl-unscored">' }, 'text/plain': 'Not scored. A click.' });
+  const read = (hint: string, group = [answer]) => {
+    const failure = output({ 'application/vnd.jupyter.error': { ename: 'NotProved', evalue: `It is 2.\n${hint}` } });
+    return combine([readCell('proves', [failure], 0, group)]);
+  };
+  assert.deepEqual([read('A click. Resume.').failures, read('A click. Resume.').isTested], [['It is 2.'], false]);
+  assert.deepEqual(read('Install a package.').failures, []);
+  assert.deepEqual(read('A click. Resume.', []).failures, []);
+});
+
 test("a job's card, and a picture of another lab, stay in their cell", () => {
   const pictures = [1, 2].map(tape => output({}, { headline: 'H', of: [], tape }));
   const { parts } = readCell('code', [output({ [CARD_MIME]: { html: 'job' } }), ...pictures], 2);

@@ -3,10 +3,11 @@
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
-import { isRunning } from '../notebook/outputs';
+import { isRunning, outputsOf } from '../notebook/outputs';
 import { idPrefixOf, ranAsExpected } from '../panel/progress';
-import { FOLDED_CLASS } from '../result/cards';
+import { FOLDED_CLASS, HAS_CARDS_CLASS } from '../result/cards';
 import { RESULT_ROLES } from '../result/groups';
+import { readExplainedFailure } from '../result/outputs';
 import { isOriginal, isSolution } from '../resume/plan';
 import { cellsOf, describeCell } from '../resume/run';
 import type { Prediction } from './prediction';
@@ -134,11 +135,24 @@ export class Stepper {
     return followersOf(cellsOf(this.panel), widgets.indexOf(cell)).map(i => widgets[i]);
   }
 
+  private get hasCards(): boolean {
+    return this.panel.content.hasClass(HAS_CARDS_CLASS);
+  }
+
+  /** Return the cell that shows the error of `cell`: its experiment, if the error is on the card. */
+  private locateError(cell: Cell): Cell {
+    const { widgets } = this.panel.content;
+    const experiment = widgets[experimentIndex(cellsOf(this.panel), widgets.indexOf(cell))];
+    const group = this.listFollowers(experiment).flatMap(outputsOf);
+    return this.hasCards && outputsOf(cell).some(output => readExplainedFailure(output, group)) ? experiment : cell;
+  }
+
   /** Select the first cell below `cell` that needs the learner. */
   private selectNext(cell: Cell): void {
     const { widgets } = this.panel.content;
     const isDone = (later: Cell): boolean => this.followers.includes(later) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
-    this.select(cell, widgets.slice(widgets.indexOf(cell) + 1).find(later => !isDone(later)) ?? widgets[widgets.length - 1]);
+    const last = this.hasCards ? cell : widgets[widgets.length - 1]; // selecting a folded cell would unfold it
+    this.select(cell, widgets.slice(widgets.indexOf(cell) + 1).find(later => !isDone(later)) ?? last);
   }
 
   /** Run the experiments from `first` to `last` after a button has changed them, and show the last. The selection stays. */
@@ -226,7 +240,8 @@ export class Stepper {
     this.followers = [];
     if (!cell.isDisposed && content.activeCell === this.selected && content.mode === 'command') {
       const below = content.widgets[content.widgets.indexOf(cell) + 1];
-      this.select(cell, below && isSolution(describeCell(cell)) && !this.monitor.isLost(cell) ? below : cell);
+      const shown = this.locateError(cell);
+      this.select(shown, below && isSolution(describeCell(cell)) && !this.monitor.isLost(cell) ? below : shown);
     }
   }
 }

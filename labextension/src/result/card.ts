@@ -116,7 +116,7 @@ export class ResultCard {
   }
 
   /** Return the outcome and its reason, each from the most specific source that has one. */
-  private renderOutcome({ html, pictures, claims, isChanged }: Result): Element[] {
+  private renderOutcome({ html, pictures, claims, failures, isChanged }: Result): Element[] {
     const { trans } = this;
     const content = extractContent(html, this.sanitizer);
     const sentences = claims.map(claim => h('p', {}, ...renderInline(claim)));
@@ -127,6 +127,7 @@ export class ResultCard {
       content.unshift(...(headline ? [headline] : []));
     }
     content.push(...(content.length === 1 ? sentences : []));
+    content.push(...failures.map(text => h('p', {}, h('small', {}, trans.__("The lesson's test failed: %1", text)))));
     if (content.some(element => element.matches('.nl-unscored'))) {
       content.push(h('button', { type: 'button', class: 'nl-reset' }, trans.__('Reset this experiment')));
     }

@@ -17,6 +17,7 @@ import { groupCells } from './groups';
 import { combine, listEditedCells, readCell } from './outputs';
 
 export const FOLDED_CLASS = 'natslab-folded';
+export const HAS_CARDS_CLASS = 'natslab-has-cards';
 const IN_CARD_CLASS = 'natslab-in-card';
 const MACHINERY_CLASS = 'natslab-shows-machinery';
 
@@ -32,7 +33,7 @@ export class ResultCards {
     private panel: NotebookPanel,
     private host: ControlsHost
   ) {
-    panel.content.addClass('natslab-has-cards');
+    panel.content.addClass(HAS_CARDS_CLASS);
     panel.content.modelContentChanged.connect(this.schedule, panel);
     paneHosts.get(panel.context)?.changed.connect(this.schedule, panel);
     panel.disposed.connect(() => this.cards.forEach(card => card.dispose()));
@@ -121,7 +122,8 @@ export class ResultCards {
   private updateGroup(group: { cell: CodeCell; role: Role }[]): Cell[] {
     const [{ cell: first }] = group;
     const tape = this.pane?.tape ?? 0;
-    const members = group.map(({ cell, role }) => ({ cell, ...readCell(role, outputsOf(cell), tape) }));
+    const outputs = group.flatMap(({ cell }) => outputsOf(cell));
+    const members = group.map(({ cell, role }) => ({ cell, ...readCell(role, outputsOf(cell), tape, outputs) }));
     for (const { cell, parts } of members) {
       cell.outputArea.widgets.forEach((output, i) => output.toggleClass(IN_CARD_CLASS, !!parts[i]));
     }
@@ -152,7 +154,7 @@ export class ResultCards {
       this.removeCard(first);
     }
     // A hidden cell that no experiment is going to run keeps its label.
-    const isPending = !hasRun || members.some(({ cell }) => outputsOf(cell).some(({ type }) => type === 'error'));
+    const isPending = !hasRun || outputs.some(({ type }) => type === 'error');
     const isCovered = (cell: CodeCell): boolean =>
       cell.model.executionCount !== null || isRunning(cell) || (cell !== first && isPending);
     return members

@@ -5,6 +5,7 @@ import { BUTTONS_MIME, CARD_MIME } from '../mime';
 import { pictureInfo, type PictureInfo } from '../pane/picture-info';
 
 const STDOUT_MIME = 'application/vnd.jupyter.stdout';
+const ERROR_MIME = 'application/vnd.jupyter.error';
 const CHECK_MARK = '\u2713 ';
 
 /** The part of JupyterLab's output model that is read. */
@@ -19,10 +20,10 @@ export type Part =
   | { kind: 'answer' | 'comparison'; html: string }
   | { kind: 'picture'; picture: PictureInfo }
   | { kind: 'claims'; claims: string[] }
-  | { kind: 'note'; text: string }
+  | { kind: 'note' | 'failure'; text: string }
   | { kind: 'diverged' | 'nothing' };
 
-/** The outputs of one cell. A null part stays in the cell, as what the code prints and every error do. */
+/** The outputs of one cell. A null part stays in the cell, as what the code prints and most errors do. */
 export interface CellResult {
   role: Role;
   parts: (Part | null)[];
@@ -33,6 +34,7 @@ export interface Result {
   pictures: PictureInfo[];
   claims: string[];
   notes: string[];
+  failures: string[]; // of proofs, where the answer names the cause
   isTested: boolean; // it has proofs, and all of them hold
   isChanged: boolean; // the lesson's predictions and proofs do not apply to this run
 }
@@ -59,9 +61,22 @@ function readPart({ data, metadata }: Output, role: Role, tape: number): Part | 
   return picture?.tape === tape ? { kind: 'picture', picture } : null;
 }
 
-/** Return a part for each of a cell's outputs. `tape` is the pane's lab, whose pictures need no image; 0 if none. */
-export function readCell(role: Role, outputs: Output[], tape: number): CellResult {
-  const parts = outputs.map(output => readPart(output, role, tape));
+/** Return a proof's failure without its hint, if a card among the outputs in `group` names the same cause; else null. */
+export function readExplainedFailure({ data }: Output, group: Output[]): Part | null {
+  const error = data[ERROR_MIME] as { ename?: unknown; evalue?: unknown } | undefined;
+  const lines = error?.ename === 'NotProved' ? String(error.evalue).split('\n') : [];
+  const cause = lines.pop()?.split('. ')[0];
+  const isExplained =
+    cause && group.some(({ data }) => CARD_MIME in data && String(data['text/plain']).includes(cause));
+  return isExplained ? { kind: 'failure', text: lines.join('\n') } : null;
+}
+
+/**
+ * Return a part for each of a cell's outputs. `tape` is the pane's lab, whose pictures need no image; 0 if none.
+ * `group` has the outputs of all cells that share the card.
+ */
+export function readCell(role: Role, outputs: Output[], tape: number, group: Output[] = []): CellResult {
+  const parts = outputs.map(output => readPart(output, role, tape) ?? readExplainedFailure(output, group));
   const isRedundant = (i: number): boolean => parts[i - 1]?.kind === 'picture' && BUTTONS_MIME in outputs[i].data;
   return { role, parts: parts.map((part, i) => (isRedundant(i) ? { kind: 'nothing' } : part)) };
 }
@@ -79,6 +94,7 @@ export function combine(cells: CellResult[]): Result {
     pictures: parts.flatMap(part => (part.kind === 'picture' ? [part.picture] : [])),
     claims: parts.flatMap(part => (part.kind === 'claims' ? part.claims : [])),
     notes: parts.flatMap(part => (part.kind === 'note' ? [part.text] : [])),
+    failures: parts.flatMap(part => (part.kind === 'failure' ? [part.text] : [])),
     isTested,
     // After a cell of the learner's own, the kernel compares the runs although the lesson may still hold.
     isChanged: isChanged || (!!joinHtml('comparison') && !joinHtml('answer') && !isTested)

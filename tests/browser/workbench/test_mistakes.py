@@ -6,6 +6,7 @@ import pytest
 from playwright.sync_api import expect
 
 from natslab._util.cell_titles import remove_title
+from natslab.commands.learning.interference import UNKNOWN_CAUSE
 from natslab.learning import progress
 from natslab.learning.lesson_copy import LessonCopy
 from tests.browser.jupyter import READY, running
@@ -172,6 +173,29 @@ def test_the_originals_result_does_not_stay_below_a_failed_edit(learner):
     learner.step("04-05")
     expect(learner.cell("04-05")).to_contain_text("10059")
     expect(result).to_have_count(0)
+
+
+@pytest.mark.parametrize("learner", ["00-meet-the-lab.ipynb"], indirect=True)
+def test_questions_that_end_a_notebook_stay_folded(learner):
+    end = learner.page.evaluate(INDEX, "00-09-what-if") + 1
+    learner.page.evaluate("i => lesson.model.sharedModel.deleteCellRange(i, lesson.model.cells.length)", end)
+    learner.step("00-01", "00-07")
+    expect(learner.cell("00-07").locator(TESTED)).to_be_in_viewport()
+    assert learner.cell("00-09-what-if").bounding_box()["height"] == 0
+
+
+@pytest.mark.parametrize("learner", ["00-meet-the-lab.ipynb"], indirect=True)
+def test_a_failed_proof_does_not_repeat_why_the_result_is_not_scored(learner):
+    learner.step("00-01")
+    execute = "code => lesson.sessionContext.session.kernel.requestExecute({ code }).done"
+    learner.page.evaluate(execute, "%natslab rewind off")
+    learner.step("00-12", "00-07")  # the later section's subscriber receives the message
+    card = learner.cell("00-07").locator(CARD)
+    expect(card).to_contain_text(UNKNOWN_CAUSE)
+    expect(card).to_contain_text("message.outcome")
+    learner.wait_until_at("00-07")
+    assert card.inner_text().count(UNKNOWN_CAUSE) == 1
+    assert learner.cell("00-10").bounding_box()["height"] == 0
 
 
 def test_a_later_card_restores_the_edit_that_changed_it(learner):
