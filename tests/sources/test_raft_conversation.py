@@ -461,3 +461,14 @@ def test_an_append_of_an_earlier_term_commits_nothing():
     wire.talk.report_leader(G, "n1", 5, 0.0)
     wire.append("n2", "n3", 4, 9, commit=9)
     assert (wire.talk.groups[G].leader, wire.talk.groups[G].commit) == ("n1", 0)
+
+
+def test_an_election_in_a_minority_leaves_the_leader_in_place() -> None:
+    for voter in "n1", "n3":  # the leader itself, or one that it needs for a quorum
+        w = Wire()
+        w.append("n1", "n2", 1, 0, peers=tuple(IDS.values()))
+        w.vote("n4", "n5", 2)
+        w.vote("n5", "n4", 3)
+        assert w.talk.group(G).leader == "n1"
+        w.vote("n5", voter, 4)
+        assert w.said()[-1] == "leader - 4"

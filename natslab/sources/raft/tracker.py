@@ -59,10 +59,18 @@ class Group:
     previous: tuple[str, int] = ("", 0)  # leader and term before the last vote request
     vote_at: float = -1e9  # time of that vote request
     granted: set[str] = field(default_factory=set)  # candidates granted a vote in this term
+    vote_terms: dict[str, int] = field(default_factory=dict)  # by server, of its latest vote request
     # follower -> time of its last successful append
     responded_at: dict[str, float] = field(default_factory=dict)
     lost: bool = False  # the quorum is lost
     changed_at: float = -1e9  # when the quorum was last lost or regained
+
+    def can_keep_leader(self) -> bool:
+        """Return whether the leader and a quorum have heard of no later term."""
+        needed = self.needed or len(self.peers) // 2 + 1
+        size = len(self.peers) or 2 * needed - 1
+        ahead = {name for name, term in self.vote_terms.items() if term > self.term}
+        return bool(self.leader) and self.leader not in ahead and size - len(ahead) >= needed
 
     def has_quorum(self, since: float) -> bool:
         """Return whether the group has a leader, and enough followers responded to it after `since`.
@@ -302,7 +310,7 @@ class RaftTracker:
         return True
 
     def _handle_vote_request(self, received: _Received, vote: VoteRequest) -> None:
-        """Emit a "vote" event; for a later term, also advance the group's term and clear its leader.
+        """Emit a "vote" event; if its term deposes the leader, also advance the group's term.
 
         Registers the reply inbox, and stops there if the receiver is not an addressee. Otherwise it also
         records the open request, emits merged messages first, and retries deferred responses.
@@ -318,7 +326,9 @@ class RaftTracker:
         self._emit_single(
             _Record(received, name, "vote", candidate, dst, vote.term, rpc, vote.last_index, vote.last_term)
         )
-        if not received.lost and vote.term > group.term:
+        if not received.lost:
+            group.vote_terms.update({candidate: vote.term, dst: vote.term})
+        if not received.lost and vote.term > group.term and not group.can_keep_leader():
             group.vote_at = received.t
             group.granted.clear()
             if group.leader:

@@ -68,7 +68,7 @@ def _describe_counts(state: State) -> str:
     if state.total == 1:
         return "There has been one event so far."
     counts = sorted(state.counts.items(), key=lambda c: (-c[1], list(KINDS).index(c[0])))
-    parts = [f"{KINDS[kind]} {format_int(n)}" for kind, n in counts]
+    parts = [f"{format_int(n)} about {KINDS[kind]}" for kind, n in counts]
     total = f"{pluralize(state.total, 'event')} so far"
     note = f"{total}: {', '.join(parts[:5])}{', and more' if len(parts) > 5 else ''}."
     return note if len(note) <= NOTE else f"{total}."
