@@ -36,6 +36,8 @@ jobs:
           apt-get update -qq
           DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends graphviz
           .ci/install-peers
+          make .venv/.installed
+          .venv/bin/natslab download go typescript java rust
       # make site checks each recording against its lesson and the code, so an older cache is safe.
       - uses: actions/cache@v4
         with:

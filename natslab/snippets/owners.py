@@ -34,9 +34,7 @@ _CONVERSION = re.compile(
     r"str|string|bytes?|bytearray|from|field|\w*(?:en|de)code\w*|atob|btoa|quote\w*|dedent"
 )
 #: Functions whose first string names what they fetch.
-_LOOKUP = re.compile(
-    r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete)|env"
-)
+_LOOKUP = re.compile(r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete)|env")
 _OUTPUT = re.compile(r"print|^(?:log|debug|info|warn|error|fatal|publish|request|subscribe|replace|join)")
 
 

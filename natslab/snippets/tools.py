@@ -37,7 +37,7 @@ class CompileError(ToolError):
     """A compiler's `errors`, each with the line that the user sees."""
 
     def __init__(self, language: str, errors: Sequence[tuple[int, str]], hint: str) -> None:
-        lines = [f"line {line}: {text}" for line, text in errors]
+        lines = [f"line {line}: {' '.join(text.split())}" for line, text in errors]
         super().__init__(f"The {language} code does not compile.", hint, lines)
 
 

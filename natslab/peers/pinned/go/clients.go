@@ -5,4 +5,5 @@ import (
 	_ "github.com/nats-io/nats.go"
 	_ "github.com/nats-io/nats.go/jetstream"
 	_ "github.com/nats-io/nats.go/micro"
+	_ "golang.org/x/exp/slices"
 )

@@ -2,7 +2,10 @@ module snippets
 
 go 1.26.0
 
-require github.com/nats-io/nats.go v1.56.0
+require (
+	github.com/nats-io/nats.go v1.56.0
+	golang.org/x/exp v0.0.0-20261211212107-2c960c75c82f
+)
 
 require (
 	github.com/klauspost/compress v1.20.0 // indirect

@@ -125,7 +125,9 @@ def _build(code: str, project: _Project) -> Path:
             (folder / name).write_text(text, encoding="utf-8")
         flags = f"-overlay={folder / 'overlay.json'}", "-ldflags=-s -w", f"-o={folder / _PROGRAM}"
         result = project.run("build", *flags, folder / FILE, folder / "natslab.go")
-        if errors := [(int(line), text) for line, text in _ERROR.findall(result.output)]:
+        if errors := [
+            (int(line), text.partition("; to add it")[0]) for line, text in _ERROR.findall(result.output)
+        ]:
             raise CompileError("Go", errors, _advise(result.output))
         result.check("The Go code does not compile", _advise(result.output))
 
