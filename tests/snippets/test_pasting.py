@@ -272,7 +272,8 @@ def test_output_is_not_run_even_in_a_script():
 
 @pytest.mark.slow
 @pytest.mark.skipif(not PEERS["nats.js"].locate(), reason="needs nats.js")
-def test_a_typescript_file_runs_only_if_node_can_run_it(lab, tmp_path):
+def test_without_the_download_typescript_runs_only_if_node_can_run_it(lab, tmp_path, monkeypatch):
+    monkeypatch.setattr("natslab.snippets.languages.node.find_download", lambda _: None)
     (file := tmp_path / "a.mts").write_text("const code: number = 7; process.exit(code);")
     if subprocess.run([PEERS["node"].locate().path, file], capture_output=True).returncode == 7:
         assert lab.run(f"natslab snippet --wait 60s {file}").exit_code == 7
