@@ -241,6 +241,7 @@ def test_a_name_in_a_programs_brackets_is_no_command(declaration):
         ("java", "// a\nConnection nc = Nats.connect();"),
         ("java", 'nc.publish("a", "b".getBytes());'),
         ("csharp", 'await nc.PublishAsync("a", "b");'),
+        ("csharp", "Console.WriteLine(1);\n\npublic record Job\n{\n}\n\nValueTask Run(Job job)\n{\n}"),
         ("rust", 'let c = async_nats::connect("a").await?;'),
         ("typescript", "const a = await f();\nconst n: number = 1;"),
     ],

@@ -65,7 +65,7 @@ _MARKERS = {
         r"^(?:if |for |case )?\w+(?:, ?\w+)* := ",
         r"^func (?:\(|\w+\((?!\w+:))|\bfunc\(",
         r"\berr [!=]= nil\b|\.[A-Z]\w*\(.*\bnil\)$|\[\](?:byte|string)\b",
-        r"^defer \w|^type \w+ (?:struct|interface)\b|&\w+\.[A-Z]\w*\{",
+        r"^defer \w|^type \w+ (?:struct|interface)\b|&\w+\.[A-Z]\w*\{|\.[A-Z]\w*(?<!Async)\(ctx\b",
         r"\b(?:fmt|log)\.(?:Print|Fatal|Sprint|Errorf)|\btime\.(?:Second|Millisecond|Minute)\b",
         r"^(?:[\w, ]+ = )?(?:nats|nc|js|kv|sub|msg)\.[A-Z][a-z]+(?:[A-Z][a-z]+)*(?<!Async)\(.*\)$",
     ),

@@ -39,6 +39,7 @@ _KEYWORDS = {
     "throw type typeof var void".split(),
 }
 _CALL = re.compile(r"\s*+(?:await |\w+ = )*[a-z_][\w.]*\(|[})]+;$")
+_DECLARATION = re.compile(r"\b(?:class|record|struct|enum|interface|namespace|impl) [A-Z]|\w\(")
 _STACK_TRACE = re.compile(
     r'Traceback \(|\s*+File "", line|\s++at .*:\d+\)?$|[\w.]*(?:Error|Exception|panic): [^=]*$'
 )
@@ -115,7 +116,8 @@ def remove_surroundings(lines: list[str]) -> tuple[list[str], list[int]]:
     for index, line in enumerate(bare):
         if not line:
             continue
-        if depth > 0 or not _is_text(line[:MAX_LINE_LENGTH]):
+        opens_block = bare[index + 1 : index + 2] == ["{"] and _DECLARATION.search(line)
+        if depth > 0 or opens_block or not _is_text(line[:MAX_LINE_LENGTH]):
             depth += sum(map(line.count, "([{")) - sum(map(line.count, ")]}"))
             parts = parts or 1
         elif not parts:
