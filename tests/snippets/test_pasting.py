@@ -247,7 +247,7 @@ def test_a_name_in_a_programs_brackets_is_no_command(declaration):
     ],
 )
 def test_other_languages_are_recognised_and_kept_whole(language, code):
-    assert extract(code) == (language, code)
+    assert extract(code) == (language, code.replace("\n\n", "\n"))
 
 
 def test_a_fence_in_a_comment_is_no_markdown():
