@@ -24,11 +24,13 @@ _MISSING_KEYS = ("key missing", "key elsewhere")
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
 
 
-def add_errors(answers: Answers, output: str, *, has_failed: bool = False) -> Answers:
+def add_errors(answers: Answers, output: str, *, has_failed: bool = False, language: str = "") -> Answers:
     """Return the answers, preceded by the output's errors that none of them explains.
 
     If the program `has_failed`, its last error counts even if it is usually harmless, such as a timeout.
     """
+    if language == "java":  # its client raises exceptions, and has this prefix only for ordinary events
+        output = re.sub(r"\bnats: [a-z ]+", "", output)
     texts = (f"{a.sentence} {a.cause}" for a in answers.items if a.rank >= SURPRISE)
     known = {match.entry.name for text in texts for match in find_entries(text, is_about_nats=True)}
     explained = {answer.topic for answer in answers.items if answer.cause}

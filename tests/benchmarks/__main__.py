@@ -44,6 +44,7 @@ NAMES = [
     "classroom",
     "programs",
     "snippet",
+    "languages",
     "explain",
 ]
 

@@ -138,6 +138,11 @@ def test_no_errors_meaning_has_a_placeholder():
     assert [text for text in meanings if "NAME" in text or "SUBJECT" in text] == []
 
 
+@pytest.mark.parametrize(("language", "count"), [("go", 1), ("java", 0)])
+def test_an_event_of_the_java_client_is_no_error(language, count):
+    assert len(add_errors(Answers([], []), "nats: connection closed", language=language).items) == count
+
+
 def test_the_tapes_cause_of_a_missing_key_replaces_the_usual_ones():
     answers = Answers([Answer("key missing", "", "xyz", None, 1, ROUTINE)], [])
     items = add_errors(answers, "nats.js.errors.KeyNotFoundError: nats: key not found").items

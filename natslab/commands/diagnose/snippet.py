@@ -72,7 +72,12 @@ class SnippetCard(WhyCard):
         lab.settle()
         events = lab.tape.order.between(max(lab.tape.first, snippet.since), lab.tape.head)
         has_failed = (self.exit_code or 0) > 0
-        found = add_errors(ask(lab.tape, since=snippet.since), snippet.output, has_failed=has_failed)
+        found = add_errors(
+            ask(lab.tape, since=snippet.since),
+            snippet.output,
+            has_failed=has_failed,
+            language=snippet.source.language,
+        )
         topics = {answer.topic for answer in found.items}
         pitfalls = [a for a in find_pitfalls(snippet.source, snippet.output, events) if a.topic not in topics]
         facts = sorted(found.items + pitfalls, key=lambda answer: -answer.rank)
