@@ -14,8 +14,9 @@ from natslab.servers.programs.injector import MISSED_HEARTBEATS
 from natslab.servers.programs.messages import Step
 
 MIN_PATIENCE = 10.0  # seconds
+_LONGEST_HEARTBEAT = 30.0  # seconds; the most that nats.java chooses for a pull
 #: Seconds. A program whose lost pull expires even later counts as stalled.
-MAX_EXPIRY = 120.0
+MAX_EXPIRY = MISSED_HEARTBEATS * _LONGEST_HEARTBEAT
 _FEW_DELIVERIES = 10
 _NOTICEABLE = 1.0  # seconds; a shorter wait does not extend a run's deadline
 
@@ -131,6 +132,8 @@ def _find_last_chance(tracker: Tracker, consumers: Consumers, consumer: Consumer
     timers = [(tracker.worked, MISSED_HEARTBEATS * info["config"].get("idle_heartbeat", 0) / 1e9)]
     if pull and (pull.batch > 1 or delivery is None or delivery.at <= pull.at):  # a coarse clock has ties
         timers.append((min(pull.at, tracker.worked) if consumer in consumers.gone else pull.at, pull.expires))
+    if pull and pull.connection in tracker.closed:  # its successor may have been lost before the proxy saw it
+        timers.append((tracker.worked, pull.expires))
     ends = [start + seconds for start, seconds in timers if seconds <= MAX_EXPIRY]
     ends += [
         max(holding.step.at, holding.extended) + min(find_ack_wait(info), MAX_EXPIRY)

@@ -101,7 +101,7 @@ def test_new_faults_are_derived_where_they_can_tell_something():
     [
         (b"", (1, 0)),
         (b"25", (25, 0)),
-        (b'{"batch": 5, "expires": 30000000000, "idle_heartbeat": 15000000000}', (5, 60)),
+        (b'{"batch": 5, "expires": 30000000000, "idle_heartbeat": 15000000000}', (5, 90)),
         (b'{"batch": "many", "expires": -1}', (1, 0)),
         (b"\xff[", (1, 0)),
     ],

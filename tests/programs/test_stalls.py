@@ -45,6 +45,8 @@ def find_stall_time(steps, *, status=None, gone=False, config=(), **info):
         pytest.param([pull(expires=60)], {}, 70, id="the lost pull expires"),
         pytest.param([pull(expires=3600)], {}, 20, id="it expires too late"),
         pytest.param([pull(at=-1, expires=60), DELIVERY], {}, 20, id="that pull was answered"),
+        pytest.param([pull(at=-9, expires=60), DELIVERY, DISCONNECT], {}, 70, id="the next may be lost"),
+        pytest.param([DELIVERY], {"config": {"idle_heartbeat": 30 * 10**9}}, 190, id="slow heartbeats"),
         pytest.param([DELIVERY], {"num_ack_pending": 1}, 40, id="a living holder has the ack wait"),
         pytest.param(
             [DELIVERY, PROGRESS], {"num_ack_pending": 1}, 55, id="and again after its last in-progress ack"
@@ -56,7 +58,7 @@ def find_stall_time(steps, *, status=None, gone=False, config=(), **info):
             [DELIVERY, AGAIN], BOUND | {"config": {"max_deliver": 3}}, None, id="max_deliver ends it"
         ),
         pytest.param([DELIVERY, DISCONNECT], {"num_ack_pending": 1}, 20, id="a dead one has not"),
-        pytest.param([DELIVERY], {"gone": True, "config": {"idle_heartbeat": 10**10}}, 50, id="heartbeats"),
+        pytest.param([DELIVERY], {"gone": True, "config": {"idle_heartbeat": 10**10}}, 70, id="heartbeats"),
         pytest.param([pull(at=15)], {"gone": True, "num_waiting": 1}, 20, id="pulls from a deleted consumer"),
         pytest.param(
             [pull()], {"status": Status("worker", 0, 1, 1), "num_waiting": 1}, 20, id="disconnected"

@@ -43,7 +43,8 @@ UPGRADE_ACTIONS = ("shutdown", "lame-duck")
 RESTART_ACTIONS = ("restart", *UPGRADE_ACTIONS)
 #: The actions that the kernel carries out once the proxy has reported their point.
 KERNEL_ACTIONS = ("kill leader", "partition", "sigterm", *RESTART_ACTIONS, "delete-consumer")
-MISSED_HEARTBEATS = 4  # nats-py notices after two to four; other clients are sooner
+#: The slowest client to notice is nats.java, which checks every three heartbeats whether three are missing.
+MISSED_HEARTBEATS = 6
 
 # A token that differs between runs: a NUID, a UUID, a hash or a timestamp.
 _RANDOM_TOKEN = re.compile(
