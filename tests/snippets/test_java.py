@@ -1,5 +1,6 @@
 """Java snippets run with the real compiler and client. Their addresses are a decoy's."""
 
+import re
 import socket
 from pathlib import Path
 
@@ -60,7 +61,7 @@ def test_a_fragment_with_declarations_keeps_its_lines(own, capsys):
 private static Order create(String subject) { return new Order(subject); }
 record Order(String subject) {}
 import java.math.BigDecimal;
-Consumer<Order> send = each -> nc.publish(each.subject(), BigDecimal.ONE.toString().getBytes(UTF_8));
+Consumer<Order> send = each -> nc.publish(each.subject(), new Gson().toJson(BigDecimal.ONE).getBytes(UTF_8));
 send.accept(order);
 void fail() throws IOException { throw new IOException("}"); }
 if (args.length > 0) { return; } else { fail(); }"""
@@ -100,6 +101,21 @@ Nats.connectAsynchronously(new Options.Builder(other).connectionListener((connec
 
 
 @pytest.mark.soak
+def test_the_login_of_a_labs_user_is_kept(own, decoy, capsys):
+    own.run("natslab user add bob --password hunter22")
+    code = """for (var builder : List.of(
+    Options.builder().server("nats://bob:hunter22@DECOY"),
+    Options.builder().server("DECOY").userInfo("bob", "hunter22"),
+    Options.builder().server("DECOY").userInfo("ann", "hunter22")
+)) {
+    Message info = Nats.connect(builder.build()).request("$SYS.REQ.USER.INFO", null).get();
+    System.out.println(new String(info.getData()));
+}"""
+    own.run(RUN, code.replace("DECOY", decoy))
+    assert re.findall(r'"user":"(\w+)"', capsys.readouterr().out) == ["bob", "bob", "app"]
+
+
+@pytest.mark.soak
 def test_a_subscriber_stays_while_a_publisher_ends(own):
     code = 'nc.createDispatcher(message -> nc.publish("seen", null)).subscribe("news");'
     assert own.run("natslab snippet", code).exit_code is None
@@ -110,8 +126,8 @@ def test_a_subscriber_stays_while_a_publisher_ends(own):
 @pytest.mark.soak
 def test_a_maven_project_supplies_its_client_and_its_current_code(own, decoy):
     require("mvn")
-    head, _, tail = (PINNED / "java/pom.xml").read_text().rpartition("<version>")
-    Path("pom.xml").write_text(f"{head}<version>2.16.14{tail[tail.index('<') :]}")
+    pinned = (PINNED / "java/pom.xml").read_text()
+    Path("pom.xml").write_text(re.sub(r"(jnats<\S+\s+<version>)[^<]+", r"\g<1>2.16.14", pinned))
     (file := Path("src/main/java/Shop.java")).parent.mkdir(parents=True)
     file.touch()
     before = sorted(Path().rglob("*"))

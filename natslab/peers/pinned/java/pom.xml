@@ -9,5 +9,16 @@
       <artifactId>jnats</artifactId>
       <version>2.26.4</version>
     </dependency>
+    <!-- The JDK has no JSON library, so most examples use one of these. -->
+    <dependency>
+      <groupId>com.fasterxml.jackson.core</groupId>
+      <artifactId>jackson-databind</artifactId>
+      <version>2.20.1</version>
+    </dependency>
+    <dependency>
+      <groupId>com.google.code.gson</groupId>
+      <artifactId>gson</artifactId>
+      <version>2.13.2</version>
+    </dependency>
   </dependencies>
 </project>

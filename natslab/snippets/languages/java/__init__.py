@@ -188,7 +188,7 @@ def _list_errors(output: str, source: Source) -> list[tuple[int, str]]:
     last = source.numbered.rstrip().count("\n") + 1
     for file, line, message, details in _ERROR.findall(output.replace("\r", "")):
         if not os.path.isabs(file):  # the project's files are
-            lines = [text for text in details.split("\n") if not re.search(r"location: class Snippet", text)]
+            lines = [text for text in details.split("\n") if "location: class" not in text]
             text = " ".join("; ".join([message, *filter(None, lines)]).split())
             errors.setdefault(text.replace("symbol; symbol:", "symbol:"), min(int(line), last))
     return sorted((line, text) for text, line in errors.items())

@@ -20,12 +20,15 @@ _STANDARD = (
     "util.concurrent.atomic util.concurrent.locks util.function util.stream"
 )
 _CLIENT = "client client.api client.impl client.support service"
-#: Names that two of those packages have, each with the use that selects it. The first match counts.
-_AMBIGUOUS = {
+#: Classes that are ambiguous or elsewhere, each with the use that selects it. The first match counts.
+_CLASSES = {
     "java.util.function.Consumer": r"\bConsumer\s*<",
     "io.nats.client.Consumer": r"\bConsumer\b",
     "java.lang.Error": r"(?:\bnew |\bcatch ?\()Error\b",
     "io.nats.client.api.Error": r"\bError\b",
+    "com.google.gson.Gson": r"\bGson\b",
+    "com.google.gson.GsonBuilder": r"\bGsonBuilder\b",
+    "com.fasterxml.jackson.databind.ObjectMapper": r"\bObjectMapper\b",
 }
 _SUPPLIED = {
     "nc": ("Connection", 'Nats.connect(System.getenv("NATS_URL"))'),
@@ -45,7 +48,7 @@ _KINDS: dict[Kind, str] = {
     "package": r"package\s+([\w.]+)",
     "import": r"import\s+(?:static\s+)?([\w.]+)",
     "type": rf"{_MODIFIERS}(?:class|@?interface|enum|record)\s+([\w$]+)",
-    "method": rf"{_MODIFIERS}(?:<[^(]*?>\s*)?{_NO_TYPE}{_TYPE}\s+([\w$]+)\s*\(\s*\)\s*(?:throws\b|\{{)",
+    "method": rf"{_MODIFIERS}(?:<[^(]*?>\s*)?{_NO_TYPE}{_TYPE}\s+([\w$]+)\s*\(\s*\)\s*(?:throws\b|[{{;])",
     "field": r"(?:final\s+)?(?:public|protected|private|static)\b()",
 }
 _MAIN = re.compile(r"\bvoid\s+main\s*\(")
@@ -126,7 +129,8 @@ def _create_imports(parts: Sequence[_Part], packages: Collection[str]) -> str:
     names += [f"io.nats.{name}.*" for name in _CLIENT.split() if f"io.nats.{name}" in packages]
     names.append("static java.nio.charset.StandardCharsets.*")
     bare, taken = "".join(part.bare for part in parts), {part.name.rpartition(".")[2] for part in parts}
-    for name, use in _AMBIGUOUS.items():
+    taken.update(re.findall(r"\b(?:class|interface|enum|record)\s+(\w+)", bare))
+    for name, use in _CLASSES.items():
         if (simple := name.rpartition(".")[2]) not in taken and re.search(use, bare):
             taken.add(simple)
             names.append(name)
@@ -191,6 +195,11 @@ def _wrap(parts: Sequence[_Part], imports: str, prefix: str) -> Program:
 def _find_call(parts: Sequence[_Part]) -> str:
     """Return the call of `main`, or else of the only method without parameters."""
     methods = [part for part in parts if part.kind == "method"]
+    if methods and not any("{" in part.outline for part in methods):
+        raise CommandError(
+            "Nothing was run, because this Java code has only signatures, without a body or a call.",
+            f"Write a line that calls {methods[0].name} instead.",
+        )
     plain = [part.name for part in methods if re.search(rf"{re.escape(part.name)}\s*\(\s*\)", part.bare)]
     if any(part.name == "main" for part in methods):
         return "main()" if "main" in plain else "main(args)"

@@ -24,8 +24,12 @@ class Project:
     @classmethod
     def from_download(cls, folder: Path) -> Project:
         """Return the pinned project."""
-        # The client comes first, because its cryptography library is slow to open.
-        return cls(sorted(folder.glob("lib/*.jar"), key=lambda jar: ("jnats" not in jar.name, jar)))
+        # The client comes first, and its cryptography library, which is slow to open, last.
+        return cls(
+            sorted(
+                folder.glob("lib/*.jar"), key=lambda jar: ("jnats" not in jar.name, "bcprov" in jar.name, jar)
+            )
+        )
 
     @classmethod
     def from_pom(cls, pom: Path) -> Project:
