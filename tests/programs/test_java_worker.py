@@ -13,8 +13,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.soak]
 WORKER = """import io.nats.client.*;
 class Worker {
     public static void main(String[] args) throws Exception {
-        var options = ConsumeOptions.builder().batchSize(Integer.parseInt(args[0])).build();
-        Nats.connect(System.getenv("NATS_URL")).getConsumerContext("JOBS", "w").consume(options, Message::ack);
+        var limits = ConsumeOptions.builder().batchSize(Integer.parseInt(args[0])).build();
+        Nats.connect(System.getenv("NATS_URL")).getConsumerContext("JOBS", "w").consume(limits, Message::ack);
     }
 }"""
 SCENARIO = """FAULTS = ["drop"]

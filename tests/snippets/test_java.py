@@ -102,7 +102,7 @@ Nats.connectAsynchronously(new Options.Builder(other).connectionListener((connec
 
 @pytest.mark.soak
 def test_the_login_of_a_labs_user_is_kept(own, decoy, capsys):
-    own.run("natslab user add bob --password hunter22")
+    own.run("natslab user add bob")
     code = """for (var builder : List.of(
     Options.builder().server("nats://bob:hunter22@DECOY"),
     Options.builder().server("DECOY").userInfo("bob", "hunter22"),
@@ -111,7 +111,7 @@ def test_the_login_of_a_labs_user_is_kept(own, decoy, capsys):
     Message info = Nats.connect(builder.build()).request("$SYS.REQ.USER.INFO", null).get();
     System.out.println(new String(info.getData()));
 }"""
-    own.run(RUN, code.replace("DECOY", decoy))
+    own.run(RUN, code.replace("DECOY", decoy).replace("hunter22", own.users["bob"].password))
     assert re.findall(r'"user":"(\w+)"', capsys.readouterr().out) == ["bob", "bob", "app"]
 
 
