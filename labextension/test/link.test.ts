@@ -132,3 +132,19 @@ test('loaded is emitted when natslab has just been loaded, not when it was alrea
   kernel.comm.receive({ ...STATE, seq: 3 });
   assert.equal(loaded, 1);
 });
+
+test('an overloaded kernel that answers after the last try is live after all', async context => {
+  context.mock.timers.enable({ apis: ['setTimeout'] });
+  const kernel = new FakeKernel();
+  const link = await createLink(kernel);
+  kernel.status = 'idle';
+  while (link.phase !== 'mute') {
+    context.mock.timers.tick(8000);
+    await flushPromises();
+  }
+  kernel.comm.receive(STATE);
+  assert.equal(link.phase, 'live');
+  kernel.setStatus('restarting');
+  kernel.setStatus('idle');
+  assert.equal(link.phase, 'absent');
+});

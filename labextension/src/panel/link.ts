@@ -132,6 +132,9 @@ export class KernelLink {
   /** Connect when the kernel announces that natslab was loaded, unless the link is already live. */
   private onIopubMessage(_: unknown, { header, content }: KernelMessage.IIOPubMessage): void {
     if (header.msg_type === 'comm_msg' && (content as { comm_id?: string }).comm_id === HELLO_COMM_ID && this.phase !== 'live') {
+      if (this.phase === 'mute') {
+        this.disconnect('connecting');
+      }
       this.hellos++;
       this.justLoaded = true;
       this.unsupported = null;
@@ -206,12 +209,12 @@ export class KernelLink {
         this.startReplyTimeout(comm);
         return;
       }
-      this.comm = null;
-      closeComm(comm, this.kernel);
       if (++this.tries < MAX_TRIES) {
+        this.comm = null;
+        closeComm(comm, this.kernel);
         void this.connect();
       } else {
-        this.markUnsupported('mute');
+        this.markUnsupported('mute'); // the comm stays open, because an overloaded kernel may still answer
       }
     }, REPLY_TIMEOUT_MS);
   }
@@ -247,6 +250,7 @@ export class KernelLink {
           this.setPhase('live');
           if (first) {
             this.tries = 0;
+            this.unsupported = null;
             this.send({ op: 'watch', ...this.subscription });
           }
           if (this.justLoaded) {

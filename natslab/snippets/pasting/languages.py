@@ -55,7 +55,7 @@ _MARKERS = {
         r"\bfor (?:await )?\((?:const|let) |\w [=!]== ",
         r"\basync function\b|\bfunction ?\(|\bfunction \w+\(\w",
         r"\b(?:StringCodec|JSONCodec|TextEncoder|TextDecoder|setTimeout|setInterval)\(|\.then\(",
-        r"^(?:let|var) \w+ = await [a-z]\w*(?:\.[a-z]\w*)*\(|\bconnect\(\{|\bcallback: ",
+        r"^(?:let|var) \w+ = await [a-z]\w*(?:\.[a-z]\w*)*\(|\bconnect\(\{|\bcallback: |\): Promise<",
         r"^let \w+(?:, \w+)*$",
         r"^let \w+ = (?:\d+|\"\"|\[\]|\{\})$",
     ),
