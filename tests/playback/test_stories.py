@@ -341,3 +341,8 @@ def test_a_busy_queue_tells_no_removal_before_its_message_is_stored(run):
         line for step in find_steps(Player(tape, "stream"), tape.head) for line in step.n.sentences
     )
     assert text.index(" stored ") < text.index(" removed ")
+
+
+def test_routing_does_not_deny_a_subscription_that_it_hides(run):
+    run.emit(Sub(client="audit", sid=1, subject="$JS.EVENT.>"))
+    assert "$JS.EVENT.>" in Player(run.tape, "routing").describe()[0]

@@ -54,6 +54,11 @@ def build_headline(state: State, shown: Shown) -> list[Run]:
             or any(state.wants(m.published_as) for m in state.pending.values())
         ):
             return [(_describe_silence(state, about) + ".", "")]
+        hidden = [s for s in state.subs.values() if s.open and s.subject.startswith(("$JS.EVENT.", "$SYS."))]
+        if hidden and not (n or about):
+            return [
+                (f"This view leaves out system subjects, such as {short_name(hidden[0].subject, 40)}.", "")
+            ]
         if not n:
             kind = "matching subscriptions" if about else "subscriptions"
             return [
