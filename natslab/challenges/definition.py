@@ -57,10 +57,11 @@ class Stage(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Starter(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """The command that runs a starter, and the one that installs its dependencies, if it has any."""
+    """The command that runs a starter, and any that `install` its dependencies and `build` it."""
 
     command: str
     install: str = ""
+    build: str = ""
 
 
 class _Manifest(msgspec.Struct, forbid_unknown_fields=True):

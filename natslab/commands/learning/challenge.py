@@ -99,6 +99,7 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
     commands = [
         join_words(["cd", str(target)]),
         starter.install,
+        starter.build,
         f"natslab challenge check {join_words([_reference_from(target, challenge)])} -- {starter.command}",
     ]
     lines = [
@@ -106,6 +107,8 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
         f"Read the brief in {BRIEF}. To grade your work, run in a terminal:",
         *(f"  {command}" for command in commands if command),
     ]
+    if starter.build:
+        lines.append("After each edit, repeat the last two commands.")
     return Text("\n".join(lines), challenge=challenge.name, folder=str(folder), files=files)
 
 
