@@ -6,6 +6,7 @@ file in its body. `GET natslab/search?folder=F&question=Q` searches the lessons.
 `GET natslab/editions?folder=F` lists the outdated copies, and `POST natslab/editions?folder=F&name=N` resets
 one of them. `GET natslab/start/F` redirects to the playground or the course page. F is relative to Jupyter's
 root, and no kernel is needed. `PUT natslab/temporary-kernels/ID` ends a kernel once its page is gone.
+`GET natslab/language` returns the learner's language with its programs, and `PUT` with `?name=N` sets it.
 
 Jupyter loads this module at every start, so the handlers import the rest of natslab when they are first used.
 """
@@ -51,6 +52,15 @@ def _check_folder_name(name: str) -> None:
         raise CommandError(f"{name} is not a visible folder inside Jupyter's root folder.")
 
 
+async def _run_in_thread(action: Callable[[], _T], handler: APIHandler) -> _T:
+    """Return the result of `action`. After a NatslabError, end the handler's request with it."""
+    try:
+        return await asyncio.to_thread(action)
+    except NatslabError as error:
+        handler.set_status(400)
+        raise web.Finish(json.dumps({"message": " ".join(render(error))})) from None
+
+
 class FolderHandler(APIHandler):
     """The base of the handlers that act on a folder, for users who may access Jupyter's files."""
 
@@ -72,11 +82,7 @@ class FolderHandler(APIHandler):
             with _folder_lock:
                 return action(root / name, root)
 
-        try:
-            return await asyncio.to_thread(run_alone)
-        except NatslabError as error:
-            self.set_status(400)
-            raise web.Finish(json.dumps({"message": " ".join(render(error))})) from None
+        return await _run_in_thread(run_alone, self)
 
 
 class WorkHandler(FolderHandler):
@@ -143,6 +149,29 @@ class EditionsHandler(FolderHandler):
         await self.finish(json.dumps({"backup": await self._run(lambda folder, _: _renew(name, folder))}))
 
 
+class LanguageHandler(APIHandler):
+    """Reads and sets the language of the lessons' programs."""
+
+    auth_resource = "contents"
+
+    @web.authenticated
+    @authorized
+    async def get(self) -> None:
+        """Reply with the chosen `language`, its `translations`, and the `names` of all languages."""
+        self.set_header("Cache-Control", "no-store")
+        await self.finish(json.dumps(await _run_in_thread(_describe_language, self)))
+
+    @web.authenticated
+    @authorized
+    async def put(self) -> None:
+        """Save the language `name`, and reply as `get` does."""
+        from natslab.learning.languages import save_language
+
+        name = self.get_query_argument("name", "")
+        await _run_in_thread(lambda: save_language(name), self)
+        await self.finish(json.dumps(await _run_in_thread(_describe_language, self)))
+
+
 class StartHandler(JupyterHandler):
     """The first page of `natslab lab` and Binder, which is chosen at each visit."""
 
@@ -196,6 +225,14 @@ async def _shut_down_when_abandoned(kernels: Any, kernel_id: str) -> None:
                 return  # as a gateway reports its end
             seconds_alone = 0 if model["connections"] else seconds_alone + 1
         await ensure_async(kernels.shutdown_kernel(kernel_id))
+
+
+def _describe_language() -> dict[str, Any]:
+    """Return the fields of LanguageHandler's reply."""
+    from natslab.learning.languages import NAMES, list_translations, read_language
+
+    language = read_language()
+    return {"language": language, "names": NAMES, "translations": [*map(vars, list_translations(language))]}
 
 
 def _require_folder(folder: Path) -> None:
@@ -281,6 +318,7 @@ def _load_jupyter_server_extension(server: ServerApp) -> None:
             (f"{prefix}/search", SearchHandler),
             (f"{prefix}/progress", ProgressHandler),
             (f"{prefix}/editions", EditionsHandler),
+            (f"{prefix}/language", LanguageHandler),
             (f"{prefix}/start(?:/(.*))?", StartHandler),
             (rf"{prefix}/temporary-kernels/([\w-]+)", TemporaryKernelHandler),
         ],

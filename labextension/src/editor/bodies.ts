@@ -4,9 +4,9 @@ import { splitWords, tokenizeCommand, type Magic, type MagicName, type Token } f
 
 /**
  * python: left to JupyterLab. config: YAML or JSON. conf: nats-server syntax. payload: plain text or JSON. script: one
- * command per line.
+ * command per line. program: a snippet in a language with braces.
  */
-export type BodyLanguage = 'python' | 'config' | 'conf' | 'payload' | 'script';
+export type BodyLanguage = 'python' | 'config' | 'conf' | 'payload' | 'script' | 'program';
 
 const ALIASES: Record<string, string> = { str: 'stream', st: 'stream', con: 'consumer', obj: 'object', srv: 'server', publish: 'pub' };
 const CONFIG_GROUPS = new Set(['stream', 'consumer', 'kv', 'object', 'counter']);
@@ -20,6 +20,9 @@ export function bodyLanguage(line: string, { tree, cell, start }: Magic): BodyLa
   const [first = '', second = ''] = args.map(({ text }) => ALIASES[text] ?? text);
   if (!first) {
     return null; // %%js alone is JavaScript
+  }
+  if (tree === 'natslab' && first === 'snippet' && /--language[ =](go|java|typescript|rust|csharp)/.test(line)) {
+    return 'program';
   }
   if (tree === 'natslab') {
     return ['reload', 'conf', 'config', 'audit'].includes(first) ? 'conf' : ['check', 'proves', 'needs'].includes(first) ? 'python' : 'payload';
@@ -156,12 +159,25 @@ function tokenizeScriptLine(line: string): Token[] {
   return [...prefix, ...tokenizeCommand(line, tree, start)];
 }
 
+const PROGRAM_TOKEN = /(\/\/.*)|("(?:[^"\\]|\\.)*"|`[^`]*`|'(?:[^'\\]|\\.)*')|\b(?:async|await|break|case|catch|class|const|continue|defer|else|fn|for|func|function|if|import|let|match|package|return|switch|throw|try|use|var|while)\b/g;
+
+/** Return the comments, strings and common keywords in one line of a program. */
+function tokenizeProgram(line: string): Token[] {
+  return [...line.matchAll(PROGRAM_TOKEN)].map(({ index: from, 0: text, 1: comment, 2: string }) => ({
+    from,
+    to: from + text.length,
+    kind: comment ? 'comment' : string ? 'string' : 'key'
+  }));
+}
+
 /** Return the line tokenizer for a body language; `firstLine`, the first non-empty line, decides whether it is JSON. */
 export function tokenizerFor(language: BodyLanguage, firstLine: string): (line: string) => Token[] {
   const isJson = /^\s*[[{]/.test(firstLine);
   switch (language) {
     case 'script':
       return tokenizeScriptLine;
+    case 'program':
+      return tokenizeProgram;
     case 'conf':
       return tokenizeConf;
     case 'config':

@@ -10,11 +10,13 @@ import { cellsOf, describeCell, isUnscored } from '../resume/run';
 import { IWorkbench } from '../tokens';
 import { Edits } from '../what-if/edits';
 import { addLabel } from './label';
+import { LanguageSetting } from './language-setting';
 import { Prediction } from './prediction';
 import { holdsLesson, isCopy } from './recognition';
 import { answerIndex, isCollapsed, roleOf } from './roles';
 import { RunMonitor } from './run-monitor';
 import { Stepper } from './stepper';
+import { followLanguage } from './translation';
 
 export const STEPPING_CLASS = 'natslab-stepping';
 
@@ -71,6 +73,8 @@ export const lessonPlugin: JupyterFrontEndPlugin<void> = {
     const { commands } = app;
     const steppers = new WeakMap<NotebookPanel, Stepper>();
     const cards = new WeakMap<NotebookPanel, ResultCards>();
+    const language = new LanguageSetting(app.serviceManager.serverSettings);
+    NotebookActions.executed.connect((_, { cell }) => !cell.isDisposed && /%natslab +language\b/.test(cell.model.sharedModel.getSource()) && language.refresh());
     const present = async (panel: NotebookPanel): Promise<void> => {
       await panel.context.ready;
       if (!panel.isDisposed && holdsLesson(panel)) {
@@ -84,6 +88,7 @@ export const lessonPlugin: JupyterFrontEndPlugin<void> = {
         if (edits) {
           cards.set(panel, new ResultCards(panel, { edits, trans: workbench.trans, run: stepper.repeat.bind(stepper) }));
           stepper.completeOtherRuns();
+          followLanguage(panel, language, workbench.trans);
         }
         followResults(panel, stepper);
       }

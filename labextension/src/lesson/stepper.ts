@@ -14,6 +14,7 @@ import type { Prediction } from './prediction';
 import { answerIndex, experimentIndex, followersOf, roleOf } from './roles';
 import type { RunMonitor } from './run-monitor';
 import { revealOutcome, revealStep } from './scrolling';
+import { REPLACED_CLASS } from './translation';
 
 /**
  * Run a cell without disturbing the reader, and return whether it ran as expected.
@@ -150,7 +151,7 @@ export class Stepper {
   /** Select the first cell below `cell` that needs the learner. */
   private selectNext(cell: Cell): void {
     const { widgets } = this.panel.content;
-    const isDone = (later: Cell): boolean => this.followers.includes(later) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
+    const isDone = (later: Cell): boolean => this.followers.includes(later) || later.hasClass(REPLACED_CLASS) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
     const last = this.hasCards ? cell : widgets[widgets.length - 1]; // selecting a folded cell would unfold it
     this.select(cell, widgets.slice(widgets.indexOf(cell) + 1).find(later => !isDone(later)) ?? last);
   }

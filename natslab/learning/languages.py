@@ -1,0 +1,73 @@
+"""The learner's programming language, and the lessons' programs in it."""
+
+from __future__ import annotations
+
+import tomllib
+from dataclasses import dataclass
+from pathlib import Path
+
+from natslab._util.files import decode_text, read_bytes, write_atomic
+from natslab._util.xdg import xdg_home
+from natslab.errors import CommandError
+
+DEFAULT = "python"
+NAMES = {DEFAULT: "Python", "go": "Go", "typescript": "TypeScript", "java": "Java", "rust": "Rust"}
+FILES = {"go": "main.go", "typescript": "main.mts", "java": "Main.java", "rust": "main.rs"}
+PROGRAMS = Path(__file__).with_name("programs")
+
+
+@dataclass(frozen=True)
+class Translation:
+    """The `text` and the code cell's `source` for the section that begins with the cell of id `cell`.
+
+    Both are empty for Python, which is in the lesson itself.
+    """
+
+    cell: str
+    heading: str
+    text: str = ""
+    source: str = ""
+
+
+def _locate_setting() -> Path:
+    return xdg_home("CONFIG") / "natslab" / "language"
+
+
+def read_language() -> str:
+    """Return the user's language; DEFAULT if none is saved that this release knows."""
+    try:
+        language = decode_text(read_bytes(_locate_setting(), 100)).strip()
+    except (OSError, ValueError):
+        return DEFAULT
+    return language if language in NAMES else DEFAULT
+
+
+def save_language(language: str) -> None:
+    """Remember the user's language for all lessons. Raises CommandError."""
+    if language not in NAMES:
+        raise CommandError(
+            f"The lessons have no programs in {language[:40]!r}.", f"Choose from: {', '.join(NAMES)}."
+        )
+    path = _locate_setting()
+    try:
+        path.parent.mkdir(parents=True, exist_ok=True)
+        write_atomic(path, f"{language}\n")
+    except OSError as e:
+        raise CommandError(
+            f"The language cannot be saved in {path}: {e.strerror}.",
+            "Set XDG_CONFIG_HOME to a writable folder.",
+        ) from None
+
+
+def list_translations(language: str) -> list[Translation]:
+    """Return every section that offers a choice of language, as it reads in this one."""
+    translations = []
+    for folder, section in tomllib.loads((PROGRAMS / "sections.toml").read_text("utf-8")).items():
+        text = source = ""
+        if language != DEFAULT:
+            text = section["text"].replace("{}", section.get(language, "")).strip()
+            code = (PROGRAMS / folder / FILES[language]).read_text("utf-8").rstrip()
+            # Without --fresh, a second run would find the streams of the first.
+            source = f"%%natslab snippet --fresh --language {language}\n{code}"
+        translations.append(Translation(section["cell"], section["heading"], text, source))
+    return translations
