@@ -85,7 +85,7 @@ def _project_folders() -> list[Path]:
 
 
 def _find_nats_js() -> Found | None:
-    """Return the node_modules folder with nats.js: a project's, the download's, or else npm's global one."""
+    """Return the node_modules folder with nats.js: a project's, npm's global one, or else the download's."""
     prefixes = [os.environ.get("NPM_CONFIG_PREFIX"), os.environ.get("npm_config_prefix")]  # noqa: SIM112
     if node := _find_program("node"):
         prefixes += [str(Path(node.path).parents[1]), str(Path(node.path).resolve().parents[1])]
@@ -93,8 +93,8 @@ def _find_nats_js() -> Found | None:
     folders = [
         *(folder / "node_modules" for folder in _project_folders()),
         *(Path(folder).absolute() for folder in os.environ.get("NODE_PATH", "").split(os.pathsep) if folder),
-        *(folder / "node_modules" for folder in [find_download("node")] if folder),
         *(Path(prefix, "lib", "node_modules") for prefix in prefixes if prefix),
+        *(folder / "node_modules" for folder in [find_download("node")] if folder),
     ]
     for folder in folders:
         if all(os.path.isfile(folder / package / "package.json") for package in _NPM_PACKAGES):

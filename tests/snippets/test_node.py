@@ -109,6 +109,7 @@ def test_a_typescript_file_finds_its_neighbours(run, tmp_path, is_project, line)
     [
         ('import { parse } from "jsr:@std/flags"; parse();', "@std/flags"),
         ('import pad from "left-pad"; pad();', "npm install left-pad"),
+        ("async count(name: string): Promise<number>", "signature"),
         ("Deno.serve(() => 1);", "Deno.serve"),
         ("namespace A {\n  export const b = 1;\n}", "namespace"),
     ],
@@ -117,6 +118,12 @@ def test_what_is_missing_is_named(run, code, word):
     with pytest.raises(CommandError) as caught:
         run(code, "--language typescript")
     assert word in f"{caught.value} {caught.value.hint}"
+
+
+@pytest.mark.soak
+def test_all_names_that_a_fragment_lacks_are_listed(run, lab):
+    result = lab.run("natslab snippet --wait 60s", "const send = () => nc.publish(topic, body);")
+    assert "body and topic" in result.html(False)
 
 
 def test_a_syntax_error_has_the_cells_line(run):

@@ -83,6 +83,10 @@ class TestBuilds:
         assert run('js.query_account().await?; client.publish("once", "".into()).await?').exit_code == 0
         wait_until(lambda: subscriber.exit_code == 0)
 
+    def test_a_fragment_that_fails_still_sends_its_messages(self, run, lab):
+        assert run('client.publish("last", "".into()).await?;\n"x".parse::<u8>()?;').exit_code == 1
+        assert count_published(lab, "last") == 1
+
     def test_a_later_address_is_redirected_too(self, run, decoy):
         code = f"""client.set_server_pool("ws://{decoy}").await?;
 client.force_reconnect().await?;

@@ -12,6 +12,7 @@ from pathlib import Path
 from urllib.parse import quote
 
 from natslab._system.files import link_folder
+from natslab._util.redaction import redact
 from natslab.errors import CommandError
 from natslab.peers.catalogue import environment
 from natslab.peers.downloads import find_download
@@ -27,6 +28,7 @@ from natslab.snippets.tools import CompileError, require, run_tool
 _NODE_SUFFIXES = (".js", ".mjs", ".cjs", ".ts", ".mts", ".cts")
 _HOOKS, _SUPPLIER = Path(__file__).with_name("hooks.mjs"), Path(__file__).with_name("supply.mjs")
 _LOADER = re.compile(r"(?<!\S)(?:-r|--require|--import|--(?:experimental-)?(?:loader|transform-types))\b")
+_SIGNATURE = re.compile(r"\s*(?:static )?(?:async )?\w+\([^()]*\): \w")
 _NAMESPACE = re.compile(
     r"(?m)^(?:export )?namespace [\w.]+ *\{(?:.|\n(?!\}))*?\bexport (?:const|let|function|async|class|enum)\b"
 )
@@ -70,7 +72,9 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     analysis = analyse(code, source.language, pinned)
     if is_typed and analysis.error:
         errors = [(analysis.error_line, analysis.error)]
-        raise CompileError("TypeScript", errors, "Correct it, and run it again.")
+        is_signature = _SIGNATURE.match(blank_literals(code, "javascript"))
+        hint = "It begins with a method's signature. Paste code that calls the method."
+        raise CompileError("TypeScript", errors, hint if is_signature else "Correct it, and run it again.")
     if is_typed and _NAMESPACE.search(blank_literals(code, "javascript")):  # it would vanish with the types
         raise CommandError(
             "Nothing was run, because natslab cannot run a TypeScript namespace that contains code.",
@@ -112,10 +116,10 @@ def _check_import(specifier: str, file: Path, pinned: Path) -> str:
     if any(os.path.exists(parent / "node_modules" / package) for parent in folders):
         return note
     if re.fullmatch(r"nats|@nats-io/.+", package) and os.path.isdir(pinned / "node_modules" / package):
-        return note or f'Your project lacks "{package}", so natslab used its own copy.'
+        return note or f'"{package}" is not among your packages, so natslab used its own copy.'
     if ":" in name or name.startswith("@std/"):
         raise CommandError(
-            f'Nothing was run, because Node.js cannot import "{specifier[:100]}".',
+            f'Nothing was run, because Node.js cannot import "{redact(specifier)[:100]}".',
             "Replace it with a module of Node.js, or with a package from npm.",
         )
     if any(os.path.isfile(parent / "package.json") for parent in folders):

@@ -26,6 +26,7 @@ _OLDER_CALLS = re.compile(
     r"\.jetstream(?:Manager)?\(\s*[){]|\bnc\.services\b|\bjs\.(?:views|subscribe|pullSubscribe|fetch|pull)\b"
 )
 _DENO_MEMBERS = {"args", "env", "exit", "readFile", "readTextFile"}
+_COMMONJS_NAMES = ("module", "exports", "__dirname", "__filename")
 _SCRIPTS = [Path(__file__).with_name(name) for name in ("analyse.cjs", "types.cjs")]
 
 
@@ -45,12 +46,16 @@ class Analysis:
 
 @dataclass
 class Supply:
-    """The globals that a snippet gets: `imports` by package, `values` such as nc, and empty `variables`."""
+    """The globals that a snippet gets: `imports` by package, `values` such as nc, and empty `variables`.
+
+    natslab has nothing for the `missing` names.
+    """
 
     client: str
     imports: dict[str, list[str]]
     values: list[str]
     variables: list[str]
+    missing: list[str]
     is_fragment: bool
 
     def describe(self) -> list[str]:
@@ -69,6 +74,8 @@ class Supply:
             notes.append(f"natslab imported {join_names(lists)}.")
         if is_older and self.is_fragment:
             notes.append('The code uses the older API, so it ran with nats.js 2, the package "nats".')
+        if self.missing and self.is_fragment:
+            notes.append(f"The code uses {join_names(self.missing)}, which it does not declare or import.")
         return notes
 
 
@@ -114,7 +121,8 @@ def choose_supply(analysis: Analysis) -> Supply:
         needed.discard("require")
     values = [name for name in ("nc", "js", "jsm", "require", "Deno") if name in needed]
     client = _OLDER_CLIENT if is_older else _TRANSPORT
-    return Supply(client, imports, values, analysis.assigned, bool(imports) or "nc" in values)
+    missing = sorted(needed - {*values, *_COMMONJS_NAMES})
+    return Supply(client, imports, values, analysis.assigned, missing, bool(imports) or "nc" in values)
 
 
 def _uses_older_client(analysis: Analysis, bare: str) -> bool:

@@ -64,5 +64,5 @@ for (const [library, names] of Object.entries(supply.imports)) {
   for (const name of names) globalThis[name] = require(library)[name];
 }
 for (const name of supply.values) globalThis[name] = await VALUES[name](globalThis);
-await import(pathToFileURL(file));
-hasFinished = true;
+// With `await`, this file would appear in the stack traces of the snippet.
+import(pathToFileURL(file)).then(() => (hasFinished = true));

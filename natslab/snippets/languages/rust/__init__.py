@@ -116,6 +116,7 @@ def _build(code: str, package: Package, file: Path, last_line: int) -> Path:
 
 def _explain(output: str, project: Project, file: Path, last_line: int) -> ToolError:
     """Return the error for a failed build. Lines after `last_line` are natslab's."""
+    output = output.replace(": not found in this scope", "")  # it repeats the message
     if crate := _MISSING_CRATE.search(output):
         start = f"cargo init --name app && cargo add {CLIENT} futures tokio -F tokio/full && "
         hint = (

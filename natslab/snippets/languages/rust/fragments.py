@@ -60,9 +60,10 @@ def complete(code: str, crates: Collection[str]) -> tuple[str, list[str]]:
     if supplied := [f"{name} = {value}" for name, value in _list_supplied(bare).items()]:
         notes.append(f"natslab supplied {join_names(supplied)}.")
     opening = "#![allow(warnings)] async fn natslab_fragment() -> Result<(), NatslabError> { "
+    # The inner `natslab_finish` is for the fragment's own clients; the outer one also follows a `return`.
     lines = [
-        opening + "".join(f"let mut {each}; " for each in supplied) + "{ " + code,
-        f"; {call}; natslab_pause().await; }} Ok(()) }}",  # a client that is dropped sends nothing more
+        opening + "".join(f"let mut {each}; " for each in supplied) + "natslab_finish(async { " + code,
+        f"; {call}; natslab_finish(Ok(())).await }}.await).await }}",
         f"const NATSLAB_LAST_LINE: u32 = {len(code.splitlines())};",
         *(f"use {path};" for path in _list_imports(bare) if path.partition("::")[0] in {"std", *crates}),
         _MAIN.read_text(encoding="utf-8"),

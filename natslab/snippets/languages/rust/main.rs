@@ -18,6 +18,12 @@ async fn natslab_pause() {
     tokio::time::sleep(std::time::Duration::from_millis(100)).await
 }
 
+/// Gives the clients that are still in scope time to send what they have queued.
+async fn natslab_finish(result: Result<(), NatslabError>) -> Result<(), NatslabError> {
+    natslab_pause().await;
+    result
+}
+
 #[tokio::main]
 async fn main() {
     if let Err(NatslabError(message)) = natslab_fragment().await {
