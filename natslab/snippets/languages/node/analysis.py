@@ -119,7 +119,7 @@ def choose_supply(analysis: Analysis) -> Supply:
         needed.add("nc")
     if not analysis.is_module:
         needed.discard("require")
-    values = [name for name in ("nc", "js", "jsm", "require", "Deno") if name in needed]
+    values: list[str] = [name for name in ("nc", "js", "jsm", "require", "Deno") if name in needed]
     client = _OLDER_CLIENT if is_older else _TRANSPORT
     missing = sorted(needed - {*values, *_COMMONJS_NAMES})
     return Supply(client, imports, values, analysis.assigned, missing, bool(imports) or "nc" in values)

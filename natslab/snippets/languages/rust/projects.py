@@ -98,7 +98,7 @@ class Package:
 
     def prepare(self, main: Path) -> Path:
         """Return the package's folder, in which async-nats is redirected. `main` is the program's file."""
-        manifest = self.manifest | {"example": [{"name": PACKAGE, "path": str(main)}]}
+        manifest: Table = self.manifest | {"example": [{"name": PACKAGE, "path": str(main)}]}
 
         def make(folder: Path) -> None:
             host = f"--filter-platform={self.project.find_host()}"
