@@ -70,9 +70,9 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
             result.notes.append("For natslab to complete a fragment, run: %natslab download typescript")
         return result
     analysis = analyse(code, source.language, pinned)
-    if is_typed and analysis.error:
+    is_signature = _SIGNATURE.match(blank_literals(code, "javascript"))
+    if analysis.error and (is_typed or is_signature):
         errors = [(analysis.error_line, analysis.error)]
-        is_signature = _SIGNATURE.match(blank_literals(code, "javascript"))
         hint = "It begins with a method's signature. Paste code that calls the method."
         raise CompileError("TypeScript", errors, hint if is_signature else "Correct it, and run it again.")
     if is_typed and _NAMESPACE.search(blank_literals(code, "javascript")):  # it would vanish with the types
