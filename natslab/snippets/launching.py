@@ -17,10 +17,10 @@ from natslab.servers.process import disk
 from natslab.servers.programs.launch import prepare, search_path
 from natslab.snippets import redirection
 from natslab.snippets.children import VARIABLE, WINDOWS_WARNING
-from natslab.snippets.languages import load_toolchain
 from natslab.snippets.masking import find_secrets
 from natslab.snippets.plan import Plan
 from natslab.snippets.source import Source
+from natslab.snippets.toolchains import load_toolchain
 from natslab.snippets.tools import ToolError
 
 _QUOTED = re.compile(r"""\\\n|'[^']*'|"(?:[^"\\$`]|\\.)*"|(?<!\S)#.*""")

@@ -17,7 +17,7 @@ def empty_cache(tmp_path, monkeypatch):
 
 
 def fail(folder):
-    raise OSError(28, "No space left on device")
+    raise OSError(28, "No space")
 
 
 def test_only_a_finished_download_is_found():
