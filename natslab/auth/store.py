@@ -64,8 +64,12 @@ def _key_path(public: str) -> Path:
 
 
 def _seed_files(seeds: Iterable[str], home: Path | None) -> dict[Path, str]:
-    """Return path -> seed for storing these seeds in the keystore of `home`."""
-    return {(home or default_home()) / "keys" / _key_path(keys.public_key(value)): value for value in seeds}
+    """Return path -> text for storing these seeds in the keystore of `home`, and keeping them out of git."""
+    keystore = (home or default_home()) / "keys"
+    files = {keystore / _key_path(keys.public_key(value)): value for value in seeds}
+    if files and not os.path.lexists(keystore / ".gitignore"):
+        files[keystore / ".gitignore"] = "*.nk\n*.creds\n"
+    return files
 
 
 def store_metadata(name: str) -> str:

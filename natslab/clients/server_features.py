@@ -27,7 +27,15 @@ _FIELDS = {
     }.items()
     for field in fields.split()
 }
-_REQUESTS = {"CONSUMER.PAUSE": "2.11", "CONSUMER.UNPIN": "2.11", "CONSUMER.RESET": "2.14"}
+_REQUESTS = {
+    "CONSUMER.PAUSE": "2.11",
+    "CONSUMER.UNPIN": "2.11",
+    "CONSUMER.RESET": "2.14",
+    "CONSUMER.PEER.EVACUATE": "2.15",
+    "STREAM.PEER.EVACUATE": "2.15",
+    "STREAM.CANCEL_MOVE": "2.15",
+    "SERVER.EVACUATE": "2.15",
+}
 _CONFIGURING = re.compile(r"STREAM\.(CREATE|UPDATE|RESTORE)\.|CONSUMER\.(DURABLE\.)?CREATE\.")
 
 
@@ -55,7 +63,7 @@ def require_release(version: str, release: str, feature: str) -> None:
 def require_request(version: str, subject: str) -> None:
     """Raise ClientError if a server of this version lacks the API `subject` (without its prefix)."""
     for request, release in _REQUESTS.items():
-        if subject.startswith(f"{request}."):
+        if f"{subject}.".startswith(f"{request}."):
             require_release(version, release, f"The request {request}")
 
 

@@ -18,8 +18,9 @@ from natslab.commands.common.registry import LEFT_OUT, NATS, NATSLAB, Group, Ver
 INTRO = """\
 # Commands
 
-`%nats` runs [nats CLI](https://github.com/nats-io/natscli) commands on the notebook's lab, with the same
-subcommands, aliases and flags. `%js` is a shorthand for `%nats` in front of `stream`, `consumer`, `kv`,
+`%nats` runs the commands of [nats CLI](https://github.com/nats-io/natscli) 0.5.0 on the notebook's lab, with
+the same subcommands, aliases and flags, and [a few differences](terminal.md#differences-from-the-nats-cli).
+`%js` is a shorthand for `%nats` in front of `stream`, `consumer`, `kv`,
 `object`, `counter` and natslab's own `apply`. `%natslab` manages the lab itself. In a terminal,
 `natslab nats` accepts the same commands as `%nats`.
 

@@ -161,3 +161,36 @@ def test_backup_from_a_frozen_server_leaves_no_files(go: Bench, lab: Lab, tmp_pa
 def test_backup_of_an_unknown_stream_leaves_no_files(go: Bench, tmp_path: Path, snapshot) -> None:
     assert_message(refusal(f"js stream backup NOPE {tmp_path / 'b'}"), snapshot, "NOPE")
     assert list(tmp_path.iterdir()) == []
+
+
+def test_info_counts_what_the_stream_held(go: Bench, orders, tmp_path: Path) -> None:
+    for size in (20, 200, 5_000, 200_000):  # S2 has an encoding for each length of a repetition
+        go("pub orders.long -J", "ab" * size)
+    state = go(f"backup stream ORDERS {tmp_path}").json()["state"]
+    report = go(f"backup info {tmp_path} --subjects").json()
+    for field in ("messages", "bytes", "first_seq", "last_seq", "num_subjects"):
+        assert report[field] == state[field]
+    assert (report["consumers"], report["subjects"]["orders.long"]) == (["W"], 4)
+
+
+def test_validate_finds_any_damage(go: Bench, tmp_path: Path) -> None:
+    go("stream add SMALL --subjects small")
+    go("pub small hello -J --count 3")
+    go(f"backup stream SMALL {tmp_path}")
+    assert go(f"backup validate {tmp_path}").json()["messages"] == 3
+    intact = (tmp_path / DATA).read_bytes()
+    for at in range(0, len(intact), 7):
+        for damaged in (intact[:at], intact[:at] + bytes([intact[at] ^ 0x55]) + intact[at + 1 :]):
+            (tmp_path / DATA).write_bytes(damaged)
+            assert isinstance(refusal(f"backup validate {tmp_path}"), CommandError)
+
+
+def test_backup_replaces_the_archive_of_the_cli(go: Bench, tmp_path: Path) -> None:
+    go("stream add SMALL --subjects small")
+    go(f"backup stream SMALL {tmp_path}")
+    (tmp_path / DATA).rename(tmp_path / "stream.arc.s2")
+    go("pub small hello -J")
+    go(f"backup stream SMALL {tmp_path}")
+    assert go(f"backup info {tmp_path}").messages == 1
+    (tmp_path / DATA).touch()
+    assert DATA in refusal(f"backup info {tmp_path}").what

@@ -87,6 +87,12 @@ class TestPublish:
         go("pub s x --count 3 --sleep 50ms")
         assert time.monotonic() - begun >= 0.1
 
+    @pytest.mark.slow
+    def test_jitter_pauses_between_messages(self, go: Bench) -> None:
+        begun = time.monotonic()
+        go("pub s x --count 41 --jitter 20ms")
+        assert time.monotonic() - begun >= 0.2  # half the mean, and over five standard deviations below it
+
     def test_reply_subject(self, go: Bench) -> None:
         subscriber = go("sub asked")
         go("pub asked x --reply answers.here")

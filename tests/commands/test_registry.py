@@ -28,6 +28,7 @@ DOCUMENTED = (DATA / "documented-commands.txt").read_text(encoding="utf-8").spli
 LEFT_OUT = {
     ("*", "env"),  # the notebook's lab is the target, whatever the kernel's environment says
     ("server list", "sort", "default"),  # by name: an order by round trip differs from run to run
+    ("*", "connection-name", "default"),  # the CLI's name and version
     ("*", "no-no-context"),  # the flag is itself the negation
 }
 #: These commands omit fields that were not given, so the server's defaults apply.
@@ -62,7 +63,7 @@ def assert_flag_matches(option: click.Option, flag: dict[str, Any], path: str) -
         assert isinstance(option.type, click.Choice)
         assert set(option.type.choices) == set(flag["enum"]), f"{path} --{name}"
     unsaid = path in UNSAID and not isinstance(option.default, (str, int))
-    if "default" in flag and (path, name, "default") not in LEFT_OUT and not unsaid:
+    if "default" in flag and not {(path, name, "default"), ("*", name, "default")} & LEFT_OUT and not unsaid:
         want = flag["default"]
         if flag.get("boolean"):
             assert option.default == (want == "true"), f"{path} --{name}"
@@ -84,8 +85,8 @@ def test_every_cli_command_exists_or_has_a_reason() -> None:
         assert mentions(caught.value.what, f"nats {path.split()[0]}", caught.value.word), path
         assert caught.value.hint, path
         known -= {*path.split(), *said["aliases"]}
-    # both are from older CLI versions
-    assert known == {"backup", "restore"}, "these are there now, or never were"
+    # from an older CLI version
+    assert known == {"restore"}, "these are there now, or never were"
 
 
 @pytest.mark.parametrize("path", MINE)

@@ -47,6 +47,11 @@ PROGRAMS = {
     "prometheus": Program(
         lambda: shutil.which("prometheus"), "tests of scraping and alert rules", "apt install prometheus"
     ),
+    "nats-cli": Program(
+        lambda: shutil.which(os.environ.get("NATSLAB_NATS_CLI") or "/usr/local/lib/natslab-peers/nats"),
+        "the comparison with the real nats CLI",
+        "go install github.com/nats-io/natscli/nats@v0.5.0, and set NATSLAB_NATS_CLI to the program",
+    ),
     "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
     "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),
     "typescript": Program(

@@ -67,6 +67,7 @@ _CONNECTION_TYPES = {
 @multi_flag(
     "--connection", type=click.Choice(list(_CONNECTION_TYPES)), help="allow only this connection type"
 )
+@switch("--unscoped", help="create a signing key without a role, whose users have their own permissions")
 @combine_flags(*PERMISSION_FLAGS)
 def add(
     context: Context,
@@ -79,6 +80,7 @@ def add(
     bearer: bool,
     locale: str | None,
     connection: tuple[str, ...],
+    unscoped: bool,
     **rules: Any,
 ) -> ClaimsInfo:
     """Create a role (a scoped signing key).
@@ -87,6 +89,11 @@ def add(
     own values.
     """
     owner = find_account(operator, account)
+    if unscoped:
+        key = owner.new_key("account")
+        owner.section("signing_keys", []).append(key)
+        owner.save()
+        return _describe_plain_key(key)
     if role is None:
         raise CommandError(
             "A role name is required.",
@@ -123,6 +130,12 @@ def _key_names(account: Account) -> list[str]:
     return [*map(_role_name, account.roles), *account.plain_keys]
 
 
+def _describe_plain_key(key: str) -> ClaimsInfo:
+    """Return the command result that shows an unscoped signing key."""
+    sections: dict[str, Pairs] = {"Configuration": [("Role", "none: its users have their own permissions")]}
+    return ClaimsInfo(None, "Signing key", sections, [("Key", key)], {"key": key})
+
+
 def _make_result(role: dict[str, Any], account: Account) -> ClaimsInfo:
     """Return the command result that shows a role's name, limits and permissions."""
     description = [("Description", str(role["description"]))] if role.get("description") else []
@@ -146,10 +159,7 @@ def info(context: Context, account: str | None, key: str | None, operator: str |
     if key is None:
         raise CommandError("Specify a role.", available_hint(_key_names(owner)))
     if key in owner.plain_keys:
-        sections: dict[str, Pairs] = {
-            "Configuration": [("Role", "none: its users have their own permissions")]
-        }
-        return ClaimsInfo(None, "Signing key", sections, [("Key", key)], {"key": key})
+        return _describe_plain_key(key)
     return _make_result(owner.role(key), owner)
 
 

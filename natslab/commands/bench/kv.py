@@ -51,6 +51,7 @@ async def put(context: Context, **flags: Any) -> Measured:
             await _empty_bucket(context, api, existing["config"], flags)
         elif bucket == _DEFAULT_BUCKET or flags["purge"]:
             settings = {
+                "description": "nats bench bucket",
                 "history": flags["history"],
                 "storage": flags["storage"],
                 "num_replicas": flags["replicas"],

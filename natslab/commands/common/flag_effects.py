@@ -72,7 +72,13 @@ _CONNECTION = "--server --user --password --token --creds --nkey --jwt --seed --
 
 RULES = (
     Rule("*", "--js-domain --domain", _beside("--js-api-prefix")),
-    Rule("publish", "--count --sleep --reply --jetstream --atomic", _beside("--dry-run")),
+    Rule(
+        "auth account keys add",
+        "--description --subscriptions --payload --bearer --locale --connection --pub-* --sub-*",
+        _beside("--unscoped"),
+    ),
+    Rule("publish", "--jitter", _beside("--atomic")),
+    Rule("publish", "--count --sleep --jitter --reply --jetstream --atomic", _beside("--dry-run")),
     Rule("subscribe", "--report-top", _without(*_REPORTS)),
     Rule("subscribe", "--report-subjects", _beside("--report-subscriptions")),
     Rule("subscribe", f"{_LINE_FORMAT} --raw --translate --dump", _beside(*_REPORTS)),

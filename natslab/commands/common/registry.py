@@ -5,6 +5,7 @@
 
 from __future__ import annotations
 
+import copy
 import inspect
 import itertools
 import re
@@ -30,10 +31,16 @@ Wire = Callable[[Any], list[str]]
 #: The nats CLI commands that natslab omits: group -> their names -> what to do instead.
 LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
     "nats": {
-        ("backup",): "To back up all streams of an account, use %nats account backup FOLDER",
-        ("restore",): "To restore all streams of an account, use %nats account restore FOLDER",
+        ("restore",): "To restore all streams of an account, use %nats backup restore account FOLDER",
         ("plugins",): "Run your own programs from Python or from a terminal instead.",
     },
+    "backup": {
+        (
+            "edit",
+            "lookup",
+        ): "To filter or obfuscate a backup, use the nats CLI, which reads natslab's backups."
+    },
+    "cluster": {("rescue",): "To recover a lab that has lost a majority of its servers, use %natslab rescue"},
     "bench": {("oldjs",): "Use the benchmarks for the current JetStream API: %nats bench js --help"},
     "server": {
         (
@@ -298,6 +305,12 @@ class Group(click.Command):
             return run
 
         return declare
+
+    def mirror(self, name: str, original: Verb | Group | None, example: str) -> None:
+        """Offer another group's command in this group too, under `name` and with its own example."""
+        assert isinstance(original, Verb)
+        command = self.commands[name] = copy.copy(original)
+        command.name, command.aliases, command.example = name, (), example
 
     def group(
         self,

@@ -1,4 +1,4 @@
-"""`nats consumer cluster`: move and balance the leaders of consumers."""
+"""`nats consumer cluster`: move and balance the leaders of consumers, and move replicas."""
 
 from __future__ import annotations
 
@@ -9,11 +9,13 @@ import click
 from natslab._util.escaping import one_line
 from natslab._util.text import command
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.flags import FORCE, flag, switch
 from natslab.commands.common.protocol_lines import api_request_lines
+from natslab.commands.common.results import Text
 from natslab.commands.consumer.manage import CONSUMER, consumer_path, stream_argument
 from natslab.commands.consumer.show import filter_flags, find_consumers
 from natslab.commands.jetstream.consumer_lookup import fetch_consumer_info, pick_consumer
+from natslab.commands.jetstream.evacuation import evacuate_replica
 from natslab.commands.jetstream.leader_balance import Balanced, balance_leaders
 from natslab.commands.jetstream.leadership import (
     Led,
@@ -94,3 +96,24 @@ async def balance(context: Context, stream: str | None, **flags: Any) -> Balance
 
         probes = {n: make_probe(api, f"CONSUMER.INFO.{stream}.{n}") for n in names}
         return await balance_leaders("consumer", probes, move, context.election_timeout)
+
+
+@CLUSTER.verb(
+    "evacuate",
+    example="%js consumer cluster evacuate ORDERS billing n3",
+    why="The meta group moves the replica to another server that holds the consumer's stream.",
+    wire=lambda context: api_request_lines(
+        f"CONSUMER.PEER.EVACUATE.{consumer_path(context)}", {"peer": context.values["peer"] or "…"}
+    ),
+)
+@click.argument("stream", required=False)
+@click.argument("consumer", required=False)
+@click.argument("peer", required=False)
+@FORCE
+async def evacuate(
+    context: Context, stream: str | None, consumer: str | None, peer: str | None, force: bool
+) -> Text:
+    """Move a consumer's replica off a running server, and keep its state."""
+    async with context.jetstream() as api:
+        names = await pick_consumer(api, stream, consumer, context.all)
+        return await evacuate_replica(api, "consumer", names, peer)

@@ -312,10 +312,11 @@ async def request_replies(
     Stops after `replies` replies (0 = no limit), at the command's timeout, or, if `replies` is set, after
     `gap` seconds without another. With `until_empty` it runs until an empty reply or the timeout. The empty
     reply is not yielded. Raises if there are no responders, or if the first reply is the empty one. A timeout
-    raises only when exactly one reply is expected; otherwise the iteration just ends.
+    raises only when exactly one reply is expected, and not from a consumer; otherwise the iteration ends.
     """
     started = time.perf_counter()
-    if replies == 1 and not until_empty:
+    # A pulled message keeps its own subject, so only an inbox with its own subscription can recognise it.
+    if replies == 1 and not until_empty and ".CONSUMER.MSG.NEXT." not in subject:
         msg = await client.request(subject, payload, timeout=context.timeout, headers=headers or None)
         yield _to_message(msg), time.perf_counter() - started
         return

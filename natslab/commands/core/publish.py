@@ -4,8 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import random
 import re
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from typing import Any
 
 import click
@@ -133,6 +134,7 @@ def _publish_wire(context: Context) -> list[str]:
     help="with newline, send each line of the cell body as a separate message",
 )  # fmt: skip
 @flag("--sleep", type=DURATION, help="pause between messages")
+@flag("--jitter", type=DURATION, help="add a random time, up to this long, to each pause")
 @switch(
     "--templates",
     default=True,
@@ -151,6 +153,7 @@ async def publish(
     jetstream: bool,
     send_on: str,
     sleep: float | None,
+    jitter: float | None,
     templates: bool,
     dry_run: bool,
     **schedule: Any,
@@ -173,6 +176,7 @@ async def publish(
         )
     if atomic and sleep:
         raise CommandError("--sleep cannot be used when publishing an atomic batch.", "Omit --sleep.")
+    pause = (lambda: (sleep or 0) + random.uniform(0, jitter or 0)) if sleep or jitter else None
     check_force_stdin(context, force_stdin, body)
     extra = () if planned is None else planned.header
     outgoing = Outgoing(context, subject, body, (*header, *extra), templates=templates, send_on=send_on)
@@ -202,11 +206,11 @@ async def publish(
             result = await _publish_batch(context, client, outgoing, subject, count)
             result.notes += await _no_interest_notes(context, client, result)
         elif jetstream or planned is not None:
-            result = await _publish_jetstream(context, client, outgoing, subject, count, sleep)
+            result = await _publish_jetstream(context, client, outgoing, subject, count, pause)
             result.plan = planned.summary if planned is not None else ""
             result.notes += await _no_interest_notes(context, client, result)
         else:
-            sent = await _publish_core(client, outgoing, count, total, reply or "", sleep)
+            sent = await _publish_core(client, outgoing, count, total, reply or "", pause)
             async with asyncio.timeout(context.timeout):
                 await sync(client, context.timeout)
             if (error := new_error_since(client, before)) is not None:
@@ -229,18 +233,18 @@ async def _require_support(api: Api, subject: str, atomic: bool) -> None:
 
 
 async def _publish_core(
-    client: Client, outgoing: Outgoing, count: int, total: int, reply: str, sleep: float | None
+    client: Client, outgoing: Outgoing, count: int, total: int, reply: str, pause: Callable[[], float] | None
 ) -> int:
     """Publish the `total` messages without acks, and return the sum of their payload sizes in bytes.
 
-    `sleep` is the pause between messages, in seconds. The client is not flushed. Above 2,000 messages, a lab
+    `pause` returns the seconds between two messages. The client is not flushed. Above 2,000 messages, a lab
     client sends them in bulk if there is no pause and only the payload varies.
     """
     size = 0
     headers = outgoing.constant_headers
     if (
         total > BULK_THRESHOLD
-        and not sleep
+        and not pause
         and isinstance(client, LabClient)
         and outgoing.constant_subject
         and headers is not None
@@ -262,15 +266,20 @@ async def _publish_core(
     for n, (subject, payload, msg_headers) in enumerate(outgoing.messages(count), 1):
         await client.publish(subject, payload, reply=reply, headers=msg_headers or None)
         size += len(payload)
-        if sleep and n < total:
-            await asyncio.sleep(sleep)
+        if pause and n < total:
+            await asyncio.sleep(pause())
         elif n % 500 == 0:
             await asyncio.sleep(0)
     return size
 
 
 async def _publish_jetstream(
-    context: Context, client: Client, outgoing: Outgoing, subject: str, count: int, sleep: float | None
+    context: Context,
+    client: Client,
+    outgoing: Outgoing,
+    subject: str,
+    count: int,
+    pause: Callable[[], float] | None,
 ) -> Published:
     """Publish the messages to JetStream, and return a Published with their acks.
 
@@ -281,18 +290,18 @@ async def _publish_jetstream(
     messages = outgoing.messages(count)
 
     async def send(number: int) -> PubAck:
-        """Publish the next message, after any --sleep, add its length to `size`, and return its PubAck."""
+        """Publish the next message, after any pause, add its length to `size`, and return its PubAck."""
         nonlocal size
         target, payload, headers = next(messages)
-        if number and sleep:
-            await asyncio.sleep(sleep)
+        if number and pause:
+            await asyncio.sleep(pause())
         ack = await store(
             client, target, payload, headers or None, context.timeout, _make_trace_callback(context)
         )
         size += len(payload)
         return ack
 
-    async for outcomes in send_in_groups(send, count * outgoing.body_count, sequential=bool(sleep)):
+    async for outcomes in send_in_groups(send, count * outgoing.body_count, sequential=bool(pause)):
         acks += [_to_ack(outcome) for outcome in outcomes if isinstance(outcome, PubAck)]
         for error in outcomes:
             if isinstance(error, ClientError):

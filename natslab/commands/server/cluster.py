@@ -25,6 +25,7 @@ from natslab.commands.common.flags import (
 )
 from natslab.commands.common.protocol_lines import api_request_lines, request_lines
 from natslab.commands.common.results import Text
+from natslab.commands.jetstream.evacuation import EVACUATION_TIMEOUT
 from natslab.commands.jetstream.leadership import Leadership, Led, poll_leadership
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.polling import ServerReply, Servers, explain_poll
@@ -214,6 +215,49 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
             f"the meta group now has {n} server{'s' if n != 1 else ''}, with a quorum of {n // 2 + 1}."
         )
     return result
+
+
+@CLUSTER.verb(
+    "evacuate",
+    example="%nats server cluster evacuate n3 -f",
+    why=f"{_META_EXPLANATION} to move every replica off a server, which stays in the meta group.",
+    wire=lambda context: [
+        *explain_poll("RAFTZ"),
+        *api_request_lines("SERVER.EVACUATE", {"peer": context.values["peer"] or "…"}),
+    ],
+)
+@click.argument("peer", required=False)
+@FORCE
+async def evacuate(context: Context, peer: str | None, force: bool) -> Text:
+    """Move all streams and consumers off a running server, and wait until it has none."""
+    lead, _ = await _find_meta_leader(Servers(context))
+    if not lead.cluster:
+        raise _standalone_error()
+    if not lead.leader:
+        raise Timeout(
+            "The meta group has no leader, so no server can be evacuated.",
+            "Check the servers with %natslab status.",
+            "SERVER.EVACUATE",
+        )
+    if peer is None or peer not in lead.peers:
+        raise CommandError("Specify a server of the meta group.", available_hint(lead.peers))
+    require_force(
+        force,
+        f"This would move the streams and consumers of all accounts off {peer}.",
+        f"%nats server cluster evacuate {quoted(peer)} -f",
+    )
+    async with context.system() as system:
+        await _system_api(context, system).call("SERVER.EVACUATE", {"peer": peer})
+    deadline = time.monotonic() + EVACUATION_TIMEOUT
+    while time.monotonic() < deadline:
+        reports = {reply.name: reply.facts for reply in await Servers(context).request("JSZ")}
+        if peer in reports and not reports[peer].get("streams"):
+            return Text(f"{peer} no longer holds any streams or consumers", evacuated=peer)
+        await asyncio.sleep(0.25)
+    raise Timeout(
+        f"{peer} has not reported within {EVACUATION_TIMEOUT:g} s that its streams have left.",
+        "The request stays in effect. Check its progress with %nats server report jetstream.",
+    )
 
 
 @CLUSTER.verb(

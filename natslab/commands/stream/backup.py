@@ -49,6 +49,8 @@ from natslab.servers.process.disk import make_folder, write_error
 _WRAPPED_ERROR = re.compile(r"error adding stream: (.*?)\s*\((\d{5})\)")
 
 META, DATA = "backup.json", "stream.tar.s2"
+#: The nats CLI's name for DATA with a server from 2.15. It also reads DATA, as earlier natslab releases do.
+_NEWER_DATA = "stream.arc.s2"
 _CHUNK = 128 * 1024  # bytes; the server accepts any size up to its max_payload
 
 
@@ -135,7 +137,7 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
     make_folder(target.parent)
     try:
         with _backup_folder(target) as destination, writing_together() as batch:
-            with batch.open(destination / DATA) as file:
+            with batch.open(find_archive(destination)) as file:
                 response = await _receive_snapshot(api, info.name, body, file)
                 total = file.tell()
             meta = {k: response[k] for k in ("config", "state")}
@@ -283,7 +285,9 @@ async def restore_stream(
             f"{quoted(name)} -f",
         )
     try:
-        response = await _upload_snapshot(api, name, {"config": config, "state": meta["state"]}, file / DATA)
+        response = await _upload_snapshot(
+            api, name, {"config": config, "state": meta["state"]}, find_archive(file)
+        )
     except ClientError as e:
         if isinstance(e, JetStreamError) and (inner := _WRAPPED_ERROR.search(e.description)) is not None:
             # The server wraps the stream creation error, whose code comes at the end.
@@ -301,6 +305,18 @@ async def restore_stream(
     return result
 
 
+def find_archive(folder: Path) -> Path:
+    """Return the path of a backup's archive, even if it is missing. Raises CommandError if there are two."""
+    if not (folder / _NEWER_DATA).exists():
+        return folder / DATA
+    if (folder / DATA).exists():
+        raise CommandError(
+            f"The backup in {folder} contains both {DATA} and {_NEWER_DATA}.",
+            f"Remove the one that does not belong to its {META}.",
+        )
+    return folder / _NEWER_DATA
+
+
 def read_backup_meta(path: Path) -> dict[str, Any]:
     """Return the parsed `backup.json` of a backup folder. Raises CommandError if the backup is broken."""
     hint = "Specify a folder created by %js stream backup."
@@ -308,8 +324,11 @@ def read_backup_meta(path: Path) -> dict[str, Any]:
         if not path.is_dir():
             raise CommandError(f"The folder {path} does not exist.", hint)
         meta = read_json(path / META)
-        if not (path / DATA).is_file() or not (path / DATA).stat().st_size:
-            raise CommandError(f"The backup in {path} is incomplete: {DATA} is missing or empty.", hint)
+        archive = find_archive(path)
+        if not archive.is_file() or not archive.stat().st_size:
+            raise CommandError(
+                f"The backup in {path} is incomplete: {archive.name} is missing or empty.", hint
+            )
     except FileNotFoundError:
         raise CommandError(f"{path} is not a stream backup: it does not contain {META}.", hint) from None
     except LimitError as e:

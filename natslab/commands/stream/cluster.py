@@ -1,4 +1,4 @@
-"""`nats stream cluster`: move and balance the leaders of streams, and remove replicas."""
+"""`nats stream cluster`: move and balance the leaders of streams, and move replicas."""
 
 from __future__ import annotations
 
@@ -15,6 +15,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import FORCE, flag, switch
 from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import Text
+from natslab.commands.jetstream.evacuation import evacuate_replica
 from natslab.commands.jetstream.leader_balance import Balanced, balance_leaders
 from natslab.commands.jetstream.leadership import (
     Leadership,
@@ -161,6 +162,44 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
     if after is None:
         result.notes.append("not all replicas have caught up yet; %js stream info shows their progress.")
     return result
+
+
+@CLUSTER.verb(
+    "evacuate",
+    example="%js stream cluster evacuate ORDERS n3",
+    why=f"{_RAFT_EXPLANATION}. The meta group adds a replica, lets it catch up, and removes the old one.",
+    wire=lambda context: api_request_lines(
+        f"STREAM.PEER.EVACUATE.{stream_argument(context)}", {"peer": context.values["peer"] or "…"}
+    ),
+)
+@click.argument("stream", required=False)
+@click.argument("peer", required=False)
+@FORCE
+async def evacuate(context: Context, stream: str | None, peer: str | None, force: bool) -> Text:
+    """Move a stream's replica off a running server. Its messages are kept, even if it is the only one."""
+    async with context.jetstream() as api:
+        return await evacuate_replica(api, "stream", (await pick_stream(api, stream, context.all),), peer)
+
+
+@CLUSTER.verb(
+    "cancel-move",
+    example="%js stream cluster cancel-move ORDERS",
+    why="The meta group abandons the stream's new placement, and returns to the previous one.",
+    wire=lambda context: api_request_lines(f"STREAM.CANCEL_MOVE.{stream_argument(context)}"),
+)
+@click.argument("stream", required=False)
+@FORCE
+async def cancel_move(context: Context, stream: str | None, force: bool) -> Text:
+    """Cancel a change of a stream's placement or replica count. An evacuation cannot be cancelled."""
+    async with context.jetstream() as api:
+        name = await pick_stream(api, stream, context.all)
+        if not force and not decode(Asset, await api.call(f"STREAM.INFO.{name}")).cluster.desired:
+            raise CommandError(
+                f"Stream {name} is not moving.",
+                f"To see where it is, run: {command('%js stream info', name)}",
+            )
+        await api.call(f"STREAM.CANCEL_MOVE.{name}")
+    return Text(f"The move of stream {name} was cancelled", stream=name)
 
 
 def _remap_error(error: JetStreamError, name: str, lead: Leadership, peer: str) -> JetStreamError:

@@ -260,6 +260,8 @@ def _names(
 
     if (command, param, group) in _VIEW_PARAMS_IN:
         return [(name, "view") for name in views.list_all_views()]
+    if (param, group) == ("source", "backup"):  # a folder
+        return []
     if param == "context" or (command, param, group) in _CONTEXT_PARAMS_IN:
         return [(name, "context") for name in stored_context.list_names()]
     if (command, group) == ("use", "natslab"):
