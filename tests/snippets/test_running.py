@@ -236,3 +236,16 @@ def test_the_flow_picture_leaves_out_earlier_traffic(own):
     card = own.run("natslab snippet --wait 60s", code)
     picture = str(card._build_display(card.view).widget.player.scene().marks)
     assert "orders.new" in picture and "unrelated" not in picture and "stranger" not in picture
+
+
+def test_a_prefetch_that_is_too_fast_to_follow_gets_no_false_count(own):
+    own.run("js stream add J --subjects j --defaults")
+    own.run("pub j x --count 600 -J")
+    own.run(
+        "natslab snippet --wait 60s",
+        'await (await js.pull_subscribe("j", "c")).fetch(600, 30)\nawait nc.close()',
+    )
+    assert re.search(
+        r"holds #1 to 600|600 unacked|\d\+ unacked",
+        str(own.view("acks").player.scene(own.tape.head, detail=False)),
+    )

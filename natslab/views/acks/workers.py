@@ -13,6 +13,7 @@ from natslab.tape.ledger.records import Consumer
 from natslab.tape.observations.observation import format_seqs, is_user, merge_ranges
 from natslab.views.acks.state import State, unsettled_cells
 
+MIN_BURST = 100  # deliveries to one worker, beyond which a burst may only have been counted
 MAX_WORKERS, MAX_WIDTH, HEIGHT, GAP, EDGE = 4, 170, 58, 8, 24
 
 #: The states of a worker's message, each with its label and the style of its line.
@@ -41,8 +42,10 @@ def _find_holdings(state: State, consumer: Consumer) -> dict[str, dict[int, str]
     return holdings
 
 
-def _describe_holding(held: dict[int, str], width: float) -> str:
+def _describe_holding(held: dict[int, str], width: float, is_partial: bool) -> str:
     """Return a worker's newest kind of unacked messages, such as "holds #1 and 2", to fit `width` pixels."""
+    if held and is_partial:
+        return f"{len(held)}+ unacked"
     for word, _ in _STYLES.values():
         if seqs := [(seq, seq) for seq, status in held.items() if _STYLES[status][0] == word]:
             listed = format_seqs(merge_ranges(seqs)).replace("messages ", "#").replace("message ", "#")
@@ -63,6 +66,7 @@ def draw_workers(
     names = sorted(sorted(holdings, key=lambda name: not holdings[name])[:MAX_WORKERS], key=natural_key)
     width = min(MAX_WIDTH, (NARROW - 2 * EDGE + GAP) / len(names) - GAP)
     absent = state.observed.context.absent if state.observed else {}
+    has_unseen = consumer.dseq > sum(consumer.clients.values())
     for i, name in enumerate(names):
         x, box, held = (
             EDGE + i * (width + GAP) + width / 2,
@@ -74,13 +78,15 @@ def draw_workers(
             box.path(f"line/{seq}", d, f"{_STYLES[held[seq]][1]} none", 1.5)
         fate = absent.get(name.partition("+")[0], "") if absent.get(name) != "killed" else "killed"
         fate = "disconnected" * bool(held) if fate == "closed" else fate
-        count = pluralize(consumer.clients[name], "delivery", "deliveries")
+        is_partial = has_unseen and consumer.clients[name] >= MIN_BURST
+        total = format_int(consumer.clients[name]) + "+" * is_partial
+        count = "1 delivery" if total == "1" else f"{total} deliveries"
         if held:  # it could be taken for the attempts of that message
-            count = f"got {format_int(consumer.clients[name])} in total"
+            count = f"got {total} in total"
         paint = "edge dead dash base-panel" if fate else "edge ink3 base-raised"
         box.rect("box", x - width / 2, top, width, HEIGHT, paint, 8)
         box.label("name", x, top + 18, fit(name, width - 8, "t13 w6", 2), "t13 w6 middle")
-        lines = [line for line in (fate, _describe_holding(held, width - 6), count) if line]
+        lines = [line for line in (fate, _describe_holding(held, width - 6, is_partial), count) if line]
         for row, line in enumerate(lines[:2]):
             font = "t12 w6" if line == fate else "t12 ink2"
             box.label(str(row), x, top + 35 + 15 * row, line, f"{font} middle", max_width=width - 6)
