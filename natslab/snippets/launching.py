@@ -61,7 +61,7 @@ def _plan_masked(source: Source, env: dict[str, str], folder: Path, arguments: S
     except ToolError as e:  # a compiler quotes the code
         secrets = Secrets()
         secrets.add(*find_secrets(source))
-        e.quoted = [secrets.mask(line) for line in e.quoted]
+        e.lines = [secrets.mask(line) for line in e.lines]
         raise
 
 

@@ -25,12 +25,17 @@ MAX_LINES, MAX_LENGTH = 8, 400  # of a tool's output in an error
 
 
 class ToolError(CommandError):
-    """A tool has failed. `quoted` has lines of its output."""
+    """A tool has failed. `lines` are from its output."""
 
     def __init__(self, what: str, hint: str, lines: Sequence[str] = ()) -> None:
         super().__init__(what, hint)
-        self.quoted = [one_line(redact(line), MAX_LENGTH) for line in lines[:MAX_LINES]]
-        self.quoted += [f"and {len(lines) - MAX_LINES} more"] * (len(lines) > MAX_LINES)
+        self.lines = lines
+
+    @property
+    def quoted(self) -> list[str]:
+        """The first lines, shortened, which are shown above the hint."""
+        shown = [one_line(redact(line.strip()), MAX_LENGTH) for line in self.lines[:MAX_LINES]]
+        return shown + [f"and {len(self.lines) - MAX_LINES} more"] * (len(self.lines) > MAX_LINES)
 
 
 class CompileError(ToolError):

@@ -21,7 +21,20 @@ func main() {
     nc.Flush()
     panic("late")
 }"""
-FRAGMENT = """type job struct{ ID int }
+FRAGMENT = """import ("fmt"; "time")
+var calls int
+func count() {
+    ctx := 1
+    calls++
+}
+for i, x := range "a" {
+    select {
+    case n := <-make(chan int):
+        a := 1
+    default:
+    }
+}
+type job struct{ ID int }
 func (j job) encode() []byte { data, err := json.Marshal(j)
     return data }
 stream, err := js.CreateStream(ctx, jetstream.StreamConfig{
@@ -82,7 +95,7 @@ def test_a_remedy_names_the_option_of_the_client_concerned(lab, run):
 @pytest.mark.slow
 def test_a_compilers_error_has_the_cells_line_and_no_secret(run):
     with pytest.raises(CommandError, match=r"line 4: .*\bstream\b") as error:
-        run('var token int = "hunter22"\nfunc f() {}\ninfo, _ := stream.Info(ctx)')
+        run(f'var token int = "{"hunter22" * 60}"\nfunc f() {{}}\ninfo, _ := stream.Info(ctx)')
     assert "line 2" in str(error.value) and "hunter22" not in str(error.value)
 
 

@@ -15,8 +15,9 @@ BESIDE_A_SERVER = """import select, socket, subprocess, sys
 listener = socket.create_server(("127.0.0.1", 4222))
 status = subprocess.call(sys.argv[1:])
 sys.exit(99 if select.select([listener], [], [], 0)[0] else status)"""
-GO = """c, _ := net.Dial("tcp", "localhost:4222") // not "demo.nats.io:4222"
-fmt.Println(bufio.NewReader(c).ReadString(' '))"""
+GO = """c, _ := net.Dial("tcp", net.JoinHostPort("localhost", "4222")) // not "demo.nats.io:4222"
+fmt.Println(bufio.NewReader(c).ReadString(' '))
+nats.Connect("nats.invalid:4222")"""
 
 
 def run(path, code, *, is_taken=True):

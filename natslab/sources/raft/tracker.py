@@ -266,6 +266,7 @@ class RaftTracker:
             state.claimed_at = t
         elif t - max(state.appended_at, state.vote_at, state.claimed_at) > 4 * FRESH:
             state.term = 0  # the later term has been silent for longer than an election takes
+            state.vote_terms.clear()
         self._set_leader(state, leader, term, t, how)
 
     def report_leaderless(self, group: str, term: int, t: float) -> None:

@@ -29,6 +29,8 @@ _CONNECT = b"func (o Options) Connect() (*Conn, error) {"
 #: This fails to compile if any other copy of the client is used.
 _GUARD = f'package main\n\nimport natslab_ "{CLIENT}"\n\nvar natslabLinger = natslab_.NatslabLinger\n'
 _ERROR = re.compile(rf"(?m)^.*\b{re.escape(FILE)}:(\d+)(?::\d+)?: (.*(?:\n\t.*)*)")
+#: Advice that natslab gives itself, and a shortened string, in which a secret would not be recognised.
+_NOISE = re.compile(r'(?s); to add it.*| "(?:[^"\\]|\\.)*\.\.\.(?=\)| of type)')
 _OTHER_CLIENT = re.compile(r'"github\.com/nats-io/(?:go-nats|nats|nats\.go/v\d+)"')
 
 
@@ -78,8 +80,13 @@ def _list_dialled_hosts(source: Source, arguments: Sequence[str]) -> set[str]:
     # A custom dialer passes on the address that it is given, and nats.go will not call it.
     if not re.search(r"\.Dial\w*\(", bare) or "CustomDialer" in bare:
         return set()
-    strings = [source.text[slice(*match.span())] for match in re.finditer(r'"\s*"', bare)]
-    return {*re.findall(rf"(?<![\w.-])([\w.-]*):{DEFAULT_PORT}\b", " ".join([*strings, *arguments]))}
+    bare = re.sub(r"\bnats\.Connect\([^()]*", lambda call: " " * len(call[0]), bare)  # that is redirected
+    code = re.sub(r'"\s*"', lambda string: source.text[slice(*string.span())], bare) + " ".join(
+        ["", *arguments]
+    )
+    hosts = re.findall(rf'(?<![\w.-])([\w.-]*)(?::|", *"?){DEFAULT_PORT}\b', code)
+    names_port = re.search(rf"\b(?:{DEFAULT_PORT}|DefaultURL|DefaultPort)\b", code)
+    return {"", *hosts, *re.findall(r"\b\w+\.(?:nats\.io|ngs\.global)\b", code)} if names_port else set()
 
 
 def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
@@ -123,11 +130,9 @@ def _build(code: str, project: _Project) -> Path:
         files = {FILE: code, "natslab.go": _GUARD, "overlay.json": _create_overlay(project, folder)}
         for name, text in files.items():
             (folder / name).write_text(text, encoding="utf-8")
-        flags = f"-overlay={folder / 'overlay.json'}", "-ldflags=-s -w", f"-o={folder / _PROGRAM}"
+        flags = f"-overlay={folder / 'overlay.json'}", "-ldflags=-s -w", "-o", folder / _PROGRAM
         result = project.run("build", *flags, folder / FILE, folder / "natslab.go")
-        if errors := [
-            (int(line), text.partition("; to add it")[0]) for line, text in _ERROR.findall(result.output)
-        ]:
+        if errors := [(int(line), _NOISE.sub("", text)) for line, text in _ERROR.findall(result.output)]:
             raise CompileError("Go", errors, _advise(result.output))
         result.check("The Go code does not compile", _advise(result.output))
 
@@ -139,7 +144,7 @@ def _advise(output: str) -> str:
     if package := re.search(r'(?:provid\w+|cannot find) package "?([\w./~-]+)', output):
         return f"It needs your own project. To start one: go mod init app && go get {CLIENT} {package[1]}"
     if names := dict.fromkeys(re.findall(r"(?m)undefined: (\w+)$", output)):
-        return f"Add the code that defines or imports {', '.join(names)}."
+        return f"Add the code that defines or imports {', '.join(names)}. A snippet is a single file."
     if "GOPROXY=off" in output:
         return "To download the client again, run: %natslab download go"
     return "Correct it, and run it again."
@@ -151,6 +156,8 @@ def _create_overlay(project: _Project, folder: Path) -> str:
         "Go cannot find nats.go",
         "Run: %natslab download go" if project.is_pinned else f"In {project.folder}, run: go get {CLIENT}",
     )
+    if "{\n" not in output:
+        return "{}"  # the build then fails at _GUARD
     package = json.JSONDecoder().raw_decode(output, output.index("{\n"))[0]
     library, module, contents = Path(package["Dir"]), package.get("Module", {}), {}
     if module.get("Dir") and module.get("Replace", module).get("Version"):

@@ -22,9 +22,12 @@ _PACKAGES = {path.rpartition("/")[2].removesuffix(".go"): path for path in _PATH
 _CONNECTING = """var {0}, natslabError{0} = {1}
 func init() {{ if natslabError{0} != nil {{ log.Fatal(natslabError{0}) }} }}"""
 _NAMES = r"\w+(?:, *\w+){0,9}"
-_VARIABLES = re.compile(rf"({_NAMES}) *:=|var +({_NAMES})")
+_VARIABLES = re.compile(rf"(?:(?:case\b.*|default):\s+)*({_NAMES}) *:=|var +({_NAMES})")
+_HEADER = re.compile(rf"(?m)^[ \t]*(?:for ({_NAMES}) *:= *range [^{{\n\[]*\{{|case ({_NAMES}) *:=.*:)(?= *$)")
+_FUNCTION = re.compile(r"(?m)^func .*(?:\} *$|(?:\n[^}\n].*|\n$)*\n\})")
+_IMPORT = re.compile(r'(?m)((?:^|import|[(;])\s*)(?="(?:[\w./-]*/)?(?!v\d)(\w+)(?:\.go)?")')
 _TOP_LEVEL = re.compile(r"(?:type|const)\b|func +\w|func *\([^()]*\) *(?!func\b)\w+ *\(")
-_CALLBACKS = re.compile(r"\.(?:(?:Queue)?Subscribe|Consume|AddService)\(")
+_CALLBACKS = re.compile(r"\.(?:(?:Chan)?(?:Queue)?Subscribe|Consume|AddService)\(")
 _GENERATED = "\n//line natslab.go:1\n"
 
 
@@ -54,7 +57,10 @@ def complete(code: str) -> tuple[str, list[str]]:
             "func natslabFragment() (_ error) { var err error; _ = err; {",
         ]
         statements += [f"{_GENERATED}}}; natslabLinger(false); return }}\n"]
-    generated, imported = "\n".join(added), re.findall(r'(\w+)(?:\.go|/v\d+| +)?"', "".join(imports))
+    generated, imported = (
+        "\n".join(added),
+        re.findall(r'(\w+)(?:\.go|/v\d+| +)?"', re.sub(r'_ ".*?"', "", "".join(imports))),
+    )
     for name, path in _PACKAGES.items():
         is_used = _is_free(name, bare, r"\.[A-Z]") or f" {name}." in generated or f"({name}." in generated
         if is_used and name not in imported:
@@ -91,12 +97,16 @@ def _sort_statements(code: str, bare: str, has_main: bool) -> tuple[list[str], l
     """Return the imports, the other declarations and the statements, in which no variable is unused."""
     imports, declarations, statements = list[str](), list[str](), list[str]()
     uses, declared, blocks, line, counted = dict[int, str](), set[str](), 0, 1, 0
+    shared = {*re.findall(r"\w+", " ".join(_FUNCTION.findall(bare)))} - {"err"}
     for start, end, depth in _split(bare):
-        match = _VARIABLES.match(bare, start, end) if depth or not has_main else None
-        names = {*re.findall(r"\w+", match[1] or match[2])} - {"_"} if match else set()
-        uses[end] = "".join(f"; _ = {name}" for name in sorted(names))
+        names = _list_names(_VARIABLES.match(bare, start, end))
+        is_global = not depth and (has_main or (bare.startswith("var ", start) and names & shared))
+        names = set() if is_global else names
+        uses[end] = _mark_used(names)
         if depth:
             continue
+        headers = {each.end(): _mark_used(_list_names(each)) for each in _HEADER.finditer(bare, start, end)}
+        uses = dict(sorted((uses | headers).items()))
         line, counted = line + code.count("\n", counted, start), start
         text = f"\n//line {FILE}:{line}\n"
         if names & declared and not (names - declared - {"err"}):  # documentation lists alternatives
@@ -104,10 +114,18 @@ def _sort_statements(code: str, bare: str, has_main: bool) -> tuple[list[str], l
         text += "".join(code[a:b] + uses[b] for a, b in zip([start, *uses], uses, strict=False))
         uses, declared = {}, declared | names
         if re.match(r"import\b", bare[start:end]):
-            imports.append(text)
+            imports.append(_IMPORT.sub(lambda each: each[1] + "_ " * (f"{each[2]}." not in bare), text))
         elif not bare.startswith("package ", start):
-            (declarations if has_main or _TOP_LEVEL.match(bare, start, end) else statements).append(text)
+            (declarations if is_global or _TOP_LEVEL.match(bare, start, end) else statements).append(text)
     return imports, declarations, statements + [f"{_GENERATED}}}"] * blocks
+
+
+def _list_names(declaration: re.Match[str] | None) -> set[str]:
+    return {*re.findall(r"\w+", declaration[1] or declaration[2])} - {"_"} if declaration else set()
+
+
+def _mark_used(names: set[str]) -> str:
+    return "".join(f"; _ = {name}" for name in sorted(names))
 
 
 def _find_call(bare: str) -> str:
@@ -134,7 +152,8 @@ def _is_free(name: str, bare: str, use: str = r"\b") -> bool:
 def _list_supplied(bare: str) -> dict[str, str]:
     """Return the expression for each of `nc`, `js` and `ctx` that the code relies on."""
     values = {}
-    needed = {name for name in ("nc", "js", "ctx") if _is_free(name, bare, r"\b(?! +[*\w]+\.[A-Z]|:[^=])")}
+    outer, use = _FUNCTION.sub("", bare), r"\b(?! +[*\w]+\.[A-Z]|:[^=])"
+    needed = {name for name in ("nc", "js", "ctx") if _is_free(name, bare, use) or _is_free(name, outer, use)}
     if needed & {"nc", "js"}:
         values["nc"] = 'nats.Connect(os.Getenv("NATS_URL"))'
     if "js" in needed:
