@@ -42,8 +42,11 @@ class BackupInfo(Info):
             ("Subjects", f"{report['num_subjects']:,}"),
             ("Consumers", ", ".join(map(one_line, sorted(report["consumers"]))) or "none"),
         ]
-        counts = [(one_line(subject), f"{count:,}") for subject, count in report.get("subjects", {}).items()]
-        return {"": totals, **({"Messages per Subject": counts} if counts else {})}
+        counts = [
+            (f"Messages on {one_line(subject)}", f"{count:,}")
+            for subject, count in report.get("subjects", {}).items()
+        ]
+        return {"": totals + counts}
 
 
 @BACKUP.verb("info", example="%nats backup info ./orders --subjects", records="", why=_EXPLANATION)
