@@ -14,14 +14,14 @@ def cluster_of(asset):
     return go(asset).json()["cluster"]
 
 
-@pytest.mark.parametrize("command", ["stream cluster evacuate ONE", "server cluster evacuate -f"])
+@pytest.mark.parametrize("command", ["stream cluster evacuate ONE", "server cluster evacuate"])
 def test_only_replica_moves_with_its_messages(lab, command):
     go("stream add ONE --subjects one --storage memory")
     go("pub one hello -J --count 3")
     holder = cluster_of("stream info ONE")["leader"]
     refused(f"{command} n9", CommandError, holder)
-    refused(f"server cluster evacuate {holder}", CommandError, "-f")
-    go(f"{command} {holder}")
+    refused(f"{command} {holder}", CommandError, "-f")
+    go(f"{command} {holder} -f")
     assert cluster_of("stream info ONE")["leader"] != holder
     assert go("stream state ONE").messages == 3
 
@@ -32,7 +32,7 @@ def test_consumer_moves_with_its_position(lab):
     go("consumer add THREE worker --pull --replicas 1")
     go("consumer next THREE worker")
     holder = cluster_of("consumer info THREE worker")["leader"]
-    go(f"consumer cluster evacuate THREE worker {holder}")
+    go(f"consumer cluster evacuate THREE worker {holder} -f")
     assert cluster_of("consumer info THREE worker")["leader"] != holder
     assert go("consumer info THREE worker").num_pending == 2
 

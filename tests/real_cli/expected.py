@@ -29,6 +29,7 @@ DIFFERENCES = (
     ),
     Difference("`request`", " req", "^/status", "No responders", 1),
     Difference("`request`", " request .*--raw", "^/output$"),
+    Difference("`consumer next`", "next .* --count (5|1000)$", "^/(status|output)"),
     Difference("`edit --config`", " edit .*--config", "/config/allow_direct$"),
     Difference("`--json`", " info |backup", r"(^/output|backup\.json)/config/compression$"),
     Difference("`auth user info --json`", "auth user info", "^/output/"),
@@ -43,8 +44,6 @@ DIFFERENCES = (
 _FAILING = (
     # These are meant to fail.
     "wrong", "NOPE", "2020-01-01", "orders.us created", "no-ttl.msg", "^nats publish$",
-    # These fetch all messages, and ask for more.
-    "next .* --count (5|1000)$",
     # These lack an answer that has no default.
     "con add$", "context select$", "server password$", r"(str|stream) add \w+( --replicas 3)?$",
     "export add (abc|weather.v1) ", "import add", "user cred myuser.cred$", "user edit --pub-allow",

@@ -90,6 +90,8 @@ def add(
     """
     owner = find_account(operator, account)
     if unscoped:
+        if role is not None:
+            context.warnings.append("The role name was ignored: an unscoped key has no name and no limits.")
         key = owner.new_key("account")
         owner.section("signing_keys", []).append(key)
         owner.save()

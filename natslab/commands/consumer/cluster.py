@@ -100,7 +100,7 @@ async def balance(context: Context, stream: str | None, **flags: Any) -> Balance
 
 @CLUSTER.verb(
     "evacuate",
-    example="%js consumer cluster evacuate ORDERS billing n3",
+    example="%js consumer cluster evacuate ORDERS billing n3 -f",
     why="The meta group moves the replica to another server that holds the consumer's stream.",
     wire=lambda context: api_request_lines(
         f"CONSUMER.PEER.EVACUATE.{consumer_path(context)}", {"peer": context.values["peer"] or "…"}
@@ -116,4 +116,4 @@ async def evacuate(
     """Move a consumer's replica off a running server, and keep its state."""
     async with context.jetstream() as api:
         names = await pick_consumer(api, stream, consumer, context.all)
-        return await evacuate_replica(api, "consumer", names, peer)
+        return await evacuate_replica(api, "consumer", names, peer, force)

@@ -83,8 +83,8 @@ class Fetched(Result):
 
     @property
     def exit_status(self) -> int:
-        """1 if fewer messages arrived than were requested, otherwise 0."""
-        return int(len(self.messages) < self.wanted)
+        """1 if no message arrived, otherwise 0."""
+        return int(not self.messages)
 
     def raw_bytes(self) -> bytes | None:
         """Return the payloads, each followed by a newline; None without --raw or without messages."""

@@ -258,8 +258,8 @@ async def request(
         )
     result = Reply(subject, [], [], raw, 0 if wait_for_empty else replies)
     async with context.client() as client:
+        before = client.last_error
         for target, payload, headers in outgoing.messages(count):
-            before = client.last_error
             try:
                 async for message, took in request_replies(
                     context, client, target, payload, headers, replies, reply_timeout, wait_for_empty
@@ -277,8 +277,8 @@ async def request(
                 if (error := new_error_since(client, before)) is not None:
                     raise error from None
                 raise _timeout_error(context, target) from None
-    if not result.replies:
-        raise _timeout_error(context, subject)
+        if not result.replies:
+            raise new_error_since(client, before) or _timeout_error(context, subject)
     missing = replies * count * outgoing.body_count - len(result.replies)
     if replies and missing > 0 and not wait_for_empty:
         result.notes.append(

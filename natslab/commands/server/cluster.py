@@ -243,7 +243,8 @@ async def evacuate(context: Context, peer: str | None, force: bool) -> Text:
         raise CommandError("Specify a server of the meta group.", available_hint(lead.peers))
     require_force(
         force,
-        f"This would move the streams and consumers of all accounts off {peer}.",
+        f"This would move the streams and consumers of all accounts off {peer}. "
+        "A stream for which no other server is free is left with one replica less.",
         f"%nats server cluster evacuate {quoted(peer)} -f",
     )
     async with context.system() as system:

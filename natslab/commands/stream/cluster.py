@@ -166,7 +166,7 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
 
 @CLUSTER.verb(
     "evacuate",
-    example="%js stream cluster evacuate ORDERS n3",
+    example="%js stream cluster evacuate ORDERS n3 -f",
     why=f"{_RAFT_EXPLANATION}. The meta group adds a replica, lets it catch up, and removes the old one.",
     wire=lambda context: api_request_lines(
         f"STREAM.PEER.EVACUATE.{stream_argument(context)}", {"peer": context.values["peer"] or "…"}
@@ -178,7 +178,9 @@ async def peer_remove(context: Context, stream: str | None, peer: str | None, fo
 async def evacuate(context: Context, stream: str | None, peer: str | None, force: bool) -> Text:
     """Move a stream's replica off a running server. Its messages are kept, even if it is the only one."""
     async with context.jetstream() as api:
-        return await evacuate_replica(api, "stream", (await pick_stream(api, stream, context.all),), peer)
+        return await evacuate_replica(
+            api, "stream", (await pick_stream(api, stream, context.all),), peer, force
+        )
 
 
 @CLUSTER.verb(
