@@ -435,12 +435,19 @@ def digest_notebook(content: bytes) -> str:
     The rest is ignored because JupyterLab rewrites an open notebook. Earlier releases hashed the whole file.
     """
     try:
-        cells = [
-            [cell["cell_type"], source_of(cell), cell.get("outputs", [])]
-            for cell in notebook_file.parse(content)["cells"]
-        ]
+        notebook = notebook_file.parse(content)
     except ValueError:
         return hashlib.sha256(content).hexdigest()
+    cells = []
+    for cell in notebook["cells"]:
+        source, outputs = source_of(cell), cell.get("outputs", [])
+        if not outputs and source == cell["metadata"].get("natslab-program"):
+            continue  # added by opening the lesson in another language
+        entry = [cell["cell_type"], source, outputs]
+        # Edits in the languages that are not shown; added only if present, so stored digests still match.
+        if edits := cell["metadata"].get("natslab-programs"):
+            entry.append(edits)
+        cells.append(entry)
     return hashlib.sha256(json.dumps(cells, sort_keys=True).encode()).hexdigest()
 
 

@@ -1,5 +1,6 @@
 """The language setting, and the lessons' programs in other languages."""
 
+import json
 from collections import Counter
 from pathlib import Path
 
@@ -9,7 +10,7 @@ import natslab
 from natslab import events
 from natslab.commands import parse
 from natslab.errors import CommandError
-from natslab.learning import languages, notebook_file
+from natslab.learning import languages, lessons, notebook_file
 from natslab.learning.lesson_cells import role_of
 from natslab.learning.lessons import shipped
 from natslab.learning.sections import sections
@@ -92,6 +93,35 @@ def test_language_is_remembered_and_a_damaged_setting_means_python(tmp_path, mon
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "natslab" / "language"))
     with pytest.raises(CommandError):
         languages.save_language("go")
+
+
+@pytest.mark.parametrize(
+    ("heading_metadata", "program_changes", "is_work"),
+    [
+        ({}, {}, False),
+        ({}, {"source": "edited"}, True),
+        ({}, {"outputs": [{"output_type": "stream", "name": "stdout", "text": "hello"}]}, True),
+        ({"natslab-programs": {"go": "edited"}}, None, True),
+    ],
+    ids=["only shown", "edited", "run", "edited in a hidden language"],
+)
+def test_upgrade_keeps_a_copy_only_if_a_program_holds_work(
+    tmp_path, heading_metadata, program_changes, is_work
+):
+    original = tmp_path / "60-a.ipynb"
+    copy = tmp_path / "mine" / original.name
+    original.write_text(json.dumps({"cells": [{"cell_type": "markdown", "id": "60-a", "source": "# Old"}]}))
+    lessons.lay_out(tmp_path, copy.parent)
+    notebook = notebook_file.read(copy)
+    notebook["cells"][0]["metadata"] |= heading_metadata
+    if program_changes is not None:
+        program = {"cell_type": "code", "source": ["a\n", "b"], "metadata": {"natslab-program": "a\nb"}}
+        notebook["cells"].append(program | program_changes)
+    copy.write_text(json.dumps(notebook))
+    assert lessons.is_untouched(copy.parent, copy.name, copy.read_bytes()) != is_work
+    original.write_text(original.read_text().replace("Old", "New"))
+    lessons.lay_out(tmp_path, copy.parent)
+    assert (notebook_file.read(copy) == notebook) == is_work
 
 
 @each_language
