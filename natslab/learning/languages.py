@@ -14,6 +14,7 @@ DEFAULT = "python"
 NAMES = {DEFAULT: "Python", "go": "Go", "typescript": "TypeScript", "java": "Java", "rust": "Rust"}
 FILES = {"go": "main.go", "typescript": "main.mts", "java": "Main.java", "rust": "main.rs"}
 PROGRAMS = Path(__file__).with_name("programs")
+_FRESH_NOTE = "On each run, `--fresh` replaces the lab with an empty one, which deletes its streams."
 
 
 @dataclass(frozen=True)
@@ -69,5 +70,6 @@ def list_translations(language: str) -> list[Translation]:
             code = (PROGRAMS / folder / FILES[language]).read_text("utf-8").rstrip()
             # Without --fresh, a second run would find the streams of the first.
             source = f"%%natslab snippet --fresh --language {language}\n{code}"
+            text += f" {_FRESH_NOTE}"
         translations.append(Translation(section["cell"], section["heading"], text, source))
     return translations

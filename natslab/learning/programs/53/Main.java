@@ -9,14 +9,20 @@ public class Main {
   static final ExecutorService jobs = Executors.newCachedThreadPool();
   static volatile boolean stopping;
 
+  static class InvalidMessage extends Exception {} // a retry cannot help
+
   // Stage 4: the ID is the key, so a repeat adds no second charge.
-  // A JsonParseException means that a retry cannot help.
   static long handle(KeyValue ledger, byte[] data) throws Exception {
-    JsonValue charge = JsonParser.parse(data);
+    JsonValue charge;
+    try {
+      charge = JsonParser.parse(data);
+    } catch (JsonParseException error) {
+      throw new InvalidMessage();
+    }
     String id = JsonValueUtils.readString(charge, "id");
     Long cents = JsonValueUtils.readLong(charge, "cents");
     if (id == null || !id.matches("[\\w-]{1,64}") || cents == null) {
-      throw new JsonParseException("not a charge");
+      throw new InvalidMessage();
     }
     // Simulates slow work.
     TimeUnit.SECONDS.sleep(JsonValueUtils.readLong(charge, "seconds", 0));
@@ -49,7 +55,7 @@ public class Main {
         msg.ack();
         return;
       } catch (ExecutionException | TimeoutException error) {
-        if (!(error.getCause() instanceof JsonParseException)) {
+        if (!(error.getCause() instanceof InvalidMessage)) {
           System.err.println("will retry: " + error);
           msg.nakWithDelay(Math.min(1000L << (meta.deliveredCount() - 1), 60_000));
           return;

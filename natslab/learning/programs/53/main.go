@@ -32,7 +32,11 @@ func handle(ctx context.Context, ledger jetstream.KeyValue, data []byte) error {
 	if err != nil || !validID.MatchString(charge.ID) || charge.Cents == nil {
 		return errInvalid
 	}
-	time.Sleep(charge.Seconds * time.Second) // simulates slow work
+	select {
+	case <-time.After(charge.Seconds * time.Second): // simulates slow work
+	case <-ctx.Done(): // real work must also end with ctx
+		return ctx.Err()
+	}
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
 	defer cancel()
 	_, err = ledger.PutString(ctx, charge.ID, fmt.Sprint(*charge.Cents))

@@ -7,22 +7,40 @@ const MAX_ATTEMPTS = 10;
 const NAME_IN_USE = 10058;
 const CONSUMER_EXISTS = 10148;
 
-// Stage 4: the ID is the key, so a repeat adds no second charge.
-// A SyntaxError means that a retry cannot help.
-async function handle(ledger: KV, msg: JsMsg) {
-  const { id, cents, seconds = 0 } = JSON.parse(msg.string()) ?? {};
-  if (typeof id !== "string" || !/^[\w-]{1,64}$/.test(id) || !Number.isInteger(cents)) {
-    throw new SyntaxError("not a charge");
+class InvalidMessage extends Error {} // a retry cannot help
+
+function parse(msg: JsMsg) {
+  try {
+    return JSON.parse(msg.string()) ?? {};
+  } catch {
+    throw new InvalidMessage();
   }
-  await sleep(seconds * 1000); // simulates slow work
+}
+
+// Stage 4: the ID is the key, so a repeat adds no second charge.
+async function handle(ledger: KV, msg: JsMsg, signal: AbortSignal) {
+  const { id, cents, seconds = 0 } = parse(msg);
+  if (typeof id !== "string" || !/^[\w-]{1,64}$/.test(id) || !Number.isInteger(cents)) {
+    throw new InvalidMessage();
+  }
+  await sleep(seconds * 1000, null, { signal }); // simulates slow work
   await ledger.put(id, String(cents));
 }
 
-// Stage 6: in-progress acks, for at most ten minutes.
+// Stage 6: in-progress acks, until the job ends or times out.
 async function attempt(ledger: KV, msg: JsMsg, ackWait: number) {
-  const deadline = Date.now() + 600_000;
-  const timer = setInterval(() => Date.now() < deadline && msg.working(), ackWait / 5);
-  await handle(ledger, msg).finally(() => clearInterval(timer));
+  const job = new AbortController();
+  const { signal } = job;
+  const timer = setInterval(() => msg.working(), ackWait / 5);
+  const timeout = sleep(600_000, null, { signal }).then(() => {
+    throw new Error("the job timed out");
+  });
+  try {
+    await Promise.race([handle(ledger, msg, signal), timeout]);
+  } finally {
+    clearInterval(timer);
+    job.abort();
+  }
 }
 
 // Stage 5: an ack, a nak with a growing delay, or a dead letter.
@@ -32,7 +50,7 @@ async function settle(msg: JsMsg, work: () => Promise<void>) {
       await work();
       return msg.ack();
     } catch (error) {
-      if (!(error instanceof SyntaxError)) {
+      if (!(error instanceof InvalidMessage)) {
         console.error(`will retry: ${error}`);
         return msg.nak(1000 * Math.min(2 ** (msg.info.deliveryCount - 1), 60));
       }

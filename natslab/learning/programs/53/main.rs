@@ -15,12 +15,21 @@ struct Charge {
     seconds: Option<u32>,
 }
 
+#[derive(Debug)]
+struct InvalidMessage; // a retry cannot help
+impl std::error::Error for InvalidMessage {}
+impl std::fmt::Display for InvalidMessage {
+    fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
+        f.write_str("invalid message")
+    }
+}
+
 // Stage 4: the ID is the key, so a repeat adds no second charge.
-// A serde_json::Error means that a retry cannot help.
 async fn handle(ledger: &kv::Store, data: &[u8]) -> Result<(), Error> {
-    let charge: Charge = serde_json::from_slice(data)?;
-    if charge.id.len() > 64 {
-        return Err(<serde_json::Error as serde::de::Error>::custom("long ID").into());
+    let charge: Charge = serde_json::from_slice(data).map_err(|_| InvalidMessage)?;
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || "_-".contains(c);
+    if !(1..=64).contains(&charge.id.len()) || !charge.id.chars().all(is_allowed) {
+        return Err(InvalidMessage.into());
     }
     sleep(SECOND * charge.seconds.unwrap_or(0)).await; // simulates slow work
     ledger.put(charge.id, charge.cents.to_string().into()).await?;
@@ -44,7 +53,7 @@ async fn process(ledger: &kv::Store, msg: Message, ack_wait: Duration) -> Result
     if info.delivered <= MAX_ATTEMPTS {
         match attempt(ledger, &msg, ack_wait).await {
             Ok(()) => return Ok(msg.ack().await?),
-            Err(error) if error.is::<serde_json::Error>() => {}
+            Err(error) if error.is::<InvalidMessage>() => {}
             Err(error) => {
                 eprintln!("will retry: {error}");
                 let delay = SECOND * (1u32 << (info.delivered - 1)).min(60);
@@ -97,15 +106,19 @@ async fn main() -> Result<(), Error> {
     // Stage 1: this client never stops reconnecting.
     let options = ConnectOptions::new().name("billing").ping_interval(10 * SECOND);
     let url = std::env::var("NATS_URL")?;
-    let client = options.retry_on_initial_connect().connect(url).await?;
+    let servers: Vec<_> = url.split(',').collect();
+    let client = options.retry_on_initial_connect().connect(servers).await?;
     let js = jetstream::new(client.clone());
     // Stage 7: a signal ends the loop, but not the current job.
     #[cfg(unix)]
     let mut signal = tokio::signal::unix::signal(tokio::signal::unix::SignalKind::terminate())?;
     #[cfg(windows)]
-    let mut signal = tokio::signal::windows::ctrl_c()?;
+    let mut signal = tokio::signal::windows::ctrl_break()?;
     tokio::spawn(async move {
-        signal.recv().await;
+        tokio::select! {
+            _ = signal.recv() => {}
+            _ = tokio::signal::ctrl_c() => {}
+        }
         STOPPING.store(true, Relaxed);
     });
     // Stage 3: start again after an error.
