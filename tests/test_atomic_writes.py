@@ -22,6 +22,12 @@ EXEMPT = {
     "natslab.snippets.redirection",  # empties those files
     "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
     "natslab.playback.spill",  # likewise
+    # These fill locked folders in the cache, which count only once they are marked as complete.
+    "natslab.snippets.cache",
+    *(
+        f"natslab.snippets.languages.{name}"
+        for name in ("csharp", "go", "java", "node.analysis", "rust", "rust.patching", "rust.projects")
+    ),
 }
 _WRITER = re.compile(
     r"(?!formatter\.).*\.write_(text|bytes)|shutil\.(copy\w*|move)|os\.(replace|rename)"

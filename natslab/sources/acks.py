@@ -747,7 +747,7 @@ class AckSource:
         """
         now = self._tape.now()
         self._read_tape()
-        for seq, since in tuple(tracked.unreported.items()):
+        for seq, since in sorted(tracked.unreported.items()):  # the server writes them in random order
             state = tracked.state
             if state is None or seq not in state.pending or tracked.attempts.open.get(seq) is not None:
                 attempt = tracked.attempts.open.get(seq)
