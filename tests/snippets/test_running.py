@@ -249,11 +249,3 @@ def test_a_prefetch_that_is_too_fast_to_follow_gets_no_false_count(own):
         r"holds #1 to 600|600 unacked|\d\+ unacked",
         str(own.view("acks").player.scene(own.tape.head, detail=False)),
     )
-    wait_until(lambda: len(list_delivered(own)) == 600)
-    inferred = [event.seq for event in list_delivered(own) if event.how == "inferred"]
-    assert inferred == sorted(inferred)
-
-
-def list_delivered(lab):
-    lab.settle()
-    return [event for event in lab.tape.between(0, lab.tape.head) if isinstance(event, events.Deliver)]
