@@ -719,7 +719,7 @@ class AckSource:
         now = self._tape.now()
         attempts = tracked.attempts
         unreported: dict[int, float] = {}
-        for seq, (cseq, _) in state.pending.items():
+        for seq, (cseq, _) in sorted(state.pending.items()):  # the server writes them in random order
             attempt = attempts.open.get(seq)
             tries = state.redelivered.get(seq, 0) + 1
             if (attempt is None and not attempts.has_seen(cseq)) or (
@@ -747,7 +747,7 @@ class AckSource:
         """
         now = self._tape.now()
         self._read_tape()
-        for seq, since in sorted(tracked.unreported.items()):  # the server writes them in random order
+        for seq, since in tuple(tracked.unreported.items()):
             state = tracked.state
             if state is None or seq not in state.pending or tracked.attempts.open.get(seq) is not None:
                 attempt = tracked.attempts.open.get(seq)

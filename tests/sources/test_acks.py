@@ -212,6 +212,18 @@ def test_deliveries_to_an_external_client_are_inferred() -> None:
 
 
 @pytest.mark.slow
+def test_inferred_deliveries_are_in_order() -> None:
+    async def go() -> None:
+        async with watching() as w, await nats.connect(**w.fleet.login()) as alone:
+            await start(w, 20)
+            await fetch_all(await alone.jetstream().pull_subscribe_bind("C", "S"), 20)
+            await until(lambda: len(w.all(Deliver)) == 20)
+            assert [event.seq for event in w.all(Deliver)] == [*range(1, 21)]
+
+    run(go())
+
+
+@pytest.mark.slow
 def test_ack_wait_does_not_expire_while_the_server_is_frozen() -> None:
     async def go() -> None:
         async with watching() as w:
