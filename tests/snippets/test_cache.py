@@ -28,11 +28,11 @@ def test_only_a_finished_download_is_found():
 
 
 def test_a_build_is_repeated_only_after_a_failure_or_a_change():
-    made = []
+    built_folders = []
     with pytest.raises(CommandError):
         cache.build("go", ["a"], fail)
-    folders = [cache.build("go", [code], made.append) for code in "aab"]
-    assert made == folders[1:] and len({*made}) == 2
+    folders = [cache.build("go", [code], built_folders.append) for code in "aab"]
+    assert built_folders == folders[1:] and len({*built_folders}) == 2
 
 
 def test_only_natslabs_oldest_builds_are_removed(monkeypatch):
