@@ -67,10 +67,12 @@ def test_drill_outlasts_a_stream_that_is_deleted_after_its_ack():
 def test_rescue_is_refused_unless_it_is_the_last_resort(three: Lab, snapshot) -> None:
     three.server("n1").kill()
     assert refused("natslab rescue -f", LabError) == snapshot(name="majority")
+    assert go("server cluster rescue -f").json() == {"quorum": 2}
     three.cut("n2", "n3")
     assert refused("natslab rescue -f", LabError) == snapshot(name="partition")
     three.server("n2").kill()
     assert refused("natslab rescue", CommandError, "n1", "n2", "-f") == snapshot(name="no force")
+    refused("server cluster rescue", CommandError, "n3", "-f")
     assert len(three.servers) == 3
     three.server("n3").kill()
     refused("natslab rescue -f", LabError, "%natslab restart n1")
@@ -80,6 +82,20 @@ def test_rescue_is_refused_unless_it_is_the_last_resort(three: Lab, snapshot) ->
 def test_a_single_server_has_no_meta_group_and_no_rescue():
     with Lab.up() as lab:
         refused("natslab rescue -f", LabError, "--servers")
+        refused("server cluster rescue -f", CommandError, "--servers")
         with pytest.raises(LabError) as caught:
             lab.leader()
         assert mentions(caught.value, "--servers")
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(300)
+def test_cluster_rescue_lets_the_survivor_remove_the_lost_servers(three: Lab) -> None:
+    leader = three.leader()
+    survivor, other = sorted({*three.servers} - {leader})
+    for name in (leader, other):
+        three.server(name).kill()
+    assert go("server cluster rescue -f").json() == {"quorum": 1}
+    go(f"server cluster peer-remove {leader} -f")
+    assert go(f"server cluster peer-remove {other} -f").json()["peers"] == [survivor]
+    assert go("stream add NEW --subjects new").cluster.leader == survivor

@@ -1,14 +1,15 @@
-"""A decoder for S2, the extension of Snappy's framed format with which nats-server compresses backups."""
+"""Read and write S2, the extension of Snappy's framed format with which nats-server compresses backups."""
 
 from __future__ import annotations
 
 import io
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from functools import cache
 from typing import IO
 
 _COMPRESSED, _UNCOMPRESSED, _FIRST_SKIPPABLE = 0x00, 0x01, 0x80
-_MAX_BLOCK = 4 * 2**20
+_MAX_BLOCK, _WRITTEN_BLOCK = 4 * 2**20, 2**16
+_MAGIC = b"\xff\x06\0\0S2sTwO"
 #: Length code of a copy that repeats the last offset -> (number of further length bytes, their base).
 _LONG_REPEATS = {5: (1, 4), 6: (2, 2**8), 7: (3, 2**16)}
 
@@ -25,9 +26,36 @@ def read_varint(read: Callable[[int], bytes]) -> int:
     raise ValueError("a number is malformed")
 
 
+def encode_varint(value: int) -> bytes:
+    """Return an unsigned integer in Go's variable-length encoding."""
+    encoded = bytearray()
+    while value >= 0x80:
+        encoded.append(value & 0x7F | 0x80)
+        value >>= 7
+    return bytes([*encoded, value])
+
+
+def write_blocks(file: IO[bytes], parts: Iterable[bytes]) -> None:
+    """Write the parts as one S2 stream of uncompressed blocks; compressing in Python would be too slow."""
+
+    def write_block() -> None:
+        block = bytes(buffer[:_WRITTEN_BLOCK])
+        del buffer[:_WRITTEN_BLOCK]
+        frame = _checksum(block).to_bytes(4, "little") + block
+        file.write(bytes([_UNCOMPRESSED]) + len(frame).to_bytes(3, "little") + frame)
+
+    file.write(_MAGIC)
+    buffer = bytearray()
+    for part in parts:
+        buffer += part
+        while len(buffer) > _WRITTEN_BLOCK:
+            write_block()
+    write_block()
+
+
 def read_blocks(file: IO[bytes]) -> Iterator[bytes]:
     """Yield a file's decompressed blocks. Raises ValueError, with the reason, if it is damaged."""
-    if file.read(10) not in (b"\xff\x06\0\0S2sTwO", b"\xff\x06\0\0sNaPpY"):
+    if file.read(10) not in (_MAGIC, b"\xff\x06\0\0sNaPpY"):
         raise ValueError("it is not compressed with S2")
     while header := file.read(4):
         kind, size = header[0], int.from_bytes(header[1:], "little")

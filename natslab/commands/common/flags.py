@@ -195,6 +195,17 @@ def require_force(force: bool, message: str, remedy: str) -> None:
         )
 
 
+def compile_regex(text: str, flag: str) -> re.Pattern[str]:
+    """Compile a regular expression. Raises CommandError, which names `flag`, if it is invalid."""
+    try:
+        return re.compile(text)
+    except (re.error, OverflowError, RecursionError) as e:
+        raise CommandError(
+            f"{flag} is not a valid regular expression: {e}.",
+            "Fix the expression, or use plain text without special characters.",
+        ) from None
+
+
 def split_commas(texts: Iterable[str]) -> list[str]:
     """Split each text at commas, and return all non-empty parts, stripped, in one list."""
     return [name.strip() for text in texts for name in text.split(",") if name.strip()]

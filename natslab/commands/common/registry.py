@@ -34,13 +34,6 @@ LEFT_OUT: dict[str, dict[tuple[str, ...], str]] = {
         ("restore",): "To restore all streams of an account, use %nats backup restore account FOLDER",
         ("plugins",): "Run your own programs from Python or from a terminal instead.",
     },
-    "backup": {
-        (
-            "edit",
-            "lookup",
-        ): "To filter or obfuscate a backup, use the nats CLI, which reads natslab's backups."
-    },
-    "cluster": {("rescue",): "To recover a lab that has lost a majority of its servers, use %natslab rescue"},
     "bench": {("oldjs",): "Use the benchmarks for the current JetStream API: %nats bench js --help"},
     "server": {
         (

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import base64
 import binascii
-import re
 import time
 from pathlib import Path
 from typing import Any
@@ -20,7 +19,16 @@ from natslab.clients.reports import Jsz, Varz
 from natslab.clients.subject import check_subject
 from natslab.commands.common import login_files
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, FILE, NUMBER, flag, multi_flag, parse_seconds, switch
+from natslab.commands.common.flags import (
+    DURATION,
+    FILE,
+    NUMBER,
+    compile_regex,
+    flag,
+    multi_flag,
+    parse_seconds,
+    switch,
+)
 from natslab.commands.common.protocol_lines import format_argument, request_lines
 from natslab.commands.server.check_result import Check, Perf, format_flags
 from natslab.commands.server.listing import SERVER
@@ -43,17 +51,6 @@ def format_seconds(limit: float) -> str:
     if 0 < limit < 0.001 or limit >= 1e6:  # too small or too large to read in ms or s
         return format_ns(round(limit * 1e9))
     return f"{limit * 1000:g}ms" if limit < 1 else f"{limit:g}s"
-
-
-def compile_regex(text: str, flag: str) -> re.Pattern[str]:
-    """Compile a regular expression. Raises CommandError, which names `flag`, if it is invalid."""
-    try:
-        return re.compile(text)
-    except (re.error, OverflowError, RecursionError) as e:
-        raise CommandError(
-            f"{flag} is not a valid regular expression: {e}.",
-            "Fix the expression, or use plain text without special characters.",
-        ) from None
 
 
 @CHECK.verb(

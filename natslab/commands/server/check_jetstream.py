@@ -14,12 +14,12 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.keyvalue import PUT, KeyValue, check_bucket, check_key, parse_operation
 from natslab.clients.reports import ClusterInfo, ConsumerInfo, StreamInfo, decode
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, NUMBER, Number, flag, switch
+from natslab.commands.common.flags import DURATION, NUMBER, Number, compile_regex, flag, switch
 from natslab.commands.common.protocol_lines import api_request_lines, format_argument
 from natslab.commands.common.results import cli_count
 from natslab.commands.jetstream.consumer_lookup import fetch_consumer_info as consumer_info
 from natslab.commands.jetstream.names import check_name
-from natslab.commands.server.check import CHECK, compile_regex, format_seconds
+from natslab.commands.server.check import CHECK, format_seconds
 from natslab.commands.server.check_result import Check, Perf
 from natslab.commands.stream.manage import fetch_stream_info, list_streams
 from natslab.doctor.reports import Entry

@@ -70,7 +70,7 @@ async def _find_meta_leader(servers: Servers) -> tuple[Leadership, dict[str, Any
     return Leadership(leader.name, str(best.get("term", "")), tuple(peers), leader.cluster or "?"), best
 
 
-def _standalone_error() -> CommandError:
+def standalone_error() -> CommandError:
     """Return the error saying that a standalone server has no meta group."""
     return CommandError(
         "A standalone server has no meta group.", "To start a cluster, run: %natslab up --servers 3"
@@ -114,7 +114,7 @@ async def step_down(
 
     before = await fetch_lead(0.0)
     if not before.cluster:
-        raise _standalone_error()
+        raise standalone_error()
     before = (
         before
         if before.leader
@@ -174,7 +174,7 @@ async def peer_remove(context: Context, name: str, force: bool) -> Text:
     servers = Servers(context)
     lead, group = await _find_meta_leader(servers)
     if not lead.cluster:
-        raise _standalone_error()
+        raise standalone_error()
     if not lead.leader:
         raise Timeout(
             "The meta group has no leader, so no server can be removed.",
@@ -232,7 +232,7 @@ async def evacuate(context: Context, peer: str | None, force: bool) -> Text:
     """Move all streams and consumers off a running server, and wait until it has none."""
     lead, _ = await _find_meta_leader(Servers(context))
     if not lead.cluster:
-        raise _standalone_error()
+        raise standalone_error()
     if not lead.leader:
         raise Timeout(
             "The meta group has no leader, so no server can be evacuated.",

@@ -136,7 +136,7 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
     _check_target(target, info.name)
     make_folder(target.parent)
     try:
-        with _backup_folder(target) as destination, writing_together() as batch:
+        with backup_folder(target) as destination, writing_together() as batch:
             with batch.open(find_archive(destination)) as file:
                 response = await _receive_snapshot(api, info.name, body, file)
                 total = file.tell()
@@ -159,7 +159,7 @@ async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, 
     )
 
 
-def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
+def backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
     """Return a context manager that yields the folder to write into: `target`, if that is a folder already.
 
     Otherwise it yields a temporary folder, which is renamed to `target` on success and removed on failure.
@@ -167,10 +167,15 @@ def _backup_folder(target: Path) -> contextlib.AbstractContextManager[Path]:
     return contextlib.nullcontext(target) if target.is_dir() else creating_folder(target, 0o700)
 
 
+def is_occupied(target: Path) -> bool:
+    """Return whether `target` exists and is anything but an empty folder. Raises OSError."""
+    return target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
+
+
 def _check_target(target: Path, stream: str) -> None:
     """Raise CommandError unless `target` is absent, an empty folder or a backup of this stream."""
     try:
-        occupied = target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
+        occupied = is_occupied(target)
         existing = (
             read_backup_meta(target)["config"].get("name") if occupied and (target / META).exists() else ""
         )
