@@ -16,6 +16,7 @@ from natslab.lab import Lab
 from natslab.servers.process import disk
 from natslab.servers.programs.launch import prepare, search_path
 from natslab.snippets import redirection
+from natslab.snippets.bypasses import COMPILED_LANGUAGES, add_bypasses, check_sockets
 from natslab.snippets.children import VARIABLE, WINDOWS_WARNING
 from natslab.snippets.masking import find_secrets
 from natslab.snippets.plan import Plan
@@ -35,8 +36,10 @@ def check(source: Source, arguments: Sequence[str], python: str | None) -> None:
         prepare([python], None, None)
     if source.language == "shell" and _needs_bash(source):
         _find_bash()
+    if source.language in COMPILED_LANGUAGES:
+        check_sockets(source, arguments)
     if source.language not in ("python", "shell"):
-        load_toolchain(source.language).check(source, arguments)
+        load_toolchain(source.language).check(source)
 
 
 def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], python: str | None) -> Plan:
@@ -51,6 +54,8 @@ def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], pytho
         result = _plan_shell(source, env, folder, arguments)
     else:
         result = _plan_masked(source, env, folder, arguments)
+    if source.language in COMPILED_LANGUAGES:
+        add_bypasses(result, source, arguments)
     result.launch.secrets.add(*find_secrets(source))
     return result
 

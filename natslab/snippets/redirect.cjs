@@ -3,12 +3,14 @@
 
 const { ChildProcess, execFileSync } = require('node:child_process');
 const dns = require('node:dns');
+const Module = require('node:module');
 const net = require('node:net');
 const threads = require('node:worker_threads');
 
 const ownEnv = { ...process.env };
 const settings = JSON.parse(ownEnv.NATSLAB_SNIPPET);
 const lab = new URL(settings.url);
+const LOGIN_OPTIONS = ['user', 'pass', 'token', 'authenticator'];
 const told = new Set();
 const connect = net.Socket.prototype.connect;
 
@@ -16,7 +18,43 @@ function isCalledByClient() {
   return /[\\/]node_modules[\\/](@nats-io|nats)[\\/]/.test(new Error().stack);
 }
 
-// The client looks its server up first, which would fail offline.
+function announce(addresses, dropped = []) {
+  const note = `the connection to ${addresses} goes to the lab${dropped.length ? `, without ${dropped.join(' or ')}` : ''}`;
+  if (!told.has(note)) console.error(`natslab: ${note}.`);
+  told.add(note);
+}
+
+// Return the options of nats.js for the lab, which has no TLS and knows only its own users.
+function redirectOptions({ servers, port, tls, ...options }) {
+  const addresses = [servers ?? []].flat().map(String);
+  if (!addresses.length) addresses.push(`127.0.0.1:${port ?? 4222}`);
+  const hosts = addresses.map(each => each.replace(/^(\w+:\/\/)?(.*@)?/s, '').replace(/(?<!:\d*)$/, ':4222'));
+  const own = [lab.port, ...settings.ports].map(each => `127.0.0.1:${each}`);
+  const isLab = hosts.every(host => own.includes(host.replace('localhost', '127.0.0.1')));
+  const dropped = tls || addresses.some(each => each.startsWith('tls:')) ? ['TLS'] : [];
+  if (!isLab && !settings.users.includes(options.user) && LOGIN_OPTIONS.some(name => options[name])) {
+    LOGIN_OPTIONS.forEach(name => delete options[name]);
+    dropped.push('its credentials');
+  }
+  if (!isLab || dropped.length) announce(hosts.join(', '), dropped);
+  return { ...options, servers: lab.host };
+}
+
+const load = Module._load;
+const patched = new WeakSet();
+Module._load = function (request, ...args) {
+  const exports = load.call(this, request, ...args);
+  const client = request === './nats' && Object.hasOwn(Object(exports), 'NatsConnectionImpl') && exports.NatsConnectionImpl;
+  if (client && !patched.has(client)) {
+    patched.add(client);
+    const open = client.connect;
+    client.connect = options => open.call(client, redirectOptions(options ?? {}));
+  }
+  return exports;
+};
+
+// The rest catches other clients, and the servers that nats.js is given after it has connected.
+// A client looks its server up first, which would fail offline.
 const lookup = dns.lookup;
 let lookedUp;
 dns.lookup = function (host, ...args) {
@@ -34,10 +72,7 @@ net.Socket.prototype.connect = function (...args) {
   if (port !== 4222 && !(port && isCalledByClient())) {
     return connect.apply(this, args);
   }
-  if (port !== Number(lab.port) && !told.has(port)) {
-    told.add(port);
-    console.error(`natslab: the connection to ${lookedUp ?? options.host ?? 'localhost'}:${port} goes to the lab.`);
-  }
+  if (port !== Number(lab.port)) announce(`${lookedUp ?? options.host ?? 'localhost'}:${port}`);
   const callback = rest.find(each => typeof each === 'function');
   return connect.call(this, { ...options, host: lab.hostname, port: Number(lab.port) }, callback);
 };
@@ -84,4 +119,4 @@ threads.Worker = class Worker extends threads.Worker {
     super(file, env === process.env ? options : { ...options, env });
   }
 };
-require('node:module').syncBuiltinESMExports();
+Module.syncBuiltinESMExports();

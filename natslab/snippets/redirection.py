@@ -17,6 +17,7 @@ from natslab.lab import Lab
 from natslab.servers.process import disk
 from natslab.servers.programs.launch import URL_VARIABLE, login_variables, search_path
 from natslab.snippets import children
+from natslab.snippets.bypasses import COMPILED_LANGUAGES
 from natslab.snippets.source import Language
 
 #: Runs natslab's own `nats`. With -P, a file such as nats.py in the working directory hides no package.
@@ -31,7 +32,7 @@ def install(lab: Lab, folder: Path, language: Language) -> dict[str, str]:
     commands = ["nats", "nats-server"] if language == "shell" else ["nats"]
     _write_hooks(folder, launcher)
     programs: dict[str, str | None] = {name: name for name in commands}
-    if language in ("go", "java", "rust", "csharp"):
+    if language in COMPILED_LANGUAGES:
         programs |= {name: shutil.which(name, path=search_path()) for name in _INTERPRETERS}
     (folder / children.ANNOUNCEMENTS).mkdir()
     (folder / "bin").mkdir()

@@ -16,7 +16,7 @@ _SHARED = {"javascript": "node", "typescript": "node"}
 class Toolchain(Protocol):
     """The functions of a language's module. Each raises CommandError if it cannot do its work."""
 
-    def check(self, source: Source, arguments: Sequence[str]) -> None:
+    def check(self, source: Source) -> None:
         """Refuse a snippet quickly if a tool is missing, or if it could reach another NATS."""
 
     def plan(self, source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:

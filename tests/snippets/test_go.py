@@ -73,6 +73,15 @@ def test_a_fragment_gets_what_it_lacks(run):
 
 
 @pytest.mark.slow
+def test_a_missing_file_matters_only_for_an_address_of_the_lab(run, decoy):
+    result = run(f"""for _, url := range []string{{"{decoy}", os.Getenv("NATS_URL")}} {{
+    _, err := nats.Connect(url, nats.UserCredentials("none.creds"), nats.RootCAs("none.pem"))
+    fmt.Println("connected", err == nil)
+}}""")
+    assert result.json()["output"].endswith("connected true\nconnected false\n")
+
+
+@pytest.mark.slow
 def test_a_subscriber_stays_while_a_publisher_runs(lab, run):
     code = (
         'nc, _ := nats.Connect(nats.DefaultURL)\nnc.Subscribe("a", func(m *nats.Msg) { m.Respond(m.Data) })'

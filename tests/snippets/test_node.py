@@ -52,6 +52,34 @@ setTimeout(async () => console.log((await js.publish("late")).stream, nc.isClose
     )
 
 
+def test_an_example_from_the_documentation_gets_its_surroundings(run):
+    code, output = run("""import { connect,
+  headers } from "../../src/mod.ts";
+import { Empty } from "nats";
+const { Empty } = require("nats");
+const nc = await connect({ port: ns.port });
+nc.publish(subj); t.log(jc.decode(sc.encode("[7]")), Empty.length, headers.name);
+t.is(1, 2);""")
+    assert code == 1 and "[ 7 ] 0 headers" in output and "cell:8" in output
+
+
+def test_only_a_login_for_the_lab_is_kept(run, decoy):
+    _, output = run(f"""for (const options of [
+  {{ servers: "tls://ann:hunter22@{decoy}", token: "hunter22", tls: {{ caFile: "none.pem" }} }},
+  {{ servers: process.env.NATS_URL, token: "hunter22" }},
+  {{ servers: "{decoy}", user: "app", pass: "hunter22" }},
+]) console.log("=>", await connect(options).then(() => "connected", (error) => error.name));""")
+    outcomes = [line.split()[1] for line in output.splitlines() if line.startswith("=>")]
+    assert outcomes == ["connected", "AuthorizationError", "AuthorizationError"]
+    assert all(word in output for word in (decoy, "TLS", "credentials")) and "hunter22" not in output
+
+
+@pytest.mark.soak
+def test_a_name_is_supplied_only_for_its_usual_use(run):
+    code, output = run("const a = t.seconds; t.log(a);")
+    assert code == 1 and "ReferenceError" in output
+
+
 @pytest.mark.soak
 def test_a_fragment_runs_while_it_subscribes(run, lab):
     code = 'nc.subscribe("once", { max: 1, callback: (_, m) => console.log(m.string()) });'
@@ -66,6 +94,7 @@ def test_a_fragment_runs_while_it_subscribes(run, lab):
     "code",
     [
         'await nc.jetstreamManager(); console.log(StringCodec().decode(Buffer.from("ok")));',
+        'jsm.jetstream(); await js.jetstreamManager(); console.log(nc.jetstream ?? "ok");',
         'c = await connect(); await c.flush(); console.log("ok");',
         """const service = await new Svcm(nc).add({ name: "a", version: "1.0.0" });
 service.addEndpoint("ask", (_, m) => m.respond("ok"));

@@ -7,10 +7,10 @@ import pytest
 
 from natslab import events
 from natslab.errors import CommandError
-from natslab.snippets.languages import rust
 from natslab.snippets.languages.rust.fragments import complete
 from natslab.snippets.languages.rust.patching import patch_crate
 from natslab.snippets.languages.rust.projects import Package
+from natslab.snippets.launching import check
 from natslab.snippets.source import Source
 from natslab.snippets.tools import CompileError
 from tests.kit.waiting import wait_until
@@ -136,7 +136,7 @@ def test_an_unfamiliar_crate_is_refused(tmp_path, monkeypatch):
 @pytest.mark.parametrize("code", ["nats::connect(url)?;", "TcpStream::connect((host, 4222))?;"])
 def test_code_that_avoids_the_client_is_refused(code):
     with pytest.raises(CommandError, match="not run"):
-        rust.check(Source(code, "rust"), [])
+        check(Source(code, "rust"), [], None)
 
 
 @pytest.mark.parametrize(

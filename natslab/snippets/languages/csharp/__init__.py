@@ -17,7 +17,6 @@ from natslab.servers.programs.launch import prepare
 from natslab.snippets import cache
 from natslab.snippets.literals import blank_literals
 from natslab.snippets.plan import Plan
-from natslab.snippets.redirect import DEFAULT_PORT
 from natslab.snippets.source import Source
 from natslab.snippets.tools import CompileError, ToolResult, run_tool
 
@@ -45,11 +44,8 @@ _ERROR = re.compile(rf"{_NAME}\.cs\((\d+),\d+\): error \w+: (.*)")
 _RUN_IT_YOURSELF = "Connect it to NATS_URL, and run it with: %natslab program add NAME -- dotnet run"
 
 
-def check(source: Source, arguments: Sequence[str]) -> None:
-    """Raise CommandError if .NET or a project is missing, or the code opens its own socket to NATS."""
-    opens_socket = re.search(r"\b(?:TcpClient|Socket)\b", blank_literals(source.text, "csharp"))
-    if opens_socket and re.search(rf"\b{DEFAULT_PORT}\b", " ".join([source.text, *arguments])):
-        raise _refuse(f"it names port {DEFAULT_PORT}, and opens a socket itself")
+def check(source: Source) -> None:
+    """Raise CommandError if .NET or a project is missing."""
     _find_project(source)
     _find_dotnet()
 
@@ -78,10 +74,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     _check_assemblies(output)
     command = [_find_dotnet(), str(output / f"{_NAME}.dll"), *arguments]
     launch = prepare(command, None, env | {"DOTNET_EnableDiagnostics": "0"})  # a kill would leave its pipes
-    result = Plan(launch, workspace / f"{_NAME}.cs", notes=notes)
-    if re.search(r"\bProcess(?:\.Start|StartInfo)\b|\bnew Process\b", bare):
-        result.warning = "not every program that C# starts is redirected, so one may reach another NATS."
-    return result
+    return Plan(launch, workspace / f"{_NAME}.cs", notes=notes)
 
 
 def _refuse(reason: str) -> CommandError:

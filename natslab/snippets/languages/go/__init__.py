@@ -11,21 +11,19 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from natslab._system.files import EXECUTABLE_SUFFIX, read_stamp
-from natslab._system.sockets import is_port_in_use
 from natslab.errors import CommandError
 from natslab.peers.catalogue import Found, find_project
 from natslab.servers.programs.launch import prepare
 from natslab.snippets import cache
 from natslab.snippets.languages.go.fragments import CLIENT, FILE, complete
-from natslab.snippets.literals import blank_literals
 from natslab.snippets.plan import Plan
-from natslab.snippets.redirect import DEFAULT_PORT
 from natslab.snippets.source import Source
 from natslab.snippets.tools import CompileError, ToolResult, require, run_tool
 
 _PROGRAM = f"snippet{EXECUTABLE_SUFFIX}"
 _HOOK = Path(__file__).with_name("redirect.go")
 _CONNECT = b"func (o Options) Connect() (*Conn, error) {"
+_APPLY_OPTIONS = b"func Connect(url string, options ...Option) (*Conn, error) {"
 #: This fails to compile if any other copy of the client is used.
 _GUARD = f'package main\n\nimport natslab_ "{CLIENT}"\n\nvar natslabLinger = natslab_.NatslabLinger\n'
 _ERROR = re.compile(rf"(?m)^.*\b{re.escape(FILE)}:(\d+)(?::\d+)?: (.*(?:\n\t.*)*)")
@@ -60,51 +58,20 @@ def _find_project(source: Source) -> _Project:
     return _Project(own.parent, {}) if own else _Project.from_library(require("nats.go"))
 
 
-def check(source: Source, arguments: Sequence[str]) -> None:
-    """Raise CommandError if Go or nats.go is missing, or the code could reach a NATS without that client."""
+def check(source: Source) -> None:
+    """Raise CommandError if Go or nats.go is missing, or the code imports another client."""
     if other := _OTHER_CLIENT.search(source.text):
         raise CommandError(
             f"The snippet was not run, because natslab cannot redirect {other[0]}.", f'Import "{CLIENT}".'
         )
-    if foreign := _list_dialled_hosts(source, arguments) - {"", "localhost", "127.0.0.1"}:
-        raise CommandError(
-            f"The snippet was not run, because natslab cannot redirect its socket to {min(foreign)[:80]}.",
-            'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
-        )
     _find_project(source)
-
-
-def _list_dialled_hosts(source: Source, arguments: Sequence[str]) -> set[str]:
-    """Return the hosts that code names with NATS's port, if it opens sockets without nats.go."""
-    bare = blank_literals(source.text, "go")
-    # A custom dialer passes on the address that it is given, and nats.go will not call it.
-    if not re.search(r"\.Dial\w*\(", bare) or "CustomDialer" in bare:
-        return set()
-    bare = re.sub(r"\bnats\.Connect\([^()]*", lambda call: " " * len(call[0]), bare)  # that is redirected
-    code = re.sub(r'"\s*"', lambda string: source.text[slice(*string.span())], bare) + " ".join(
-        ["", *arguments]
-    )
-    hosts = re.findall(rf'(?<![\w.-])([\w.-]*)(?::|", *"?){DEFAULT_PORT}\b', code)
-    names_port = re.search(rf"\b(?:{DEFAULT_PORT}|DefaultURL|DefaultPort)\b", code)
-    return {"", *hosts, *re.findall(r"\b\w+\.(?:nats\.io|ngs\.global)\b", code)} if names_port else set()
 
 
 def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
     """Build a program or a fragment, and return how to run it."""
     code, notes = complete(source.numbered)
     built = _build(code, _find_project(source))
-    result = Plan(prepare([str(built / _PROGRAM), *arguments], None, env), built / FILE, notes=notes)
-    if _list_dialled_hosts(source, arguments):
-        if any(is_port_in_use(host, DEFAULT_PORT) for host in ("127.0.0.1", "0.0.0.0", "::1", "::")):
-            raise CommandError(
-                f"The snippet was not run, because it connects to port {DEFAULT_PORT}, which is in use.",
-                'Connect with nats.go, or take the address from os.Getenv("NATS_URL").',
-            )
-        result.port = DEFAULT_PORT
-        result.notes.append(f"The lab listens on localhost:{DEFAULT_PORT} for this snippet.")
-    if re.search(r'"os/exec"|\.(?:StartProcess|ForkExec)\(|\b(?:syscall|unix)\.Exec\(', code):
-        result.warning = "not every program that Go code starts is redirected, so one may reach another NATS."
-    return result
+    return Plan(prepare([str(built / _PROGRAM), *arguments], None, env), built / FILE, notes=notes)
 
 
 def download() -> str:
@@ -176,7 +143,7 @@ def _create_overlay(project: _Project, folder: Path) -> str:
     renamed = _CONNECT.replace(b"Connect", b"natslabOriginalConnect")
     contents[library / "nats.go"] = original.replace(
         _CONNECT, b"%b return natslabConnect(o) }; %b" % (_CONNECT, renamed)
-    )
+    ).replace(_APPLY_OPTIONS, _APPLY_OPTIONS + b" options = natslabSkipMissingFiles(url, options);")
     contents[library / "natslab.go"] = _HOOK.read_bytes()
     for path, content in contents.items():
         (folder / f"{path.name}.overlay").write_bytes(content)

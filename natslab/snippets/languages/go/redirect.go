@@ -70,17 +70,52 @@ func natslabReadServers(o *Options) (hosts []string, schemes map[string]bool) {
 	return
 }
 
-func natslabRedirect(o *Options, lab natslabSettings) {
-	target := strings.TrimPrefix(lab.URL, "nats://")
-	hosts, schemes := natslabReadServers(o)
-	own := map[string]bool{target: true}
+func natslabIsLab(hosts []string, lab natslabSettings) bool {
+	own := map[string]bool{strings.TrimPrefix(lab.URL, "nats://"): true}
 	for _, port := range lab.Ports {
 		own[fmt.Sprint("127.0.0.1:", port)] = true
 	}
-	isLab := true
 	for _, host := range hosts {
-		isLab = isLab && own[strings.Replace(host, "localhost", "127.0.0.1", 1)]
+		if !own[strings.Replace(host, "localhost", "127.0.0.1", 1)] {
+			return false
+		}
 	}
+	return true
+}
+
+func natslabNote(note string) {
+	if _, isTold := natslabTold.LoadOrStore(note, true); !isTold {
+		fmt.Fprintln(os.Stderr, "natslab: "+note+".")
+	}
+}
+
+// natslabSkipMissingFiles returns options that succeed without another server's credentials and certificates.
+func natslabSkipMissingFiles(address string, options []Option) (tolerant []Option) {
+	var lab natslabSettings
+	hosts, _ := natslabReadServers(&Options{Servers: strings.Split(address, ",")})
+	if json.Unmarshal([]byte(natslabJSON), &lab) != nil || natslabIsLab(hosts, lab) {
+		return options
+	}
+	for _, each := range options {
+		if option := each; option != nil {
+			tolerant = append(tolerant, func(o *Options) error {
+				var missing *os.PathError
+				err := option(o)
+				if errors.As(err, &missing) && os.IsNotExist(missing) {
+					natslabNote("an option names a file that does not exist, and the lab does not need it")
+					return nil
+				}
+				return err
+			})
+		}
+	}
+	return
+}
+
+func natslabRedirect(o *Options, lab natslabSettings) {
+	target := strings.TrimPrefix(lab.URL, "nats://")
+	hosts, schemes := natslabReadServers(o)
+	isLab := natslabIsLab(hosts, lab)
 	isOwnLogin := isLab
 	for _, user := range lab.Users {
 		isOwnLogin = isOwnLogin || user == o.User
@@ -98,12 +133,12 @@ func natslabRedirect(o *Options, lab natslabSettings) {
 	if o.CustomDialer != nil && o.CustomDialer != natslabDialer(target) {
 		dropped = append(dropped, "its own dialer")
 	}
-	note := "natslab: the connection to " + strings.Join(hosts, ", ") + " goes to the lab"
+	note := "the connection to " + strings.Join(hosts, ", ") + " goes to the lab"
 	if dropped != nil {
 		note += ", without " + strings.Join(dropped, " or ")
 	}
-	if _, isTold := natslabTold.LoadOrStore(note, true); !isTold && (dropped != nil || !isLab) {
-		fmt.Fprintln(os.Stderr, note+".")
+	if dropped != nil || !isLab {
+		natslabNote(note)
 	}
 	o.Url, o.Servers, o.CustomDialer = "", []string{lab.URL}, natslabDialer(target)
 }

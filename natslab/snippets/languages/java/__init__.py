@@ -23,7 +23,6 @@ from natslab.snippets.languages.java.fragments import FILE, Program, complete
 from natslab.snippets.languages.java.projects import Project, find_pom, run_maven, uses_gradle
 from natslab.snippets.literals import blank_literals
 from natslab.snippets.plan import Plan
-from natslab.snippets.redirect import DEFAULT_PORT
 from natslab.snippets.source import Source
 from natslab.snippets.tools import CompileError, ToolResult, require, run_tool
 
@@ -40,22 +39,13 @@ _ERROR = re.compile(r"(?m)^(.+\.java):(\d+): error: (.*)\n.*\n.*\^((?:\n  .*)*)"
 _RUN_WITH_GRADLE = "connect it to NATS_URL, and run: %natslab program add NAME -- ./gradlew run"
 
 
-def check(source: Source, arguments: Sequence[str]) -> None:
+def check(source: Source) -> None:
     """Raise CommandError if a tool or nats.java is missing, or the code could bypass the redirection."""
     bare = blank_literals(source.text, "java")
     if re.search(r"\bpackage\s+io\.nats\.client\.impl\s*;", bare):
         raise CommandError(
             "The snippet was not run, because natslab cannot redirect code in the client's own package.",
             "Remove its package line.",
-        )
-    strings = [source.text[slice(*match.span())] for match in re.finditer(r'"\s*"', bare)]
-    # An address in a string is the client's, if the code uses that too.
-    places = [bare] if re.search(r"\bNats\.connect", bare) else [bare, *strings, *arguments]
-    opens_socket = re.search(r"\bnew\s+(?:java\.net\.)?Socket\(|SocketChannel\.open\(|\.createSocket\(", bare)
-    if opens_socket and re.search(rf"\b{DEFAULT_PORT}\b", " ".join(places)):
-        raise CommandError(
-            f"The snippet was not run, because it names port {DEFAULT_PORT}, and opens a socket itself.",
-            'Connect with nats.java, or take the address from System.getenv("NATS_URL").',
         )
     require("javac")
     require("mvn" if find_pom(source.home) else "nats.java")
@@ -80,8 +70,6 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
         result.notes.append(
             f"It ran with natslab's nats.java. To use your Gradle project, {_RUN_WITH_GRADLE}"
         )
-    if re.search(r"\bProcessBuilder\b|\.exec\(", blank_literals(source.text, "java")):
-        result.warning = "not every program that Java starts is redirected, so one may reach another NATS."
     return result
 
 

@@ -20,6 +20,7 @@ from natslab.servers.process import disk
 from natslab.servers.programs.launch import prepare
 from natslab.snippets import cache
 from natslab.snippets.languages.node.analysis import ALIASES, analyse, choose_supply, translate_import
+from natslab.snippets.languages.node.documentation import omit_documentation_imports
 from natslab.snippets.literals import blank_literals
 from natslab.snippets.plan import Plan
 from natslab.snippets.source import Source
@@ -34,7 +35,7 @@ _NAMESPACE = re.compile(
 )
 
 
-def check(source: Source, arguments: Sequence[str]) -> None:
+def check(source: Source) -> None:
     """Raise CommandError if Node.js is missing, or cannot run or redirect the code."""
     if re.search(r"""\bwsconnect\b|["'`]wss?://""", source.text):
         raise CommandError(
@@ -69,6 +70,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
         if pinned is None and not re.search(r"\b(?:import|require)\b", code):
             result.notes.append("For natslab to complete a fragment, run: %natslab download typescript")
         return result
+    code, omissions = omit_documentation_imports(code, source.home)
     analysis = analyse(code, source.language, pinned)
     is_signature = _SIGNATURE.match(blank_literals(code, "javascript"))
     if analysis.error and (is_typed or is_signature):
@@ -80,6 +82,8 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
             "Nothing was run, because natslab cannot run a TypeScript namespace that contains code.",
             "Move that code out of the namespace.",
         )
+    if omissions:
+        source = dataclasses.replace(source, is_verbatim=False)
     file = _place(source, analysis.code, folder, ".mjs" if is_module or analysis.is_module else ".cjs")
     supply, command = choose_supply(analysis), [node]
     notes = [note for name in analysis.imports if (note := _check_import(name, file, pinned))]
@@ -91,7 +95,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     # `require` looks there last.
     paths = os.pathsep.join(filter(None, [os.environ.get("NODE_PATH"), str(pinned / "node_modules")]))
     launch = prepare([*command, str(file), *arguments], None, env | {"NODE_PATH": paths})
-    return Plan(launch, file, notes=[*dict.fromkeys(notes), *supply.describe()])
+    return Plan(launch, file, notes=[*omissions, *dict.fromkeys(notes), *supply.describe()])
 
 
 def _place(source: Source, code: str, folder: Path, suffix: str) -> Path:

@@ -20,12 +20,17 @@ ALIASES = {
     r"^https://deno\.land/x/nats(@[^/]+)?/src/mod\.ts$": _OLDER_CLIENT,
     r"^npm:|^jsr:(?=@nats-io/)": "",
     r"(?<=\w)@[~^]?\d[^/]*": "",
-    r"^@nats-io/transport-deno$": _TRANSPORT,
+    r"^@nats-io/(transport|nats)-deno$": _TRANSPORT,
 }
 _OLDER_CALLS = re.compile(
-    r"\.jetstream(?:Manager)?\(\s*[){]|\bnc\.services\b|\bjs\.(?:views|subscribe|pullSubscribe|fetch|pull)\b"
+    # The current API has jsm.jetstream() and js.jetstreamManager() too.
+    r"(?<!\bjsm)(?<!\bjs)\.jetstream(?:Manager)?\(\s*[){]"
+    r"|\bnc\.services\b|\bjs\.(?:views|subscribe|pullSubscribe|fetch|pull)\b"
 )
 _DENO_MEMBERS = {"args", "env", "exit", "readFile", "readTextFile"}
+#: The NATS documentation's examples come from tests, and use these members of their test object and server.
+_TEST_MEMBERS = {"t": {"log", "is"}, "ns": {"port"}}
+_CODECS = {"sc": "StringCodec", "jc": "JSONCodec"}
 _COMMONJS_NAMES = ("module", "exports", "__dirname", "__filename")
 _SCRIPTS = [Path(__file__).with_name(name) for name in ("analyse.cjs", "types.cjs")]
 
@@ -66,6 +71,10 @@ class Supply:
             "js": "js = nc.jetstream()" if is_older else "js = jetstream(nc)",
             "jsm": "jsm = await nc.jetstreamManager()" if is_older else "jsm = await jetstreamManager(nc)",
             "Deno": "a stand-in for Deno",
+            "subj": 'subj = "example"',
+            "t": "a stand-in for the test object t",
+            "ns": "ns = { port: 4222 }",
+            **{name: f"{name} = {codec}() of nats.js 2" for name, codec in _CODECS.items()},
         }
         notes = []
         if self.values:
@@ -105,7 +114,7 @@ def choose_supply(analysis: Analysis) -> Supply:
     bare = blank_literals(analysis.code, "javascript")
     handled = re.findall(r"\b(?:typeof +|global(?:This)?\.)([\w$]+)(?![\w$.])", bare)
     needed = {*analysis.undeclared} - {*analysis.assigned, *handled}
-    if "Deno" in needed and (members := {*re.findall(r"\bDeno\.(\w+)", bare)} - _DENO_MEMBERS):
+    if "Deno" in needed and (members := _list_members("Deno", bare) - _DENO_MEMBERS - {""}):
         raise CommandError(
             f"Nothing was run, because the code uses Deno.{min(members)}, and natslab runs it with Node.js.",
             "Replace that with its equivalent in Node.js.",
@@ -119,10 +128,17 @@ def choose_supply(analysis: Analysis) -> Supply:
         needed.add("nc")
     if not analysis.is_module:
         needed.discard("require")
-    values: list[str] = [name for name in ("nc", "js", "jsm", "require", "Deno") if name in needed]
+    available = ["nc", "js", "jsm", "subj", "require", "Deno", *_CODECS]
+    available += [name for name, members in _TEST_MEMBERS.items() if _list_members(name, bare) <= members]
+    values = [name for name in available if name in needed]
     client = _OLDER_CLIENT if is_older else _TRANSPORT
     missing = sorted(needed - {*values, *_COMMONJS_NAMES})
     return Supply(client, imports, values, analysis.assigned, missing, bool(imports) or "nc" in values)
+
+
+def _list_members(name: str, bare: str) -> set[str]:
+    """Return the members that code reads from a variable, and "" if it also uses that in another way."""
+    return {*re.findall(rf"(?<![\w$.]){name}\b(?:\.(\w+))?", bare)}
 
 
 def _uses_older_client(analysis: Analysis, bare: str) -> bool:

@@ -1,4 +1,5 @@
 // Runs a snippet with a Supply (analysis.py). The names are globals, so that its lines stay as they are.
+import assert from 'node:assert';
 import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';
@@ -15,6 +16,11 @@ const VALUES = {
   js: ({ nc }) => nc.jetstream?.() ?? require('@nats-io/jetstream').jetstream(nc),
   jsm: ({ nc }) => nc.jetstreamManager?.() ?? require('@nats-io/jetstream').jetstreamManager(nc),
   require: () => require,
+  sc: () => require('nats').StringCodec(),
+  jc: () => require('nats').JSONCodec(),
+  subj: () => 'example',
+  t: () => ({ log: console.log, is: assert.strictEqual }),
+  ns: () => ({ port: 4222 }),
   Deno: () => ({
     args: process.argv.slice(2),
     env: { get: name => process.env[name], has: name => name in process.env, toObject: () => ({ ...process.env }) },

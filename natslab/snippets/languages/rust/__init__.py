@@ -9,7 +9,6 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from natslab._system.files import EXECUTABLE_SUFFIX
-from natslab.errors import CommandError
 from natslab.peers.catalogue import find_project
 from natslab.servers.programs.launch import prepare
 from natslab.snippets import cache
@@ -18,7 +17,6 @@ from natslab.snippets.languages.rust.patching import read_patch, refuse_client
 from natslab.snippets.languages.rust.projects import CLIENT, PACKAGE, Package, Project, get_target_folder
 from natslab.snippets.literals import blank_literals
 from natslab.snippets.plan import Plan
-from natslab.snippets.redirect import DEFAULT_PORT
 from natslab.snippets.source import Source
 from natslab.snippets.tools import CompileError, ToolError, require
 
@@ -37,17 +35,11 @@ def _find_project(source: Source) -> Project:
     return Project(Path(require("nats.rs").path), is_pinned=True)
 
 
-def check(source: Source, arguments: Sequence[str]) -> None:
-    """Raise CommandError if Rust or async-nats is missing, or the code could reach a NATS in another way."""
+def check(source: Source) -> None:
+    """Raise CommandError if Rust or async-nats is missing, or the code uses another client."""
     bare = blank_literals(source.text, "rust")
     if re.search(r"(?<![\w:])nats::(?:connect|Options|asynk)", bare) and not re.search(r"\w nats\b", bare):
         raise refuse_client("the older crate nats")
-    names_port = re.search(rf"\b{DEFAULT_PORT}\b", " ".join([source.text, *arguments]))
-    if names_port and re.search(r"\bTcpStream::connect|\bTcpSocket::", bare):
-        raise CommandError(
-            f"The snippet was not run, because it names port {DEFAULT_PORT}, and opens a socket itself.",
-            'Take the address only from std::env::var("NATS_URL").',
-        )
     _find_project(source)
 
 
@@ -60,12 +52,7 @@ def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[
     is_in_place = source.is_verbatim and code == source.text and _NEIGHBOURS.search(bare)
     file = source.path if source.path and is_in_place else _FILE
     program = _build(code, package, file, source.numbered.rstrip().count("\n") + 1)
-    result = Plan(prepare([str(program), *arguments], None, env), file, notes=notes)
-    if re.search(r"\bprocess\b", bare) and "Command::new" in bare:
-        result.warning = (
-            "not every program that Rust code starts is redirected, so one may reach another NATS."
-        )
-    return result
+    return Plan(prepare([str(program), *arguments], None, env), file, notes=notes)
 
 
 def download() -> str:
