@@ -2,17 +2,33 @@
 
 from __future__ import annotations
 
+import functools
 import tomllib
 from dataclasses import dataclass
 from pathlib import Path
+from typing import Any
 
 from natslab._util.files import decode_text, read_bytes, write_atomic
 from natslab._util.xdg import xdg_home
 from natslab.errors import CommandError
+from natslab.learning.tape_check import TapeCheck
 
 DEFAULT = "python"
-NAMES = {DEFAULT: "Python", "go": "Go", "typescript": "TypeScript", "java": "Java", "rust": "Rust"}
-FILES = {"go": "main.go", "typescript": "main.mts", "java": "Main.java", "rust": "main.rs"}
+NAMES = {
+    DEFAULT: "Python",
+    "go": "Go",
+    "typescript": "TypeScript",
+    "java": "Java",
+    "rust": "Rust",
+    "csharp": "C#",
+}
+FILES = {
+    "go": "main.go",
+    "typescript": "main.mts",
+    "java": "Main.java",
+    "rust": "main.rs",
+    "csharp": "Program.cs",
+}
 PROGRAMS = Path(__file__).with_name("programs")
 _FRESH_NOTE = "On each run, `--fresh` replaces the lab with an empty one, which deletes its streams."
 
@@ -34,13 +50,13 @@ def _locate_setting() -> Path:
     return xdg_home("CONFIG") / "natslab" / "language"
 
 
-def read_language() -> str:
-    """Return the user's language; DEFAULT if none is saved that this release knows."""
+def read_language(default: str = DEFAULT) -> str:
+    """Return the user's language; `default` if none is saved that this release knows."""
     try:
         language = decode_text(read_bytes(_locate_setting(), 100)).strip()
     except (OSError, ValueError):
-        return DEFAULT
-    return language if language in NAMES else DEFAULT
+        return default
+    return language if language in NAMES else default
 
 
 def save_language(language: str) -> None:
@@ -60,10 +76,21 @@ def save_language(language: str) -> None:
         ) from None
 
 
+@functools.cache
+def _read_sections() -> dict[str, Any]:
+    return tomllib.loads((PROGRAMS / "sections.toml").read_text("utf-8"))
+
+
+def list_checks() -> dict[str, TapeCheck]:
+    """Return the check of each section that has one, by the id of the section's first cell."""
+    sections = (section for section in _read_sections().values() if "claim" in section)
+    return {section["cell"]: TapeCheck(section["claim"], section["counts"]) for section in sections}
+
+
 def list_translations(language: str) -> list[Translation]:
     """Return every section that offers a choice of language, as it reads in this one."""
     translations = []
-    for folder, section in tomllib.loads((PROGRAMS / "sections.toml").read_text("utf-8")).items():
+    for folder, section in _read_sections().items():
         text = source = ""
         if language != DEFAULT:
             text = section["text"].replace("{}", section.get(language, "")).strip()

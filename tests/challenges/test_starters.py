@@ -7,6 +7,7 @@ import pytest
 
 from natslab.challenges.grader import check_challenge
 from natslab.commands import parse
+from natslab.learning.languages import NAMES
 from tests.kit.capstones import CHALLENGES, DATA
 from tests.kit.starters import TOOLS, build_starter
 
@@ -17,6 +18,27 @@ def test_start_names_the_build_before_the_check(tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     text = parse("natslab challenge start ledger mine --language go").run().text()
     assert text.index("go mod tidy") < text.index("go build") < text.index("challenge check")
+
+
+@pytest.mark.parametrize(
+    ("setting", "arguments", "file", "is_substitute"),
+    [
+        ("", "work-queue", "worker.py", False),
+        ("go", "work-queue", "worker.go", False),
+        ("csharp", "work-queue", "Program.cs", False),
+        ("go", "work-queue --language python", "worker.py", False),
+        ("rust", "ledger", "ledger.py", True),
+        ("", "saas-tenancy", "tenants.conf", False),
+    ],
+)
+def test_start_follows_the_language_setting(setting, arguments, file, is_substitute, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    monkeypatch.chdir(tmp_path)
+    if setting:
+        parse(f"natslab language {setting}").run()
+    text = parse(f"natslab challenge start {arguments} mine").run().text()
+    assert (tmp_path / "mine" / file).is_file()
+    assert any(name in text for name in NAMES.values()) == is_substitute
 
 
 @pytest.mark.soak

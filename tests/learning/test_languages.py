@@ -1,9 +1,11 @@
 """The language setting, and the lessons' programs in other languages."""
 
+import asyncio
 import json
-from collections import Counter
+import re
 from pathlib import Path
 
+import nats
 import pytest
 
 import natslab
@@ -15,7 +17,7 @@ from natslab.learning.lesson_cells import role_of
 from natslab.learning.lessons import shipped
 from natslab.learning.sections import sections
 from tests.kit.starters import build_starter
-from tests.kit.waiting import wait_until
+from tests.kit.waiting import TIMEOUT, wait_until
 from tests.plugins.missing_programs import require
 
 CLIENTS = {"go": "nats.go", "typescript": "nats.js", "java": "nats.java", "rust": "nats.rs"}
@@ -30,7 +32,23 @@ ENDINGS = {
     "15-ack-app": "balance: 75, ack pending: 1",
     "15-sil-app": "sales.csv: attempt 3",
 }
-each_language = pytest.mark.parametrize("language", languages.FILES)
+VALID, REFUSED = b'{"id": "a", "cents": 500}', b'{"id": "a", "cents": 500000000}'  # the ledger takes 5 bytes
+INVALID = [
+    b"five euros", b"", b"\xff", b"null", b"[]", b'{"id": "a"}', b'{"cents": 5}', b'{"id": 1, "cents": 5}',
+    b'{"id": "a b", "cents": 5}', b'{"id": "a", "cents": "5"}', b'{"id": "a", "cents": 5.5}',
+]  # fmt: skip
+RETRIES = [("nak", 1, 1), ("nak", 2, 2)]
+#: The payloads, how often they were delivered before, and the first results of `list_acks`.
+CHARGES = {
+    "invalid": (INVALID, 0, [("term", 1, 0)] * len(INVALID)),
+    "ledger refuses": ([REFUSED], 0, RETRIES),
+    "job times out": ([b'{"id": "a", "cents": 500, "seconds": 4}'], 0, RETRIES),
+    "half a second": ([b'{"id": "a", "cents": 500, "seconds": 0.5}'], 0, [("ack", 1, 0)]),
+    "last attempt succeeds": ([VALID], 9, [("ack", 10, 0)]),
+    "last attempt fails": ([REFUSED], 9, [("nak", 10, 60)]),
+    "no attempt left": ([VALID], 10, [("term", 11, 0)]),
+}
+each_language = pytest.mark.parametrize("language", CLIENTS)  # not C#, whose packages CI cannot install
 
 
 def read_section(cell_id):
@@ -47,30 +65,42 @@ def read_section(cell_id):
     raise LookupError(cell_id)
 
 
-def run_translation(cell_id, language, flags=""):
+def run_translation(cell_id, language, flags="", edit=lambda code: code):
     require(CLIENTS[language])
     (source,) = (each.source for each in languages.list_translations(language) if each.cell == cell_id)
     line, _, code = source.partition("\n")
-    return natslab.current().run(f"{line.lstrip('%')} {flags}", code)
+    return natslab.current().run(f"{line.lstrip('%')} {flags}", edit(code))
 
 
-def summarize_tape():
-    """Count the events that do not depend on a client's inboxes and API calls."""
+def read_tape():
     (lab := natslab.current()).settle()
-    facts = Counter()
-    for e in lab.tape.between(0, lab.tape.head):
-        match e:
-            case events.Pub() if e.subject[0] not in "$_":
-                facts["published", e.subject] += 1
-            case events.Recv() if e.pattern[:1] not in "$_":
-                facts["received", e.subject, e.pattern, e.queue] += 1
-            case events.Store():
-                facts["stored", e.stream, e.seq, e.code] = 1  # the tape may report one message twice
-            case events.Deliver():
-                facts["delivered", e.consumer, e.seq, e.attempt] += 1
-            case events.Ack() if e.client:
-                facts[e.verb, e.consumer, e.seq, e.delay] += 1
-    return facts
+    return lab.tape.between(0, lab.tape.head)
+
+
+def list_acks():
+    """Return what the worker has sent, as (verb, attempt, delay)."""
+    acks = (e for e in read_tape() if isinstance(e, events.Ack) and e.client == "snippet")
+    return [(e.verb, e.attempt, e.delay) for e in acks]
+
+
+def list_payloads(stream):
+    async def read():
+        nc = await nats.connect(natslab.current().url)
+        js = nc.jetstream()
+        last = (await js.stream_info(stream)).state.last_seq
+        payloads = [(await js.get_msg(stream, seq)).data or b"" for seq in range(1, last + 1)]
+        await nc.close()
+        return payloads
+
+    return asyncio.run(read())
+
+
+def prepare_worker(language, edit=lambda code: code):
+    """Return the worker's program, killed after it has created its streams and its consumer."""
+    program = run_translation(WORKER, language, edit=edit).program
+    wait_until(lambda: "billing" in natslab.current().run("consumer ls CHARGES").text(), pause=0.1)
+    program.kill()
+    return program
 
 
 @pytest.fixture
@@ -124,7 +154,7 @@ def test_upgrade_keeps_a_copy_only_if_a_program_holds_work(
     assert (notebook_file.read(copy) == notebook) == is_work
 
 
-@each_language
+@pytest.mark.parametrize("language", languages.FILES)
 def test_every_translation_belongs_to_a_section(language):
     headings = {each.cell: each.heading for each in languages.list_translations(language)}
     assert headings == {cell_id: read_section(cell_id)[0] for cell_id in [*ENDINGS, WORKER]}
@@ -134,30 +164,54 @@ def test_every_translation_belongs_to_a_section(language):
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("cell_id", ENDINGS)
 @each_language
-def test_program_leaves_the_same_tape_as_the_lessons_python(own_lab, cell_id, language):
-    python = "import os\n" + read_section(cell_id)[1].replace("lab.url", "os.environ['NATS_URL']")
-    assert own_lab.run("natslab snippet --wait 60s", python).exit_code == 0
-    expected = summarize_tape()
+def test_program_passes_its_sections_check(own_lab, cell_id, language):
     result = run_translation(cell_id, language, "--wait 60s")
     assert result.exit_code == 0 and ENDINGS[cell_id] in result.json()["output"]
-    assert expected and summarize_tape() == expected
+    verdict = languages.list_checks()[cell_id].judge(read_tape())
+    assert verdict.holds, verdict.text
 
 
 @pytest.mark.soak
 @pytest.mark.timeout(900)
 @each_language
 def test_worker_finishes_a_long_job_after_sigterm(own_lab, language):
-    result = run_translation(WORKER, language)
+    program = prepare_worker(language)
     lab = natslab.current()
-    result.program.kill()
     lab.run("consumer edit CHARGES billing --wait 2s -f")
     lab.run("""pub charges '{"id": "a", "cents": 500, "seconds": 4}' -J""")
-    result.program.restart()
-    wait_until(lambda: summarize_tape()["wpi", "billing", 1, 0], timeout=30, pause=0.1)
+    program.restart()
+    wait_until(list_acks, timeout=30, pause=0.1)
     lab.run("natslab term snippet")
-    assert result.program.wait() == (143 if language == "java" else 0)
-    facts = summarize_tape()
-    assert facts["ack", "billing", 1, 0] == facts["stored", "KV_ledger", 1, 0] == 1
+    assert program.wait() == (143 if language == "java" else 0)
+    assert [*dict.fromkeys(list_acks())] == [("wpi", 1, 0), ("ack", 1, 0)]
+    assert list_payloads("KV_ledger") == [b"500"]
+
+
+@pytest.mark.soak
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize(("payloads", "earlier", "acks"), CHARGES.values(), ids=CHARGES)
+@each_language
+def test_worker_acks_retries_or_dead_letters(own_lab, language, payloads, earlier, acks):
+    program = prepare_worker(language, lambda code: re.sub(r"(?i)(job_?timeout.*)600", r"\g<1>2", code))
+    lab = natslab.current()
+    lab.run("stream edit KV_ledger --max-msg-size 5 -f")
+
+    async def send():
+        nc = await nats.connect(lab.url)
+        for payload in payloads:
+            await nc.jetstream().publish("charges", payload)
+        subscription = await nc.jetstream().pull_subscribe_bind("billing", "CHARGES")
+        for _ in range(earlier):
+            await (await subscription.fetch(timeout=TIMEOUT))[0].nak()
+        await nc.drain()
+
+    asyncio.run(send())
+    program.restart()
+    wait_until(lambda: len(list_acks()) >= len(acks), timeout=60, pause=0.1, explain=program.log)
+    assert list_acks()[: len(acks)] == acks
+    outcome = acks[-1][0]
+    assert list_payloads("CHARGES_DLQ") == payloads * (outcome == "term")
+    assert list_payloads("KV_ledger") == [b"500"] * (outcome == "ack")
 
 
 @pytest.mark.soak
@@ -167,4 +221,5 @@ def test_worker_holds_under_every_fault(language):
     code = (languages.PROGRAMS / "53" / languages.FILES[language]).read_text("utf-8")
     command = build_starter("work-queue", language, lambda _: code)
     result = natslab.explore(Path(__file__).parents[1] / "data" / "billing_scenario.py", command, jobs=3)
+    print(result)  # the number of schedules
     assert result.verdict == "held", str(result)

@@ -19,7 +19,7 @@ from natslab.commands.lab.explore import check_out_folder, expand_folder, save_f
 from natslab.commands.learning.lessons import lesson_folder
 from natslab.errors import CommandError
 from natslab.faults.replay import fill_in
-from natslab.learning import course, progress
+from natslab.learning import course, languages, progress
 
 if TYPE_CHECKING:
     from natslab.challenges.definition import Challenge
@@ -88,13 +88,18 @@ def ls(context: Context) -> Rows:
 @CHALLENGE.verb("start", example="%natslab challenge start work-queue my-queue", records="")
 @click.argument("name")
 @click.argument("folder", metavar="DIR", type=FILE)
-@flag("--language", help="language of the starter (default: the challenge's first)")
+@flag(
+    "--language",
+    help="language of the starter (default: your `language` setting, or else the challenge's first)",
+)
 def start(context: Context, name: str, folder: Path, language: str | None) -> Text:
     """Copy a challenge's brief and a starter into a folder. Existing files are never overwritten."""
     from natslab.challenges.definition import BRIEF, find_challenge
 
     challenge = find_challenge(name, _course_folder())
     target = expand_folder(folder)
+    preferred = "" if language else languages.read_language(default="")
+    language = language or (preferred if preferred in challenge.starters else next(iter(challenge.starters)))
     starter, files = challenge.copy_starter(target, language)
     commands = [
         join_words(["cd", str(target)]),
@@ -107,9 +112,14 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
         f"Read the brief in {BRIEF}. To grade your work, run in a terminal:",
         *(f"  {command}" for command in commands if command),
     ]
+    if preferred not in ("", language):
+        wanted = languages.NAMES[preferred]
+        lines.insert(0, f"{challenge.name} has no starter in {wanted}, so you get its {language} starter.")
     if starter.build:
         lines.append("After each edit, repeat the last two commands.")
-    return Text("\n".join(lines), challenge=challenge.name, folder=str(folder), files=files)
+    return Text(
+        "\n".join(lines), challenge=challenge.name, folder=str(folder), files=files, language=language
+    )
 
 
 @CHALLENGE.verb("check", example="%natslab challenge check work-queue -- python worker.py", records="")

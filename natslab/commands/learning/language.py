@@ -16,7 +16,8 @@ def language(context: Context, name: str | None) -> Text:
     """Choose the language of the programs in the track "Three hours", or show which is chosen.
 
     In JupyterLab, "In your application" and the complete worker of lesson 53 then appear in that language.
-    The choice is remembered. Experiments and tasks stay in Python.
+    `challenge start` copies a starter in it. The choice is remembered. Experiments and tasks stay in
+    Python.
     """
     if name:
         save_language(name)

@@ -6,6 +6,7 @@ import java.util.concurrent.*;
 
 public class Main {
   static final int MAX_ATTEMPTS = 10;
+  static final Duration JOB_TIMEOUT = Duration.ofSeconds(600);
   static final ExecutorService jobs = Executors.newCachedThreadPool();
   static volatile boolean stopping;
 
@@ -25,7 +26,8 @@ public class Main {
       throw new InvalidMessage();
     }
     // Simulates slow work.
-    TimeUnit.SECONDS.sleep(JsonValueUtils.readLong(charge, "seconds", 0));
+    Number seconds = JsonValueUtils.read(charge, "seconds", v -> v == null ? null : v.number);
+    if (seconds != null) TimeUnit.MILLISECONDS.sleep((long) (seconds.doubleValue() * 1000));
     return ledger.put(id, cents);
   }
 
@@ -33,12 +35,12 @@ public class Main {
   static void attempt(KeyValue ledger, Message msg, Duration ackWait) throws Exception {
     Future<?> job = jobs.submit(() -> handle(ledger, msg.getData()));
     long step = ackWait.toMillis() / 5;
-    for (long waited = 0; waited < 600_000; waited += step) {
+    for (long left = JOB_TIMEOUT.toMillis(); left > 0; left -= step) {
       try {
-        job.get(step, TimeUnit.MILLISECONDS);
+        job.get(Math.min(step, left), TimeUnit.MILLISECONDS);
         return;
       } catch (TimeoutException stillRunning) {
-        msg.inProgress();
+        if (left > step) msg.inProgress();
       }
     }
     job.cancel(true);

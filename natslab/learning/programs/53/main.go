@@ -17,6 +17,7 @@ import (
 )
 
 const maxAttempts = 10
+const jobTimeout = 600 * time.Second
 
 var errInvalid = errors.New("invalid message") // a retry cannot help
 var validID = regexp.MustCompile(`^[\w-]{1,64}$`)
@@ -26,14 +27,14 @@ func handle(ctx context.Context, ledger jetstream.KeyValue, data []byte) error {
 	var charge struct {
 		ID      string
 		Cents   *int
-		Seconds time.Duration
+		Seconds float64
 	}
 	err := json.Unmarshal(data, &charge)
 	if err != nil || !validID.MatchString(charge.ID) || charge.Cents == nil {
 		return errInvalid
 	}
 	select {
-	case <-time.After(charge.Seconds * time.Second): // simulates slow work
+	case <-time.After(time.Duration(charge.Seconds * 1e9)): // simulates slow work
 	case <-ctx.Done(): // real work must also end with ctx
 		return ctx.Err()
 	}
@@ -45,7 +46,7 @@ func handle(ctx context.Context, ledger jetstream.KeyValue, data []byte) error {
 
 // Stage 6: in-progress acks, until the job ends or times out.
 func attempt(ledger jetstream.KeyValue, msg jetstream.Msg, ackWait time.Duration) error {
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), jobTimeout)
 	defer cancel()
 	go func() {
 		for {

@@ -4,6 +4,7 @@ import { Kvm, type KV } from "@nats-io/kv";
 import { connect, millis } from "@nats-io/transport-node";
 
 const MAX_ATTEMPTS = 10;
+const JOB_TIMEOUT = 600 * 1000;
 const NAME_IN_USE = 10058;
 const CONSUMER_EXISTS = 10148;
 
@@ -32,7 +33,7 @@ async function attempt(ledger: KV, msg: JsMsg, ackWait: number) {
   const job = new AbortController();
   const { signal } = job;
   const timer = setInterval(() => msg.working(), ackWait / 5);
-  const timeout = sleep(600_000, null, { signal }).then(() => {
+  const timeout = sleep(JOB_TIMEOUT, null, { signal }).then(() => {
     throw new Error("the job timed out");
   });
   try {

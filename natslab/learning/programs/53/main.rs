@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering::Relaxed};
 use tokio::time::{sleep, timeout, Duration};
 
 const MAX_ATTEMPTS: i64 = 10;
+const JOB_TIMEOUT: Duration = Duration::from_secs(600);
 const SECOND: Duration = Duration::from_secs(1);
 static STOPPING: AtomicBool = AtomicBool::new(false);
 
@@ -12,7 +13,7 @@ static STOPPING: AtomicBool = AtomicBool::new(false);
 struct Charge {
     id: String,
     cents: i64,
-    seconds: Option<u32>,
+    seconds: Option<f64>,
 }
 
 #[derive(Debug)]
@@ -31,14 +32,15 @@ async fn handle(ledger: &kv::Store, data: &[u8]) -> Result<(), Error> {
     if !(1..=64).contains(&charge.id.len()) || !charge.id.chars().all(is_allowed) {
         return Err(InvalidMessage.into());
     }
-    sleep(SECOND * charge.seconds.unwrap_or(0)).await; // simulates slow work
+    let work = Duration::try_from_secs_f64(charge.seconds.unwrap_or(0.0));
+    sleep(work.unwrap_or_default()).await; // simulates slow work
     ledger.put(charge.id, charge.cents.to_string().into()).await?;
     Ok(())
 }
 
 // Stage 6: in-progress acks, until the job ends or times out.
 async fn attempt(ledger: &kv::Store, msg: &Message, ack_wait: Duration) -> Result<(), Error> {
-    let mut job = std::pin::pin!(timeout(600 * SECOND, handle(ledger, &msg.payload)));
+    let mut job = std::pin::pin!(timeout(JOB_TIMEOUT, handle(ledger, &msg.payload)));
     loop {
         tokio::select! {
             result = &mut job => return result?,
