@@ -32,6 +32,15 @@ def find_node():
     return node if NODE_MODULES.is_dir() else None
 
 
+def go_tool(name, module, needed_by, variable):
+    """Describe a program that `.ci/install-peers` builds into a folder off the PATH."""
+    return Program(
+        lambda: shutil.which(os.environ.get(variable) or f"/usr/local/lib/natslab-peers/{name}"),
+        needed_by,
+        f"go install github.com/nats-io/{module}, and set {variable} to the program",
+    )
+
+
 PROGRAMS = {
     "chromium": Program(find_chromium, "all browser tests", "apt install chromium, or set NATSLAB_CHROMIUM"),
     "firefox": Program(
@@ -47,10 +56,13 @@ PROGRAMS = {
     "prometheus": Program(
         lambda: shutil.which("prometheus"), "tests of scraping and alert rules", "apt install prometheus"
     ),
-    "nats-cli": Program(
-        lambda: shutil.which(os.environ.get("NATSLAB_NATS_CLI") or "/usr/local/lib/natslab-peers/nats"),
-        "the comparison with the real nats CLI",
-        "go install github.com/nats-io/natscli/nats@v0.5.0, and set NATSLAB_NATS_CLI to the program",
+    "nats-cli": go_tool(
+        "nats", "natscli/nats@v0.5.0", "the comparison with the real nats CLI", "NATSLAB_NATS_CLI"
+    ),
+    "nsc": go_tool("nsc", "nsc/v2@v2.15.0", "the nsc tests of `make soak`", "NATSLAB_NSC"),
+    "nats-top": go_tool("nats-top", "nats-top@v0.6.4", "a test of `make soak`", "NATSLAB_NATS_TOP"),
+    "nats-surveyor": go_tool(
+        "nats-surveyor", "nats-surveyor@v0.9.11", "the surveyor tests of `make soak`", "NATSLAB_NATS_SURVEYOR"
     ),
     "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
     "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),

@@ -15,6 +15,7 @@ _GAUGES = {
     "mem_bytes": "mem",
     "go_memlimit_bytes": "gomemlimit",
     "core_count": "cores",
+    "gomaxprocs": "gomaxprocs",
     "cpu_percentage": "cpu",
     "connection_count": "connections",
     "subs_count": "subscriptions",
@@ -27,6 +28,10 @@ _COUNTERS = {
     "sent_bytes": "out_bytes",
     "recv_msgs_count": "in_msgs",
     "recv_bytes": "in_bytes",
+    "sent_to_client_msgs_total": "out_client_msgs",
+    "sent_to_client_bytes_total": "out_client_bytes",
+    "recv_from_client_msgs_total": "in_client_msgs",
+    "recv_from_client_bytes_total": "in_client_bytes",
 }
 _LINK = {"sent_bytes": "sent.bytes", "recv_msg_count": "received.msgs", "recv_bytes": "received.bytes"}
 #: Counters and gauges. The odd spellings are the surveyor's.
@@ -45,6 +50,7 @@ _STORES = {
     "ha_assets": "stats.ha_assets",
 }
 _API = {"api_requests": "stats.api.total", "api_errors": "stats.api.errors"}
+_LEADERS = {"total_stream_leaders": "streams_leader", "total_consumer_leaders": "consumers_leader"}
 _PEER = {name: name for name in ("active", "current", "offline")}
 _JS = "nats_core_jetstream"
 _GROUP = f"{_JS}_cluster_raft_group"
@@ -60,9 +66,7 @@ def samples(poll: Poll) -> Iterator[Sample]:
         labels = {key: report.varz[key] for key in ("server_name", "server_id")}
         cluster = get_path(report.varz, "cluster.name", "")
         yield from _core_samples(report, labels | {"server_cluster": cluster})
-        yield from _jetstream_samples(
-            get_path(report.varz, "jetstream", {}), labels | {"cluster_name": cluster}
-        )
+        yield from _jetstream_samples(report, labels | {"cluster_name": cluster})
         if report.jsz:
             yield from _stream_samples(report.jsz, labels | {"cluster_name": cluster})
 
@@ -90,27 +94,43 @@ def _core_samples(report: Report, labels: Labels) -> Iterator[Sample]:
             yield from extract_samples(f"nats_core_{kind}", gauges, link, link_labels)
 
 
-def _jetstream_samples(info: Json, labels: Labels) -> Iterator[Sample]:
+def _jetstream_samples(report: Report, labels: Labels) -> Iterator[Sample]:
     """Yield one server's JetStream storage, API and meta group samples from VARZ's "jetstream" block."""
-    yield Sample(f"{_JS}_enabled", labels, int("config" in info))
-    if "config" in info:
+    varz, info = report.varz, get_path(report.varz, "jetstream", {})
+    enabled, domain = "config" in info, get_path(info, "config.domain", "Default")
+    server = {"server_name": varz["server_name"], "server_id": varz["server_id"]}
+    details = {"server_cluster": labels["cluster_name"], "server_domain": domain, "server_host": varz["host"]}
+    details |= {"server_version": varz["version"], "server_jetstream": str(enabled).lower()}
+    yield Sample(f"{_JS}_info", server | details, 1)
+    yield Sample(f"{_JS}_enabled", labels, int(enabled))
+    if enabled:
         yield from extract_samples(_JS, _STORES, info, labels)
         yield from extract_samples(_JS, _API, info, labels, "counter")
     if meta := info.get("meta"):
-        leader, peers = get_path(meta, "leader", ""), get_path(meta, "replicas", [])
-        group = {"jetstream_domain": get_path(info, "config.domain", "Default"), "raft_group": "_meta_"}
-        yield Sample(f"{_JS}_api_pending", labels, get_path(meta, "pending"))
-        yield Sample(f"{_GROUP}_info", labels | group | {"leader": leader}, 1)
-        yield Sample(f"{_GROUP}_size", labels, get_path(meta, "cluster_size"))
-        yield Sample(f"{_GROUP}_leader", labels, int(leader == labels["server_name"]))
-        yield Sample(f"{_GROUP}_replicas", labels, len(peers))
-        for peer in peers:
-            yield from extract_samples(f"{_GROUP}_replica_peer", _PEER, peer, labels | {"peer": peer["name"]})
+        yield from _meta_samples(meta, domain, labels)
+    elif enabled:
+        yield Sample(f"{_GROUP}_info", server, 0)
+
+
+def _meta_samples(meta: Json, domain: str, labels: Labels) -> Iterator[Sample]:
+    """Yield one server's samples of the meta group."""
+    leader = get_path(meta, "leader", "")
+    is_leader = leader == labels["server_name"]
+    group = {"jetstream_domain": domain, "raft_group": "_meta_", "leader": leader}
+    # The surveyor reads STATSZ, in which a follower lists no peers, and names the group as its cluster.
+    peers = get_path(meta, "replicas", []) if is_leader else []
+    yield Sample(f"{_GROUP}_info", labels | group | ({} if is_leader else {"cluster_name": "_meta_"}), 1)
+    yield Sample(f"{_JS}_api_pending", labels, get_path(meta, "pending"))
+    yield Sample(f"{_GROUP}_size", labels, get_path(meta, "cluster_size"))
+    yield Sample(f"{_GROUP}_leader", labels, int(is_leader))
+    yield Sample(f"{_GROUP}_replicas", labels, len(peers))
+    for peer in peers:
+        yield from extract_samples(f"{_GROUP}_replica_peer", _PEER, peer, labels | {"peer": peer["name"]})
 
 
 def _stream_samples(jsz: Json, server: Labels) -> Iterator[Sample]:
     """Yield one server's JetStream totals and its per-stream and per-consumer samples from JSZ."""
-    yield from extract_samples(f"{_JS}_server", SERVER, jsz, server)
+    yield from extract_samples(f"{_JS}_server", SERVER | _LEADERS, jsz, server)
     for stream in decode(Jsz, jsz).iter_streams():
         labels = server | {"account": stream.account_id, "account_name": stream.account}
         labels |= {"stream": stream.name, "stream_leader": stream.cluster.leader}
