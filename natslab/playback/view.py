@@ -333,6 +333,13 @@ class Picture:
         return (bundle, {"natslab": self._origin}) if self._origin else bundle
 
 
+def omit_headline(picture: Picture) -> Picture:
+    """Return the picture, whose strip beside the pane no longer has the headline. The image keeps it."""
+    if picture._origin:
+        picture._origin["omitsHeadline"] = True
+    return picture
+
+
 class Graph(str):
     """A string of DOT source; a cell draws it if Graphviz's `dot` is installed."""
 

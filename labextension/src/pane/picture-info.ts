@@ -5,6 +5,7 @@ export interface PictureInfo {
   of: string[];
   title: string;
   headline: string;
+  omitsHeadline?: boolean; // another output of the cell says the same
   tape: number; // the start time of its lab
   n: number; // the event that it shows
 }

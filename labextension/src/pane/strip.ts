@@ -61,7 +61,7 @@ export class PictureStrip extends Panel implements IRenderMime.IRenderer {
 
   async renderModel(model: IRenderMime.IMimeModel): Promise<void> {
     const info = (this.info = pictureInfo(model));
-    this.text.replaceChildren(...(info ? [h('strong', {}, info.title), ' ', info.headline] : []));
+    this.text.replaceChildren(...(info ? [h('strong', {}, info.title), ' ', info.omitsHeadline ? '' : info.headline] : []));
     this.draw();
     await this.image.renderModel(model);
     if (info) {

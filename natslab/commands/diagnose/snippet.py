@@ -25,7 +25,7 @@ from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
 from natslab.commands.learning.card import heading_html
 from natslab.errors import Cancelled, CommandError, NatslabError
 from natslab.lab import Lab
-from natslab.playback.view import ReplayView, View
+from natslab.playback.view import ReplayView, View, omit_headline
 from natslab.snippets.launching import check
 from natslab.snippets.pitfalls import find_pitfalls
 from natslab.snippets.report import format_report
@@ -102,9 +102,11 @@ class SnippetCard(WhyCard):
         """
         cue = (*FLOW, f"since={self._snippet.started_at:.6f}")
         flow = self._snippet.lab.view(*cue)
-        if self._show_in_pane(cue):
-            return None if self.exit_code is None else flow.picture()
         has_step = any(answer.step for answer in self.answers.items)
+        if self._show_in_pane(cue):
+            if self.exit_code is None:
+                return None
+            return omit_headline(flow.picture()) if has_step else flow.picture()  # a remark has said it
         self._in_cell = ReplayView(view if has_step else flow, self._until)
         return self._in_cell
 
