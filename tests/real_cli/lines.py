@@ -9,6 +9,21 @@ DATA = Path(__file__).parents[1] / "data"
 SURFACE = json.loads((DATA / "commands.json").read_text(encoding="utf-8"))
 DOCUMENTED = (DATA / "documented-commands.txt").read_text(encoding="utf-8").splitlines()
 BENCH_MESSAGES = 40
+#: The commands that wait for messages.
+LISTENERS = ("subscribe", "reply", "events", "kv watch", "object watch", "bench sub", "bench service serve")
+#: How a user goes on after a tool has refused a line: a pattern, and its replacement. Most add an answer.
+COMPLETIONS = {
+    "nats con add$": r"\g<0> ORDERS NEW --pull",
+    "context select$": r"\g<0> earlier",
+    "server password$": r"\g<0> --pass a-password-of-22-letters",
+    r"(str|stream) add \w+( --replicas 3)?$": r"\g<0> --subjects orders.new",
+    "export add (abc|weather.v1) .*": r"\g<0> MyAccount",
+    "import add weather .*": r"\g<0> CLIENT --source MyAccount",
+    "import add weatherAPI .*": r"\g<0> --source MyAccount",
+    "user (cred myuser.cred$|edit --pub-allow.*)": r"\g<0> order-svc ORDERS",
+    "--no-flow-control": "",
+    "--sleep 10$": "--sleep 10ms",
+}
 _CHILDREN = {
     (path.rpartition(" ")[0], name): path
     for path, command in SURFACE["commands"].items()
@@ -27,6 +42,12 @@ def localise(text):
     text = re.sub(r"(?<=[ =])~?/(?=[\w.]+/)", "./", text)
     if text.startswith("nats bench"):
         text = re.sub(r" --(msgs|duration) \w+", "", text) + f" --msgs {BENCH_MESSAGES}"
+    return text
+
+
+def complete(text):
+    for pattern, replacement in COMPLETIONS.items():
+        text = re.sub(pattern, replacement, text)
     return text
 
 
@@ -56,6 +77,8 @@ class Line:
         self.values |= self.flags
         self.group = self.command.split()[0]
         self.is_read_only = "impact:ro" in declaration["tags"]
+        has_limit = self.command == "bench sub" or {"count", "wait", "terminate-at-end"} & self.flags.keys()
+        self.runs_until_interrupted = self.command in LISTENERS and not has_limit
 
     def unused_flags(self, *names):
         """Return those of the flags that the command accepts and the line lacks."""

@@ -9,7 +9,7 @@ import time
 
 
 class Observer:
-    """Keeps in `received` the messages of its subscriptions, and replies to those that are requests."""
+    """Keeps in `received` the messages of its subscriptions, and replies to requests outside silent.>."""
 
     def __init__(self, login):
         self._socket = socket.create_connection(("127.0.0.1", 4222), 30)
@@ -100,7 +100,7 @@ class Observer:
             return
         if not subject.startswith("$SRV."):  # service discovery is a means, not a result
             self.received.append({"subject": subject, "is_request": bool(reply), **content})
-        if reply:
+        if reply and not subject.startswith("silent."):
             self.publish(reply, self._responses[sid])
 
 

@@ -1,41 +1,57 @@
-"""Compares two outcomes of a line, apart from the times, ids and keys that differ in every run."""
+"""Compares two outcomes of a line, apart from the ids and keys that differ in every run.
+
+Times are compared as whole hours from the end of the run.
+"""
 
 import contextlib
 import json
 import re
+from datetime import datetime
 
+#: Stands for a whole JSON object, of which the other tool has nothing.
+OBJECT = "an object"
 _VARYING_TEXT = (
     (r"0001-01-01T00:00:00Z", ""),  # Go's zero time
-    (r"\d{4}-\d\d-\d\dT[\d:.]+(Z|\+00:00)", "TIME"),
     (r"\d\d?:\d\d[AP]M", "CLOCK"),
     (r"\b([OAUNX]|S[OAUX])[A-Z2-7]{55,56}\b", r"\1KEY"),
+    (r"eyJ[\w-]+\.[\w-]+\.[\w-]+", "JWT"),
     (r"(?<=^Nats-Batch-Id: ).+", "ID"),
     (r"_INBOX\.[\w.]+", "INBOX"),
-    (r"\b[A-Za-z0-9]{22}\b", "NUID"),
     (r"(?<=^Message )(\d+): \w{10,100}$", r"\1: RANDOM"),
+    (r"\b[A-Za-z0-9]{22}\b", "NUID"),  # last, because random text can also have this length
 )
+_TIME = r"\d{4}-\d\d-\d\dT[\d:.]+(Z|\+00:00)"
+_HOUR = 3600
 #: Only the presence of these fields is compared.
-_VARYING_FIELDS = {"iat", "jti", "exp", "pause_remaining"}
+_VARYING_FIELDS = {"iat", "jti", "pause_remaining"}
 #: A server's report includes its load and the connection that asks, so only its first levels are compared.
 _REPORT_DEPTH = 2
 
 
-def flatten(value, path=""):
+def flatten(value, now, path=""):
     """Yield (path, value) for each leaf, also of JSON in a string. As in Go, empty means missing."""
     if isinstance(value, str) and value.startswith(("{", "[")):
         with contextlib.suppress(ValueError):
             value = json.loads(value)
     if isinstance(value, dict | list):
         for key, item in value.items() if isinstance(value, dict) else enumerate(value):
-            yield from flatten(bool(item) if key in _VARYING_FIELDS else item, f"{path}/{_mask(str(key))}")
-    elif value := _mask(value) if isinstance(value, str) else value:
+            if key in _VARYING_FIELDS:
+                item = bool(item)
+            elif key == "exp" and item:
+                item = _describe_time(item, now)
+            yield from flatten(item, now, f"{path}/{_mask(str(key), now)}")
+    elif value := _mask(value, now) if isinstance(value, str) else value:
         yield path, value
 
 
-def _mask(text):
+def _describe_time(seconds, now):
+    return f"NOW{round((seconds - now) / _HOUR):+}h"
+
+
+def _mask(text, now):
     for pattern, replacement in _VARYING_TEXT:
         text = re.sub(pattern, replacement, text)
-    return text
+    return re.sub(_TIME, lambda time: _describe_time(datetime.fromisoformat(time[0]).timestamp(), now), text)
 
 
 def _outline(value, depth):
@@ -48,14 +64,23 @@ def _outline(value, depth):
 
 
 def _comparable(outcome):
-    outcome = outcome | {"log": None}
+    outcome = outcome | {"log": None, "now": None}
     if " server " in outcome["line"] and outcome.get("output", "").startswith(("{", "[")):
         outcome["output"] = _outline(json.loads(outcome["output"]), _REPORT_DEPTH)
     return outcome
 
 
-def find_differences(cli, natslab):
-    """Return {path: (the CLI's value, natslab's value)}. None stands for a missing or empty value, or 0."""
-    left, right = (dict(flatten(_comparable(outcome))) for outcome in (cli, natslab))
+def find_differences(cli, natslab, objects=()):
+    """Return {path: (the CLI's value, natslab's value)}. None stands for a missing or empty value, or 0.
+
+    At the paths in `objects`, only the presence of an object is compared.
+    """
+
+    def read_values(outcome):
+        for path, value in flatten(_comparable(outcome), outcome["now"]):
+            parents = (parent for parent in objects if path.startswith(f"{parent}/"))
+            yield next(((parent, OBJECT) for parent in parents), (path, value))
+
+    left, right = dict(read_values(cli)), dict(read_values(natslab))
     pairs = {path: (left.get(path), right.get(path)) for path in left | right}
     return {path: pair for path, pair in pairs.items() if pair[0] != pair[1]}

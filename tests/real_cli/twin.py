@@ -16,11 +16,9 @@ import traceback
 from http.client import HTTPConnection
 from pathlib import Path
 
-from tests.real_cli.lines import Line
+from tests.real_cli.lines import LISTENERS, Line, complete
 from tests.real_cli.setting import decode_jwt, home_variables, prepare, read, write
 
-#: The commands that wait for messages.
-LISTENERS = ("subscribe", "reply", "events", "kv watch", "object watch", "bench sub", "bench service serve")
 TIMEOUT = 60
 
 
@@ -82,7 +80,7 @@ def probe(line, run, observer):
     """Send a listening command something to receive, and return its reaction."""
 
     def shows(text):
-        run.wait(lambda: text in read("../stdout"), 15)
+        run.wait(lambda: text in read("../stdout"))
         return text in read("../stdout")
 
     def subscriptions():
@@ -105,10 +103,10 @@ def probe(line, run, observer):
     elif line.command == "subscribe":
         observer.publish(subject, "c2FtcGxl" if "base64" in line.text else "sample", "_INBOX.probe")
         if "match-replies" in line.flags:  # the CLI drops a reply that it handles before the request
-            run.wait(lambda: observer.publish("_INBOX.probe", "reply") or "sample" in read("../stdout"), 15)
+            run.wait(lambda: observer.publish("_INBOX.probe", "reply") or "sample" in read("../stdout"))
         reaction["shown"] = shows("sample")
     else:
-        reaction["reply"] = observer.request(subject, "5 3", 15)
+        reaction["reply"] = observer.request(subject, "5 3", TIMEOUT)
     return reaction
 
 
@@ -118,7 +116,7 @@ def read_streams(observer):
         name = info["config"]["name"]
         # Each origin has one message, which is copied in the background.
         origins = len(info.get("sources", ())) + ("mirror" in info)
-        deadline = time.monotonic() + 15
+        deadline = time.monotonic() + TIMEOUT
         while len(messages := list(observer.stored_messages(name))) < origins and time.monotonic() < deadline:
             observer.read(0.1)
         consumers = observer.api(f"CONSUMER.LIST.{name}")["consumers"]
@@ -160,27 +158,32 @@ def describe_changes(before):
     return changes
 
 
-def run_line(tool, line, stack):
-    observer, has_jetstream = prepare(line, stack)
-    line.words = [re.sub(r"^N[A-Z2-7]{55}$", observer.server_id, word) for word in line.words]
-    files = read_files()
-    run = Run(tool, line.words, observer)
-    is_listener = line.command in LISTENERS
+def attempt(tool, line, words, observer):
+    """Run the words once. Return the status, the log, and a listener's reaction."""
+    run = Run(tool, [re.sub(r"^N[A-Z2-7]{55}$", observer.server_id, word) for word in words], observer)
     try:
-        outcome = probe(line, run, observer) if is_listener else {}
+        reaction = probe(line, run, observer) if line.command in LISTENERS else {}
     finally:
-        run.finish(0 if is_listener and "count" not in line.flags else TIMEOUT)
-    outcome["status as typed"] = outcome["status"] = run.status
-    outcome["log"] = read("../stderr")[:600] + read("../stdout")[-600:]
-    if run.status == 1 and (answers := line.unused_flags("force", "defaults")):
-        # The CLI cannot ask its questions without a terminal.
-        outcome["status"] = Run(tool, [*line.words, *answers], observer).finish()
-        outcome["log"] += read("../stderr")[:600]
+        run.finish(0 if line.runs_until_interrupted else TIMEOUT)
+    return {"status": run.status, "log": read("../stderr")[:600] + read("../stdout")[-600:], **reaction}
+
+
+def run_line(tool, text, stack):
+    typed, line = Line(text), Line(complete(text))
+    observer, has_jetstream = prepare(line, stack)
+    files = read_files()
+    outcome = first = attempt(tool, line, typed.words, observer)
+    # The CLI cannot ask its questions without a terminal.
+    answered = [*line.words, *line.unused_flags("force", "defaults")]
+    if first["status"] == 1 and answered != typed.words:
+        outcome = attempt(tool, line, answered, observer)
+        outcome["log"] = first["log"] + outcome["log"]
+    outcome["status as typed"] = first["status"]
     if outcome["status"] == 0:
         if {"raw", "names", "json"} & line.flags.keys() or line.command.startswith("server request"):
             outcome["output"] = read("../stdout")
         elif line.is_read_only and line.unused_flags("json"):
-            Run(tool, [*line.words, "--json"], observer).finish()
+            outcome["status with --json"] = attempt(tool, line, [*line.words, "--json"], observer)["status"]
             outcome["output"] = read("../stdout")
     observer.flush()
     streams = read_streams(observer) if has_jetstream else {}
@@ -210,10 +213,10 @@ def main(tool, folder):
         os.chdir(scratch / "home")
         try:
             with contextlib.ExitStack() as stack:
-                outcome = run_line(tool, Line(text), stack)
+                outcome = run_line(tool, text, stack)
         except Exception:
             outcome = {"broken": traceback.format_exc()}
-        print(json.dumps({"line": text, **outcome}).replace(str(scratch), ""), flush=True)
+        print(json.dumps({"line": text, "now": time.time(), **outcome}).replace(str(scratch), ""), flush=True)
         shutil.rmtree(scratch)
 
 
