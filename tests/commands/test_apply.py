@@ -12,7 +12,9 @@ from typing import Any
 import pytest
 import yaml
 
+from natslab.clients.jsapi import JetStreamError
 from natslab.commands.deploy import server_rules
+from natslab.commands.deploy.nack_resources import parse_resources
 from natslab.errors import CommandError
 from natslab.lab import Lab
 from tests.kit.foreign import Foreign
@@ -491,3 +493,53 @@ def test_existing_source_is_not_checked_for_losses_again(go):
     sources = [{"name": "FAR", "externalApiPrefix": "$JS.far.API"}]
     first, second = (go("js apply", resources(stream(sources=sources, description=text))) for text in "ab")
     assert "FAR" in str(first.notes) and "FAR" not in str(second.notes)
+
+
+@pytest.mark.parametrize(
+    ("origin", "spec", "missing"),
+    [
+        ({}, {"maxAge": "30s"}, {"duplicateWindow": "30s"}),
+        ({}, {"subjectDeleteMarkerTtl": "2s"}, {"allowMsgTtl": True, "allowRollup": True}),
+        (
+            {},
+            {"republish": {"destination": "again.>"}},
+            {"republish": {"source": ">", "destination": "again.>"}},
+        ),
+        ({"allowDirect": True}, {"subjects": [], "mirror": {"name": "{S}"}}, {"mirrorDirect": True}),
+        ({}, {"durableName": "c", "backoff": ["1s", "5s"]}, {"ackWait": "1s"}),
+        (
+            {"consumerLimits": {"maxAckPending": 50, "inactiveThreshold": "1h"}},
+            {"durableName": "c"},
+            {"maxAckPending": 50, "inactiveThreshold": "1h"},
+        ),
+    ],
+)
+def test_warning_names_the_fields_that_pedantic_mode_needs(
+    go: Bench, origin: dict[str, Any], spec: dict[str, Any], missing: dict[str, Any]
+) -> None:
+    """NACK's control loop uses that mode, so the server shows whether the warning is right."""
+    go("js apply", resources(stream(**origin)))
+
+    def describe(fields: dict[str, Any]) -> str:
+        if "durableName" in spec:
+            return resources(consumer(**fields))
+        return resources(stream("{S}X", **{"subjects": ["{s}x.>"], "maxAge": "0s", **fields}))
+
+    def find_warnings(fields: dict[str, Any]) -> list[str]:
+        return [note for note in go("js apply --dry-run", describe(fields)).notes if "--control-loop" in note]
+
+    def create(fields: dict[str, Any]) -> None:
+        [parsed], _ = parse_resources([("mine.yaml", go.fill(describe(fields)))])
+        if parsed.kind == "Consumer":
+            go.api(
+                "CONSUMER.CREATE.{S}.c", {"stream_name": go.stream, "config": parsed.config, "pedantic": True}
+            )
+        else:
+            go.api("STREAM.CREATE.{S}X", {**parsed.config, "pedantic": True})
+
+    (warning,) = find_warnings(spec)
+    assert all(name in warning for name in missing)
+    with pytest.raises(JetStreamError):
+        create(spec)
+    assert not find_warnings(spec | missing)
+    create(spec | missing)

@@ -13,6 +13,7 @@ from natslab.clients.jsapi import Api
 from natslab.commands.common.results import cli_count
 from natslab.commands.consumer.config_flags import unmatched_filters
 from natslab.commands.deploy import server_rules as rules
+from natslab.commands.deploy.nack_pedantic import predict_refusal
 from natslab.commands.deploy.nack_resources import Problems, Resource
 from natslab.commands.jetstream.config_schema import CONSUMER, STREAM
 from natslab.commands.jetstream.info import diff_configs, format_diff
@@ -93,6 +94,11 @@ async def make_plan(api: Api, resources: Sequence[Resource], max_replicas: int, 
     await planner.fit_consumer_limits(steps)
     problems.raise_if_any()
     await planner.find_consumer_losses(steps)
+    for step in steps:
+        if not step.current:
+            step.resource.warnings += predict_refusal(
+                step.resource, step.config, planner.streams[step.resource.stream]
+            )
     return steps
 
 

@@ -165,7 +165,8 @@ async def export_nack(fleet: Fleet) -> Export:
     sections = [
         "natslab generated these files from a lab. It has not run NACK or Kubernetes on them. "
         "There is one file for each account and JetStream domain.",
-        "Install NACK with its control loop enabled (`--control-loop`), which buckets need. Check the "
+        "Install NACK with its control loop enabled (`--control-loop`), which buckets, "
+        "consumerLimits and the repair of drift need. Check the "
         "address in each Account resource, which matches `%natslab generate helm`. Then create these "
         "Secrets with the credentials of a user of each account:",
         "\n".join(secrets),

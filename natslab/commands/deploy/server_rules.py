@@ -22,7 +22,7 @@ from natslab.errors import CommandError, NatslabError
 Config = Mapping[str, Any]
 
 _MILLISECOND = 10**6  # nanoseconds
-_DUPLICATE_WINDOW = 120_000 * _MILLISECOND
+DUPLICATE_WINDOW = 120_000 * _MILLISECOND
 _MAX_DESCRIPTION = 4096  # bytes
 #: Stream settings that cannot be turned off again.
 _ONE_WAY = ("sealed", "deny_delete", "deny_purge", "allow_msg_ttl", "allow_msg_schedules")
@@ -51,9 +51,7 @@ def complete_stream(config: Config, current: Config, streams: Mapping[str, Confi
     if "duplicate_window" not in result and (window := int(current.get("duplicate_window", 0))):
         result["duplicate_window"] = min(window, result.get("max_age", window))
     if current and not result.keys() & {"mirror", "sources"}:
-        result.setdefault(
-            "duplicate_window", min(_DUPLICATE_WINDOW, result.get("max_age", _DUPLICATE_WINDOW))
-        )
+        result.setdefault("duplicate_window", min(DUPLICATE_WINDOW, result.get("max_age", DUPLICATE_WINDOW)))
     if "subject_delete_marker_ttl" in result:
         result["allow_msg_ttl"] = True
     if result.keys() & {"subject_delete_marker_ttl", "allow_msg_schedules"} and (
