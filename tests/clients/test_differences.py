@@ -90,10 +90,11 @@ def check_drain(probe, expected):
 
 def check_automatic_acks(probe, expected):
     """The probe reads each consumer that it names in another way, and acknowledges nothing itself."""
-    probe.lab.run("pub jobs x -J --count 2")
     for name in "push", "older", "asked":
         probe.lab.run(f"js consumer add JOBS {name} --target to.{name} --ack explicit --wait 1h --defaults")
     probe.start("auto_ack")
+    probe.wait_until(probe.list_pulls)  # nats.java can drop a message that comes before `subscribe` returns
+    probe.lab.run("pub jobs x -J --count 2")
     names = probe.finish()
     assert {"pull", "push"} <= {*names}
     assert all(probe.query(f"CONSUMER.INFO.JOBS.{name}")["delivered"]["stream_seq"] == 2 for name in names)

@@ -67,9 +67,9 @@ public class Probe {
                 var nc = connect();
                 var received = new CountDownLatch(6);
                 MessageHandler handle = msg -> received.countDown();
-                nc.getConsumerContext("JOBS", "pull").consume(handle);
                 nc.jetStream().subscribe(null, nc.createDispatcher(), handle, false, PushSubscribeOptions.bind("JOBS", "push"));
                 nc.jetStream().subscribe(null, nc.createDispatcher(), handle, true, PushSubscribeOptions.bind("JOBS", "asked"));
+                nc.getConsumerContext("JOBS", "pull").consume(handle); // last, because the messages come after its pull
                 received.await();
                 nc.flush(Duration.ofMinutes(1));
                 System.out.println("= pull\n= push\n= asked");

@@ -64,7 +64,9 @@ async def request_timeout():
 async def auto_ack():
     nc = await connect()
     js, received = nc.jetstream(), asyncio.Queue()
-    await (await js.pull_subscribe_bind("pull", "JOBS")).fetch(2, timeout=60)
+    subscription = await js.pull_subscribe_bind("pull", "JOBS")
+    for _ in range(2):
+        await subscription.fetch(timeout=60)
     await js.subscribe("jobs", durable="push", cb=received.put)
     await received.get()
     await received.get()
