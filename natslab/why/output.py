@@ -21,6 +21,7 @@ _UNEXPLAINED = "The output has no NATS error that natslab knows."
 _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
 _MISSING_KEYS = ("key missing", "key elsewhere")
+_CAUSES_ON_TAPE = {"no-stream-response": ("no responders", "no stream")}
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
 
 
@@ -46,7 +47,7 @@ def add_errors(answers: Answers, output: str, *, has_failed: bool = False, langu
             items = [replace(a, rank=SURPRISE) if a.topic in _MISSING_KEYS else a for a in items]
             continue
         remedy = build_remedy(entry)
-        if is_timeout and explained.intersection(_TIMEOUTS):
+        if explained.intersection(_TIMEOUTS if is_timeout else _CAUSES_ON_TAPE.get(entry.name, ())):
             remedy = remedy._replace(advice="")  # the tape knows better than a list of usual causes
         rank = SURPRISE if is_ending or (entry.level == "problem" and not is_timeout) else ROUTINE
         sentence = sanitize_text(f"The output has the error “{clip(text, 120)}”.")
@@ -67,7 +68,9 @@ def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:
         if calls and line == "TimeoutError":  # nats-py lets asyncio's own error through
             matches = [Match(load_entries()["timeout"], 0, len(line))]
         for entry, start, end in narrow_by_calls(matches, calls):
-            yield entry, line[start:end]
+            text = line[start:end]
+            is_open = text.count("(") > text.count(")") and line.startswith(")", end)
+            yield entry, f"{text})" if is_open else text
 
 
 def _is_client_error(entry: Entry, line: str) -> bool:

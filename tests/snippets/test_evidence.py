@@ -156,3 +156,17 @@ def test_an_audit_stands_in_for_a_deletions_advisory_unless_the_stream_is_newer(
     observe(context, Snap(t=1, source="advisories", what="stream", data=report))
     audit = {"type": "api_audit", "subject": "$JS.API.STREAM.DELETE.S", "client": "app"}
     assert [each.kind for each in observe(context, Snap(t=1 + age, what="advisory", data=audit))] == kinds
+
+
+@pytest.mark.parametrize(("topic", "has_advice"), [("no responders", False), ("removed", True)])
+def test_a_missing_stream_gets_the_usual_causes_only_if_the_tape_has_none(topic, has_advice):
+    answers = Answers([Answer(topic, "", "xyz", None, 1, SURPRISE)], [])
+    error = add_errors(answers, "panic: nats: no response from stream", has_failed=True).items[0]
+    assert bool(error.remedy.advice) == has_advice
+
+
+def test_a_quoted_error_keeps_its_closing_bracket():
+    (error,) = add_errors(
+        Answers([], []), "jetstream error: stream not found (code 404, error code 10059)"
+    ).items
+    assert "10059)”" in error.sentence

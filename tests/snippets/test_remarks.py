@@ -180,3 +180,18 @@ while (await js.stream_info("M")).state.last_seq < 3: await asyncio.sleep(0.05)"
         lab.refresh()
         (gap,) = lab.run("natslab why M 2")
     assert not gap.topic and "filter" in gap.cause
+
+
+def test_a_terminal_does_not_describe_the_lab_that_a_subscriber_has_left():
+    with Lab.start() as lab:
+        assert "subscription" not in run(lab, 'await nc.subscribe("a")', "").terminal()
+
+
+def test_a_terminal_counts_the_replies_to_a_single_request():
+    code = """async def reply(message): await message.respond(b"")
+for _ in range(3): await nc.subscribe("quote", cb=reply)
+inbox = await nc.subscribe(nc.new_inbox())
+await nc.publish("quote", reply=inbox.subject)
+for _ in range(3): await inbox.next_msg(30)"""
+    with Lab.start() as lab:
+        assert "3 replies" in run(lab, code, "").terminal()

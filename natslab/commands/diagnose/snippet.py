@@ -31,7 +31,7 @@ from natslab.snippets.pitfalls import find_pitfalls
 from natslab.snippets.report import format_report
 from natslab.snippets.run import Snippet, Snippets, identify
 from natslab.snippets.source import LANGUAGES, Language, Source
-from natslab.tape.event import Conn
+from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.why.answers import Answers, ask
 from natslab.why.choice import FLOW, choose_view, shows_deleted
@@ -93,7 +93,9 @@ class SnippetCard(WhyCard):
         surprises = [answer for answer in remarks + facts if answer.rank > ROUTINE]
         if self.view is None and (view := choose_view(events, surprises)):
             self.view = lab.view(*view)
-            self._is_view_empty = shows_deleted(view, events)
+            has_published = any(isinstance(event, Pub | Many) for event in events)
+            has_left = view[0] in ("routing", "queue") and self.exit_code is not None and not has_published
+            self._is_view_empty = has_left or shows_deleted(view, events)
 
     def _build_display(self, view: View) -> object:
         """Return this run's flow view with Replay; beside a pane, a picture that shrinks to its headline.

@@ -54,6 +54,8 @@ def describe(state: State) -> tuple[str, str]:
         note = "natslab cannot see when a program stops waiting, so its request may have timed out."
     elif state.strangers:
         note = join_note(["Only requests from the lab's clients and programs are shown.", note])
+    if state.total == 1 and state.has_program and state.requests and state.requests[0].replies[1:]:
+        return _describe_newest(state), note
     if state.total == 1:
         return f"1 request {parts[0][2:]}.", note
     return f"{state.total} requests: {', '.join(parts)}.", note
