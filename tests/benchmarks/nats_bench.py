@@ -1,6 +1,7 @@
 """Benchmark `%nats bench` against the nats CLI's `bench`, alternately, on one server and with the same flags.
 
-If `nats` is not on the PATH, the baseline is a raw socket loop without any checks, which is an upper bound.
+The CLI is the program in NATSLAB_NATS_CLI, or `nats` on the PATH. Without one, the baseline is a raw socket
+loop without any checks, which is an upper bound.
 """
 
 from __future__ import annotations
@@ -14,25 +15,26 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable
+from pathlib import Path
 from urllib.parse import urlsplit
 
 import natslab
 from natslab.commands import parse
 from tests.benchmarks.measure import Row, at_least, interleaved, middle, ratio
 from tests.benchmarks.publish import _raw, _until_pong
+from tests.real_cli.setting import home_variables
 
 REPEATS = 5
 PUBLISH = "bench pub foo --size 16 --msgs 1000000"
 SYNC = "bench js pub sync jsfoo --msgs 5000"
-FAST = "bench js pub fast jsfoo --msgs 100000"
 #: The commands to measure. PUBLISH runs at the same time as `bench sub`.
 LINES = (
     PUBLISH,
     "bench sub foo --size 16 --msgs 1000000",
     SYNC,
     "bench js pub async jsfoo --msgs 100000",
-    "bench js pub batch jsfoo --msgs 50000",
-    FAST,
+    "bench js pub atomic jsfoo --msgs 50000",
+    "bench js pub fast jsfoo --msgs 100000",
     "bench js fetch --msgs 100000",
     "bench js consume --msgs 100000",
     "bench js ordered --msgs 100000",
@@ -61,11 +63,12 @@ def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
     """
     running = subprocess.Popen(
         [program, "--server", lab.url, *line.split(), "--no-progress"],
-        env={**os.environ, "HOME": home, "XDG_CONFIG_HOME": home}, start_new_session=True,
+        env=home_variables(home), start_new_session=True,
         stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
     )  # fmt: skip
     if " sub " in line:
         while "foo" not in json.dumps(lab.servers["n1"].report("connz", subscriptions=True)):
+            assert running.poll() is None, running.communicate()[0]
             time.sleep(0.01)
         parse(PUBLISH).run()
     said, _ = running.communicate(timeout=120)
@@ -74,10 +77,13 @@ def _theirs(program: str, home: str, lab: natslab.Lab, line: str) -> float:
     return float(found[1].replace(",", ""))
 
 
-def _has_fast_mode(program: str) -> bool:
-    """Return whether the nats CLI has `bench js pub fast`, which 0.4.0 lacks."""
-    usage = subprocess.run([program, "bench", "js", "pub", "--help"], capture_output=True, check=False)
-    return b"js pub fast" in usage.stdout + usage.stderr
+def _describe_build(program: str) -> tuple[str, bool]:
+    """Return the CLI's version, and whether it is optimised, from the lines that `go version -m` shows."""
+    content = Path(program).read_bytes()
+    version = re.search(rb"\nmod\tgithub.com/nats-io/natscli\t(\S+)", content)
+    assert version, f"{program} is not a build of the nats CLI"
+    is_slowed = re.search(rb"\nbuild\t(-gcflags=[^\n]*-[Nl]\b|-race=true|-cover=true)", content)
+    return version[1].decode(), not is_slowed
 
 
 def _bare(lab: natslab.Lab) -> float:
@@ -99,7 +105,10 @@ def _bare(lab: natslab.Lab) -> float:
 
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
-    program = shutil.which("nats")
+    named = os.environ.get("NATSLAB_NATS_CLI")
+    program = shutil.which(named or "nats")
+    assert program or not named, f"NATSLAB_NATS_CLI names {named}, which is not a program"
+    version, is_optimised = _describe_build(program) if program else ("", True)
     rows = []
     with tempfile.TemporaryDirectory() as home, natslab.Lab.up() as lab:
         for line in ("bench js pub async jsfoo --create --msgs 100000", "js kv add bench", LINES[-3]):
@@ -107,22 +116,20 @@ def run() -> list[Row]:
         serving = parse("bench service serve svc").run()
         limits: dict[str, Callable[[], float]] = {PUBLISH: lambda: _raw(lab), SYNC: lambda: _bare(lab)}
         for line in LINES:
-            if line == FAST and program is not None and not _has_fast_mode(program):
-                rows.append(Row(line, None, "", None, note="this version of nats has no such command"))
-                continue
             other = limits.get(line)
             if program is not None:
                 other = lambda line=line: _theirs(program, home, lab, line)  # noqa: E731
             if other is None:
-                rows.append(Row(line, None, "", None, note="there is no nats on the PATH"))
+                rows.append(Row(line, None, "", None, note="needs the nats CLI; set NATSLAB_NATS_CLI"))
                 continue
             found = interleaved(REPEATS, ours=lambda line=line: _ours(line), bare=other)
-            who, aim = ("the nats command line", 1.0) if program is not None else ("a raw socket", 0.7)
-            rows.append(
-                at_least(
-                    f"{line} / {who}", ratio(found["ours"], found["bare"]), aim, samples=found,
-                    ours=f"{middle(found['ours']):,.0f}/s", bare=f"{middle(found['bare']):,.0f}/s",
-                )
+            baseline, aim = (f"nats {version}", 1.0) if program is not None else ("a raw socket", 0.7)
+            row = at_least(
+                f"{line} / {baseline}", ratio(found["ours"], found["bare"]), aim, samples=found,
+                ours=f"{middle(found['ours']):,.0f}/s", bare=f"{middle(found['bare']):,.0f}/s",
             )  # fmt: skip
+            if not is_optimised:
+                row.met, row.note = None, "not a fair comparison: this nats was built without optimisation"
+            rows.append(row)
         serving.stop()
     return rows
