@@ -69,7 +69,7 @@ DIFFERENCES = (
     Difference("`request`", " request .*--raw", {"/output": ("pong\n\n\n", "pong\n")}),
     Difference("`consumer next`", "next .* --count (5|1000)$", _statuses(1, 0), "no message received"),
     Difference("`edit --config`", " edit .*--config", {"/streams/ORDERS/config/allow_direct": (None, True)}),
-    Difference("`--json`", " str(eam)? info|backup info", {"/output/config/compression": (None, "none")}),
+    Difference("`--json`", " str(eam)? info", {"/output/config/compression": (None, "none")}),
     Difference(
         "`auth user info --json`",
         "auth user info",

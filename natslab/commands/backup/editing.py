@@ -210,10 +210,11 @@ def edit(
                 _check_unused(target, key_file, obfuscation_key)  # they may have appeared meanwhile
         except OSError as e:
             raise write_error(target, e.errno or errno.EIO) from None
+    kept = f"{job.state['messages']:,} of {pluralize(job.source_messages, 'message')}"
+    if job.source_consumers:
+        kept += f" and {job.state['consumer_count']:,} of {pluralize(job.source_consumers, 'consumer')}"
     result = Text(
-        f"The copy in {target} {'would have' if dry_run else 'has'} {job.state['messages']:,} of "
-        f"{pluralize(job.source_messages, 'message')} and {job.state['consumer_count']:,} of "
-        f"{pluralize(job.source_consumers, 'consumer')}",
+        f"The copy in {target} {'would have' if dry_run else 'has'} {kept}",
         config=job.config,
         state=job.state,
         key_file=key_file and str(key_file),
