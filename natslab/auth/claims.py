@@ -80,7 +80,10 @@ def read(token: str) -> Claims:
         header, _, payload = content.partition(".")
         claims = load_json(_b64decode(payload))
         if load_json(_b64decode(header))["alg"] == "ed25519":
-            raise OldVersion("This is a version 1 JWT, which natslab cannot read.", "Run: nsc upgrade-jwt")
+            raise OldVersion(
+                "This is a version 1 JWT, which natslab cannot read.",
+                "Convert an operator with `nsc upgrade-jwt`, and an account or user with any `nsc edit`.",
+            )
         issuer = claims["iss"]
         valid = bool(keys.kind_of(issuer)) and keys.verify(issuer, content.encode(), _b64decode(signature))
     except LimitError as error:
