@@ -43,6 +43,16 @@ test('a failed proof joins the card only if the answer has already named its cau
   assert.deepEqual(read('A click. Resume.', []).failures, []);
 });
 
+test("a verdict hides a snippet's card only if it says the same", () => {
+  const read = (classes: string) => {
+    const verdict = output({ 'text/html': `<p class="natslab-note ${classes}">`, 'text/plain': 'Acked.' });
+    return readCell('code', [output({ [CARD_MIME]: { html: 'snippet' } }), verdict], 0);
+  };
+  const [alone, beside] = ['natslab-verdict natslab-replaces-card', 'natslab-verdict'].map(read);
+  assert.deepEqual([alone.parts[0]?.kind, beside.parts[0]], ['nothing', null]);
+  assert.deepEqual([combine([beside]).verdict, combine([beside]).notes], ['Acked.', []]);
+});
+
 test("a job's card, and a picture of another lab, stay in their cell", () => {
   const pictures = [1, 2].map(tape => output({}, { headline: 'H', of: [], tape }));
   const { parts } = readCell('code', [output({ [CARD_MIME]: { html: 'job' } }), ...pictures], 2);

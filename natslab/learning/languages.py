@@ -11,7 +11,6 @@ from typing import Any
 from natslab._util.files import decode_text, read_bytes, write_atomic
 from natslab._util.xdg import xdg_home
 from natslab.errors import CommandError
-from natslab.learning.tape_check import TapeCheck
 
 DEFAULT = "python"
 NAMES = {
@@ -77,20 +76,15 @@ def save_language(language: str) -> None:
 
 
 @functools.cache
-def _read_sections() -> dict[str, Any]:
+def read_sections() -> dict[str, Any]:
+    """Return the tables of sections.toml, by the folder of their programs. Do not change the result."""
     return tomllib.loads((PROGRAMS / "sections.toml").read_text("utf-8"))
-
-
-def list_checks() -> dict[str, TapeCheck]:
-    """Return the check of each section that has one, by the id of the section's first cell."""
-    sections = (section for section in _read_sections().values() if "claim" in section)
-    return {section["cell"]: TapeCheck(section["claim"], section["counts"]) for section in sections}
 
 
 def list_translations(language: str) -> list[Translation]:
     """Return every section that offers a choice of language, as it reads in this one."""
     translations = []
-    for folder, section in _read_sections().items():
+    for folder, section in read_sections().items():
         text = source = ""
         if language != DEFAULT:
             text = section["text"].replace("{}", section.get(language, "")).strip()

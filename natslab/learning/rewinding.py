@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+import time
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Literal
@@ -23,6 +24,7 @@ class Run:
     source: str
     is_edited: bool = False
     has_failed: bool = False  # unexpectedly, so later cells cannot build on it
+    started: float = field(default_factory=time.time, compare=False)  # Unix time
 
 
 @dataclass

@@ -11,6 +11,7 @@ import pytest
 import natslab
 from natslab import events
 from natslab.commands import parse
+from natslab.commands.learning.tape_check import list_checks
 from natslab.errors import CommandError
 from natslab.learning import languages, lessons, notebook_file
 from natslab.learning.lesson_cells import role_of
@@ -167,7 +168,7 @@ def test_every_translation_belongs_to_a_section(language):
 def test_program_passes_its_sections_check(own_lab, cell_id, language):
     result = run_translation(cell_id, language, "--wait 60s")
     assert result.exit_code == 0 and ENDINGS[cell_id] in result.json()["output"]
-    verdict = languages.list_checks()[cell_id].judge(read_tape())
+    verdict = list_checks()[cell_id].judge(read_tape())
     assert verdict.holds, verdict.text
 
 

@@ -1,8 +1,8 @@
 // Shows a section in the learner's language. Its program is an added cell; the lesson's own cells are only hidden.
 
 import { Notification } from '@jupyterlab/apputils';
-import type { Cell } from '@jupyterlab/cells';
-import type { NotebookPanel } from '@jupyterlab/notebook';
+import { isCodeCellModel, type Cell, type ICellModel } from '@jupyterlab/cells';
+import type { Notebook, NotebookPanel } from '@jupyterlab/notebook';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { runInBackground } from '../background';
 import { idPrefixOf } from '../panel/progress';
@@ -15,6 +15,25 @@ import { renderInline } from './prediction';
 export const REPLACED_CLASS = 'natslab-replaced';
 const ORIGINAL_KEY = 'natslab-program'; // in a program's metadata: its source as it came
 const EDITS_KEY = 'natslab-programs'; // in the heading's metadata: by language, the edited programs that are not shown
+
+/** Return the lesson's own cells that are hidden because `program` stands for them; none for any other cell. */
+export function listReplaced({ widgets }: Notebook, program: Cell): Cell[] {
+  const below = program.model.getMetadata(ORIGINAL_KEY) ? widgets.slice(widgets.indexOf(program) + 1) : [];
+  const end = below.findIndex(cell => beginsSection(describeCell(cell)));
+  return below.filter((cell, i) => i < end && cell.hasClass(REPLACED_CLASS));
+}
+
+/** Replace an unedited program with the course's present one. */
+function renewProgram(program: ICellModel, source: string): void {
+  const original: unknown = program.getMetadata(ORIGINAL_KEY);
+  if (source && source !== original && program.sharedModel.getSource() === original) {
+    program.sharedModel.setSource(source);
+    program.setMetadata(ORIGINAL_KEY, source);
+    if (isCodeCellModel(program)) {
+      program.clearExecution();
+    }
+  }
+}
 
 /** Give a section the program of the chosen language. An edited one in another language is kept for its return. */
 function exchangeProgram({ content }: NotebookPanel, { model }: Cell, choice: LanguageChoice, source: string): void {
@@ -29,7 +48,9 @@ function exchangeProgram({ content }: NotebookPanel, { model }: Cell, choice: La
         edits.set(language, code);
       }
       content.model?.sharedModel.transact(() => content.model?.sharedModel.deleteCell(indexOf(id)), false);
-    } else if (!program && language === choice.language && source) {
+    } else if (program) {
+      renewProgram(program, source);
+    } else if (language === choice.language && source) {
       const metadata = { trusted: true, [ORIGINAL_KEY]: source };
       const cell = { id, cell_type: 'code', source: String(edits.get(language) ?? source), metadata };
       content.model?.sharedModel.transact(

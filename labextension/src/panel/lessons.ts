@@ -8,6 +8,7 @@ import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
 import { OUTLINE_FILE, parseOutline, sortLessons, type LessonOutline, type Outline } from '../course/outline';
 import { codeOf } from '../lesson/title';
+import { listReplaced } from '../lesson/translation';
 import { positionIn } from '../resume/run';
 import { exerciseKey, findExercises, parseMastery, PROGRESS_FILE, type Exercise, type Mastery } from './mastery';
 import { findSections, type TimedSection } from './minutes';
@@ -76,7 +77,7 @@ export class Lessons {
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
       const panel = tracker.find(candidate => candidate.content === notebook);
       if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isLesson(panel.context.path)) {
-        this.recordRun(panel, cell.model.id);
+        this.recordRun(panel, [cell, ...listReplaced(notebook, cell)].filter(({ model }) => model.type === 'code').map(({ model }) => model.id));
         if (GRADED_CELL.test(codeOf(cell))) {
           void this.loadMastery();
         }
@@ -250,12 +251,13 @@ export class Lessons {
     }
   }
 
-  /** Record a cell's successful run in the notebook's metadata, which travels with the file, and update the progress. */
-  private recordRun(panel: NotebookPanel, id: string): void {
+  /** Record the successful run of cells in the notebook's metadata, which travels with the file, and update the progress. */
+  private recordRun(panel: NotebookPanel, ids: string[]): void {
     const { model } = panel.context;
     const metadata = (model.getMetadata(METADATA_KEY) ?? {}) as { ran?: string[] };
-    if (!metadata.ran?.includes(id)) {
-      model.setMetadata(METADATA_KEY, { ...metadata, finished_earlier: positionIn(panel).finishedEarlier, ran: [...(metadata.ran ?? []), id] });
+    const added = ids.filter(id => !metadata.ran?.includes(id));
+    if (added.length) {
+      model.setMetadata(METADATA_KEY, { ...metadata, finished_earlier: positionIn(panel).finishedEarlier, ran: [...(metadata.ran ?? []), ...added] });
     }
     this.ranAt.set(panel.context.path, Date.now());
     this.updateLesson(panel.context.path, model.toJSON() as unknown as INotebookContent, ''); // not saved yet

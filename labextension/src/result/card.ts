@@ -116,10 +116,10 @@ export class ResultCard {
   }
 
   /** Return the outcome and its reason, each from the most specific source that has one. */
-  private renderOutcome({ html, pictures, claims, failures, isChanged }: Result): Element[] {
+  private renderOutcome({ html, pictures, claims, verdict, failures, isChanged }: Result): Element[] {
     const { trans } = this;
     const content = extractContent(html, this.sanitizer);
-    const sentences = claims.map(claim => h('p', {}, ...renderInline(claim)));
+    const sentences = (verdict ? [verdict] : claims).map(claim => h('p', {}, ...renderInline(claim)));
     if (!content[0]?.matches('.nl-main')) {
       // The pane already shows the picture's headline.
       const headline = sentences.shift() ?? (pictures.length ? h('p', {}, pictures[0].headline) : undefined);

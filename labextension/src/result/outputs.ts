@@ -6,6 +6,7 @@ import { pictureInfo, type PictureInfo } from '../pane/picture-info';
 
 const STDOUT_MIME = 'application/vnd.jupyter.stdout';
 const ERROR_MIME = 'application/vnd.jupyter.error';
+const VERDICT = '<p class="natslab-note natslab-verdict';
 const CHECK_MARK = '\u2713 ';
 
 /** The part of JupyterLab's output model that is read. */
@@ -20,7 +21,7 @@ export type Part =
   | { kind: 'answer' | 'comparison'; html: string }
   | { kind: 'picture'; picture: PictureInfo }
   | { kind: 'claims'; claims: string[] }
-  | { kind: 'note' | 'failure'; text: string }
+  | { kind: 'note' | 'failure' | 'verdict'; text: string }
   | { kind: 'diverged' | 'nothing' };
 
 /** The outputs of one cell. A null part stays in the cell, as what the code prints and most errors do. */
@@ -33,6 +34,7 @@ export interface Result {
   html: string; // the kernel's comparison or answer
   pictures: PictureInfo[];
   claims: string[];
+  verdict: string; // of the tape's check, which stands for the claims and the picture's headline
   notes: string[];
   failures: string[]; // of proofs, where the answer names the cause
   isTested: boolean; // it has proofs, and all of them hold
@@ -47,6 +49,9 @@ function readPart({ data, metadata }: Output, role: Role, tape: number): Part | 
   }
   if (String(data['text/html']).startsWith('<p class="natslab-note')) {
     const text = String(data['text/plain']);
+    if (String(data['text/html']).startsWith(VERDICT)) {
+      return { kind: 'verdict', text };
+    }
     return role !== 'code' && text.includes('about the original') ? { kind: 'diverged' } : { kind: 'note', text };
   }
   if (role === 'proves' && STDOUT_MIME in data) {
@@ -77,7 +82,12 @@ export function readExplainedFailure({ data }: Output, group: Output[]): Part | 
  */
 export function readCell(role: Role, outputs: Output[], tape: number, group: Output[] = []): CellResult {
   const parts = outputs.map(output => readPart(output, role, tape) ?? readExplainedFailure(output, group));
-  const isRedundant = (i: number): boolean => parts[i - 1]?.kind === 'picture' && BUTTONS_MIME in outputs[i].data;
+  const replacesCard = outputs.some(({ data }) =>
+    String(data['text/html']).startsWith(`${VERDICT} natslab-replaces-card`)
+  );
+  const isRedundant = (i: number): boolean =>
+    (parts[i - 1]?.kind === 'picture' && BUTTONS_MIME in outputs[i].data) ||
+    (replacesCard && CARD_MIME in outputs[i].data);
   return { role, parts: parts.map((part, i) => (isRedundant(i) ? { kind: 'nothing' } : part)) };
 }
 
@@ -93,6 +103,7 @@ export function combine(cells: CellResult[]): Result {
     html: joinHtml('answer') || joinHtml('comparison'),
     pictures: parts.flatMap(part => (part.kind === 'picture' ? [part.picture] : [])),
     claims: parts.flatMap(part => (part.kind === 'claims' ? part.claims : [])),
+    verdict: parts.map(part => (part.kind === 'verdict' ? part.text : '')).join(''),
     notes: parts.flatMap(part => (part.kind === 'note' ? [part.text] : [])),
     failures: parts.flatMap(part => (part.kind === 'failure' ? [part.text] : [])),
     isTested,

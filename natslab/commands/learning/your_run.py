@@ -23,10 +23,19 @@ _VARIES = "* This may also differ between two runs of the same code."
 
 
 class YourRunCard(Card):
-    """A card that compares an edited run with the original, if any. `result` is a question's answer."""
+    """A card that compares an edited run with the original, if any.
+
+    `result` is a question's answer. Without one, a `verdict` on the tape replaces the comparison of counts.
+    """
 
     def __init__(
-        self, yours: RunRecord, original: RunRecord | None, result: str = "", *, output_varies: bool = False
+        self,
+        yours: RunRecord,
+        original: RunRecord | None,
+        result: str = "",
+        *,
+        output_varies: bool = False,
+        verdict: str = "",
     ) -> None:
         super().__init__()
         self.yours, self.original, self.result = yours, original, result
@@ -34,13 +43,26 @@ class YourRunCard(Card):
         self._quoted: Difference | None = None  # the headline's, if that replaces its row
         self._has_failed = bool(yours.output and yours.output.error)
         self._has_outputs = all(run and run.output and run.output.is_complete for run in (original, yours))
+        self._rows: list[Difference] = []
         self._counts = list_counts(original.outcome if original else None, yours.outcome)
-        if original is None:
+        self._verdict = "" if result else verdict
+        if self._verdict:
+            self._describe_verdict(output_varies)
+        elif original is None:
             self._rows = [Difference(label, "", now) for label, (_, now) in self._counts.items()]
             self._describe_alone()
         else:
             self._rows = list_differences(original, yours, output_varies=output_varies)
             self._describe_change(original)
+
+    def _describe_verdict(self, output_varies: bool) -> None:
+        """Lead with the verdict, and add only the cause of a surprise and the changes in the output."""
+        self.headline = self._verdict
+        if original := self.original:
+            outputs = (RunRecord(output=run.output) for run in (original, self.yours))
+            self._rows = list_differences(*outputs, output_varies=output_varies)
+            surprise = find_surprise(original.outcome, self.yours.outcome)
+            self.reason = surprise.text if surprise else ""
 
     def _describe_alone(self) -> None:
         yours = self.yours
@@ -115,7 +137,7 @@ class YourRunCard(Card):
     def _describe_unchanged(self) -> str:
         """Return a sentence if the experiment's result is the same, although something else differs."""
         original, yours = self.original, self.yours
-        if not (original and (self._rows or self._quoted)):
+        if self._verdict or not (original and (self._rows or self._quoted)):
             return ""
         if yours.answer and yours.answer == original.answer:
             return f"{yours.answer.question} As in the original: {yours.answer.value}."
@@ -153,7 +175,7 @@ class YourRunCard(Card):
 
     def html(self, live: bool) -> str:
         """Return the card's HTML."""
-        lead, stop, rest = self.result.partition(". ")
+        lead, stop, rest = (self.result or self._verdict).partition(". ")
         main = inline_markdown(lead + stop.strip()) if lead else _escape(self.headline)
         return "".join(
             [

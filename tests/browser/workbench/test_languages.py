@@ -5,7 +5,7 @@ from playwright.sync_api import expect
 
 from natslab.learning.languages import save_language
 from tests.browser.reader import ACTIVE, ERRORS
-from tests.browser.workbench.test_mistakes import INDEX
+from tests.browser.workbench.test_mistakes import INDEX, MODEL
 from tests.browser.workbench.test_mistakes import learner as learner
 from tests.plugins.missing_programs import require
 
@@ -41,6 +41,25 @@ def test_each_language_keeps_its_edit(learner):
     assert learner.source(GO) == "// my Go"
     choose(learner, "python")
     expect(learner.cell(PYTHON).get_by_text("# my Python")).to_be_visible()
+
+
+def test_only_an_unedited_program_is_updated(learner):
+    choose(learner, "go")
+    present = learner.source(GO)
+    for saved, expected in ("// earlier", present), ("// my Go", "// my Go"):
+        learner.page.evaluate(f"id => ({MODEL})(id).setMetadata('natslab-program', '// earlier')", GO)
+        learner.edit(GO, saved)
+        learner.reload()
+        learner.page.wait_for_function("lesson.content.widgets.some(c => c.hasClass('natslab-translated'))")
+        assert learner.source(GO) == expected
+
+
+def test_run_of_a_program_counts_for_the_cells_that_it_replaces(learner):
+    choose(learner, "go")
+    learner.edit(GO, "pass")  # needs no compiler
+    learner.step(GO)
+    ran = learner.page.evaluate("lesson.model.getMetadata('natslab').ran")
+    assert ran == [GO, PYTHON, f"{PYTHON}-picture"]
 
 
 @pytest.mark.soak

@@ -2,15 +2,22 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 
-from natslab._util.text import format_int
+from natslab._util.text import pluralize
+from natslab.learning.languages import read_sections
 from natslab.tape.event import Ack, Conn, Deliver, End, Event, Many, Pub, Recv, Store
 
-_ACKS = {"ack": "acks", "nak": "naks", "term": "terms", "wpi": "in-progress acks"}
-_REQUESTS = {"answered": "answered requests", "no responders": "requests without responders"}
+_ACKS = {
+    "ack": "acked",
+    "nak": "sent back with a nak",
+    "term": "terminated",
+    "wpi": "reported as in progress",
+}
+_REQUESTS = {"answered": "answered", "no responders": "left without responders"}
 
 
 @dataclass(frozen=True)
@@ -39,11 +46,24 @@ class TapeCheck:
             return None
         counts = Counter(_list_labels(own))
         for label in (*self.counts, *counts):
-            if (count := counts[label]) != (expected := self.counts.get(label, 0)):
-                return Verdict(
-                    False, f"The number of {label} is {format_int(count)}, but {expected} in the example."
-                )
+            if counts[label] != (expected := self.counts.get(label, 0)):
+                return Verdict(False, f"Unlike in the example, {_describe(label, counts[label], expected)}.")
         return Verdict(True, f"✓ {self.claim}")
+
+
+def list_checks() -> dict[str, TapeCheck]:
+    """Return the check of each section that has one, by the id of the section's first cell."""
+    sections = (section for section in read_sections().values() if "claim" in section)
+    return {section["cell"]: TapeCheck(section["claim"], section["counts"]) for section in sections}
+
+
+def _describe(label: str, count: int, expected: int) -> str:
+    """Return a clause for the count of a label such as "message 1 acked" or "messages stored"."""
+    if match := re.fullmatch(r"(message \d+) (.*)", label):
+        times = f" {count} times" if count > 1 else " only once" * (count == 1 < expected)
+        return f"{match[1]} was {'not ' * (not count)}{match[2]}{times}"
+    noun, _, action = label.partition("s ")
+    return f"{pluralize(count, f'{noun} was', f'{noun}s were') if count else f'no {noun} was'} {action}"
 
 
 def _list_labels(events: Sequence[Event]) -> Iterator[str]:
@@ -57,13 +77,13 @@ def _list_labels(events: Sequence[Event]) -> Iterator[str]:
             case Recv() if event.pattern[:1] not in "$_" and not event.reply.startswith("$JS.ACK."):
                 yield f"messages received on {event.subject}"
             case End(of="request") if event.id in subjects and event.outcome in _REQUESTS:
-                yield f"{_REQUESTS[event.outcome]} on {subjects[event.id]}"
+                yield f"requests {_REQUESTS[event.outcome]} on {subjects[event.id]}"
             case Store() if event.code:
                 yield "messages rejected"
             case Store() if not event.duplicate and (event.stream, event.seq) not in stored:
                 stored.add((event.stream, event.seq))
                 yield "messages stored"
             case Deliver():
-                yield f"deliveries of message {event.seq}"
+                yield f"message {event.seq} delivered"
             case Ack() if event.verb in _ACKS:
-                yield f"{'delayed ' * bool(event.delay)}{_ACKS[event.verb]} of message {event.seq}"
+                yield f"message {event.seq} {'postponed with a nak' if event.delay else _ACKS[event.verb]}"
