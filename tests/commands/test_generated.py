@@ -105,6 +105,7 @@ _NOT_RUN = {
     "sample",
     "permissions",  # starts servers
     "clinic",  # starts servers
+    "play",  # starts servers
     "class",  # opens a listener, dials a host
     "tap",  # opens listeners
     "instrument",  # wraps nats.connect for the whole process
