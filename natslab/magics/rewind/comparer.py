@@ -45,6 +45,7 @@ class EditedRun:
     record: RunRecord
     result: str = ""
     failure: str = ""
+    verdict: str = ""  # of the tape's check, if its section has one
     original: RunRecord | None = None
     display_id: str = ""  # of its card, once it has one
     text: str = ""  # of that card
@@ -163,7 +164,9 @@ class Comparer:
 
     def _publish(self, run: EditedRun) -> bool:
         """Display or update a run's card, unless it has nothing new to say."""
-        card = YourRunCard(run.record, run.original, run.result, output_varies=run.cell.output_varies)
+        card = YourRunCard(
+            run.record, run.original, run.result, output_varies=run.cell.output_varies, verdict=run.verdict
+        )
         if (card.is_empty and not run.failure) or card.text() == run.text:
             return False
         run.text = card.text()

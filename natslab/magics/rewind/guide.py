@@ -25,7 +25,7 @@ from natslab.learning.lesson_page import PAGE_KEY, LessonPage
 from natslab.learning.rewinding import ONLY_STOPS, Plan, Run, plan_start
 from natslab.learning.what_if import Question
 from natslab.magics.fence.fence import attribute_to
-from natslab.magics.rewind import watchdog
+from natslab.magics.rewind import verdicts, watchdog
 from natslab.magics.rewind.comparer import Comparer, EditedRun
 from natslab.magics.rewind.lesson_files import FileReport
 from natslab.magics.rewind.notes import Note, describe_files, describe_refusals, name_work
@@ -205,6 +205,9 @@ class Guide:
         with attribute_to("learner"):
             result = await run_cell(None)
         has_changed = lab is not self._session.lab
+        verdicts.judge_translation(
+            self._ip, self._session.lab, cell_id, result.result, 0 if has_changed else head
+        )
         if lab is not None and not has_changed:
             # Only commands leave marks. Other traffic may come from the lesson's own background tasks.
             uses_client = "await" in source or "lab." in source
@@ -240,6 +243,8 @@ class Guide:
             run.has_failed = not (result.success or is_excused or rewinder.is_changed(cell.section))
         if cell.role == "experiment" and rewinder.is_original(cell, run):
             self._comparer.keep_output(cell, result)
+            verdict = verdicts.judge_python(self._session.lab, self.lesson, rewinder.history, cell)
+            verdicts.show_verdict(self._ip, verdict)
         return result
 
     @contextlib.contextmanager
@@ -319,6 +324,8 @@ class Guide:
             with self._confine(question.check):
                 run.failure = await self._check(question, error)
             run.result = "" if run.failure else question.result
+        if verdict := verdicts.judge_python(lab, self.lesson, self._rewinder.history, cell):
+            run.verdict = verdict.text
         return self._comparer.show(run)
 
     def _find_question(self, cell: LessonCell) -> Question | None:

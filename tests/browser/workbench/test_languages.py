@@ -3,8 +3,9 @@
 import pytest
 from playwright.sync_api import expect
 
+from natslab.commands.learning.tape_check import list_checks
 from natslab.learning.languages import save_language
-from tests.browser.reader import ACTIVE, ERRORS
+from tests.browser.reader import ACTIVE, CARD, ERRORS
 from tests.browser.workbench.test_mistakes import INDEX, MODEL
 from tests.browser.workbench.test_mistakes import learner as learner
 from tests.plugins.missing_programs import require
@@ -76,6 +77,8 @@ def test_program_runs_twice_and_the_lesson_goes_on(learner):
     for _ in range(2):
         learner.step(GO)
         expect(learner.cell(GO)).to_contain_text("balance: 75, ack pending: 1")
+        expect(learner.cell(GO).locator(CARD)).to_contain_text(list_checks()[HEADING].claim)
+        expect(learner.cell(GO).locator(".nl-card:visible")).to_have_count(1)
         assert not learner.page.evaluate(ACTIVE)["id"].startswith(HEADING)
     choose(learner, "python")
     learner.step(PYTHON)
