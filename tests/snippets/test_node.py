@@ -75,8 +75,9 @@ def test_only_a_login_for_the_lab_is_kept(run, decoy):
 
 
 @pytest.mark.soak
-def test_a_name_is_supplied_only_for_its_usual_use(run):
-    code, output = run("const a = t.seconds; t.log(a);")
+@pytest.mark.parametrize("use", ["const a = t.seconds; t.log(a);", "const a = `${t.seconds}`;"])
+def test_a_name_is_supplied_only_for_its_usual_use(run, use):
+    code, output = run(use)
     assert code == 1 and "ReferenceError" in output
 
 

@@ -129,7 +129,8 @@ def choose_supply(analysis: Analysis) -> Supply:
     if not analysis.is_module:
         needed.discard("require")
     available = ["nc", "js", "jsm", "subj", "require", "Deno", *_CODECS]
-    available += [name for name, members in _TEST_MEMBERS.items() if _list_members(name, bare) <= members]
+    # A use inside a template literal is blanked, so it shows no member.
+    available += [name for name, known in _TEST_MEMBERS.items() if set() < _list_members(name, bare) <= known]
     values = [name for name in available if name in needed]
     client = _OLDER_CLIENT if is_older else _TRANSPORT
     missing = sorted(needed - {*values, *_COMMONJS_NAMES})
