@@ -8,7 +8,8 @@ from click.testing import CliRunner
 from natslab import CommandError, Session
 from natslab._util.generated import add_checksum, choose_path
 from natslab.challenges.definition import find_challenge
-from natslab.cli import _prepare_run, main
+from natslab.cli import main
+from natslab.cli.export import prepare_run
 from natslab.commands import parse
 from natslab.commands.common import stored_context
 from natslab.commands.common.folders import write_files
@@ -56,7 +57,7 @@ def test_page_of_a_notebook_spares_the_users_file(mine, tmp_path, monkeypatch):
     monkeypatch.setattr("natslab.frontend.use", lambda _: None)
     (tmp_path / "index.ipynb").write_text("{}")
     (tmp_path / "index.html").write_text("home page")
-    assert _prepare_run(tmp_path / "index.ipynb", None)[1].name == "index-2.html"
+    assert prepare_run(tmp_path / "index.ipynb", None)[1].name == "index-2.html"
 
 
 @needs_links

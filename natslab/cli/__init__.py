@@ -16,13 +16,12 @@ from natslab._system.terminal import detect_closed_pipe, is_root, prepare_output
 from natslab._util import plugins
 from natslab._util.escaping import escape_controls, escape_line
 from natslab.authoring import commands as authoring
+from natslab.cli.export import default_output, export, run
 from natslab.cli.work import choose_folder, folder_option, work
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
 if TYPE_CHECKING:
     from click.shell_completion import CompletionItem, ShellComplete
-
-_CELL_TIMEOUT = 120  # seconds a cell may take
 
 # Leaves all arguments to natslab's own parser, including a `--` after the first.
 _PASS_THROUGH = {"ignore_unknown_options": True, "allow_interspersed_args": False}
@@ -181,6 +180,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
 for _command in authoring.COMMANDS:
     main.add_command(_command)
 main.add_command(work)
+main.add_command(run)
+main.add_command(export)
 
 
 @main.command(context_settings={"ignore_unknown_options": True})
@@ -234,92 +235,6 @@ def explain(text: tuple[str, ...], is_complete: bool, as_json: bool) -> None:
     for problem in problems:
         click.echo(escape_line(problem), err=True)
     sys.exit(result.exit_status or bool(problems))
-
-
-# --- run -----------------------------------------------------------------------------------------
-
-
-@main.command()
-@click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
-@click.option(
-    "--timeout",
-    type=int,
-    default=_CELL_TIMEOUT,
-    show_default=True,
-    help="Time limit for each cell, in seconds.",
-)
-def run(notebook: Path, output: Path | None, timeout: int) -> None:
-    """Run a notebook from top to bottom and save it as one HTML page, including its pictures.
-
-    A lesson can be specified by its file name alone: natslab run 01-publish-subscribe.ipynb
-    """
-    from natslab.authoring import execute
-
-    path, output = _prepare_run(notebook, output)
-    result = execute.run_to_html(path, output, timeout)
-    click.echo(f"{path.name}: {result.cells} cells in {result.took:.1f} s → {output}")
-
-
-@main.command()
-@click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
-@click.option(
-    "--timeout",
-    type=int,
-    default=_CELL_TIMEOUT,
-    show_default=True,
-    help="Time limit for each cell, in seconds.",
-)
-@click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
-              help="Colour theme of the page.")  # fmt: skip
-def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
-    """Run a notebook and save it as one HTML page with interactive timelines.
-
-    The page works without a kernel or a network connection. A lesson can be specified by its file name alone:
-    natslab export 01-publish-subscribe.ipynb
-    """
-    from natslab.authoring import execute
-
-    path, output = _prepare_run(notebook, output)
-    result = execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
-    click.echo(
-        f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
-        f"{result.pictures} pictures to scrub → {output}"
-    )
-
-
-def _default_output(name: str) -> Path:
-    """Return the path for a page called `name`; if the user has such a file, say so and number the name."""
-    from natslab._util.generated import choose_path
-    from natslab._util.text import quoted
-
-    path = choose_path(Path(name))
-    if path.name != name:
-        click.echo(
-            f"{name} may be your own file, so it is kept. To replace it, add: -o {quoted(name)}", err=True
-        )
-    return path
-
-
-def _prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
-    """Show progress in the terminal from now on, and return the notebook's path and the output path.
-
-    The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
-    """
-    from natslab import frontend
-    from natslab.learning.lessons import find_notebook
-    from natslab.magics.waiting import ProgressLine
-
-    frontend.use(frontend.Frontend(show_progress=ProgressLine(None)))
-    path = find_notebook(notebook)
-    output = output or _default_output(path.with_suffix(".html").name)
-    if not output.parent.is_dir():
-        raise CommandError(
-            f"{output} cannot be written because its folder does not exist.",
-            "Create the folder, or choose another path, for example with -o page.html.",
-        )
-    return path, output
 
 
 # --- test ----------------------------------------------------------------------------------------
@@ -413,7 +328,7 @@ def summary(lessons: tuple[Path, ...], output: Path | None) -> None:
             else numbered or [find_notebook(lesson)]
         )
     problems: list[str] = []
-    output = output or _default_output("summary.html")
+    output = output or default_output("summary.html")
     click.echo(f"{pluralize(write_summary(chosen, output, problems), 'lesson')} → {output}")
     authoring.fail_with(problems)
 

@@ -1,0 +1,94 @@
+"""The commands `natslab run` and `natslab export`, which save a notebook's run as an HTML page."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import click
+
+from natslab.errors import CommandError
+
+_CELL_TIMEOUT = 120  # seconds a cell may take
+
+
+@click.command()
+@click.argument("notebook", type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
+@click.option(
+    "--timeout",
+    type=int,
+    default=_CELL_TIMEOUT,
+    show_default=True,
+    help="Time limit for each cell, in seconds.",
+)
+def run(notebook: Path, output: Path | None, timeout: int) -> None:
+    """Run a notebook from top to bottom and save it as one HTML page, including its pictures.
+
+    A lesson can be specified by its file name alone: natslab run 01-publish-subscribe.ipynb
+    """
+    from natslab.authoring import execute
+
+    path, output = prepare_run(notebook, output)
+    result = execute.run_to_html(path, output, timeout)
+    click.echo(f"{path.name}: {result.cells} cells in {result.took:.1f} s → {output}")
+
+
+@click.command()
+@click.argument("notebook", type=click.Path(path_type=Path))
+@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
+@click.option(
+    "--timeout",
+    type=int,
+    default=_CELL_TIMEOUT,
+    show_default=True,
+    help="Time limit for each cell, in seconds.",
+)
+@click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
+              help="Colour theme of the page.")  # fmt: skip
+def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
+    """Run a notebook and save it as one HTML page with interactive timelines.
+
+    The page works without a kernel or a network connection. A lesson can be specified by its file name alone:
+    natslab export 01-publish-subscribe.ipynb
+    """
+    from natslab.authoring import execute
+
+    path, output = prepare_run(notebook, output)
+    result = execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
+    click.echo(
+        f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
+        f"{result.pictures} pictures to scrub → {output}"
+    )
+
+
+def default_output(name: str) -> Path:
+    """Return the path for a page called `name`; if the user has such a file, say so and number the name."""
+    from natslab._util.generated import choose_path
+    from natslab._util.text import quoted
+
+    path = choose_path(Path(name))
+    if path.name != name:
+        click.echo(
+            f"{name} may be your own file, so it is kept. To replace it, add: -o {quoted(name)}", err=True
+        )
+    return path
+
+
+def prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
+    """Show progress in the terminal from now on, and return the notebook's path and the output path.
+
+    The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
+    """
+    from natslab import frontend
+    from natslab.learning.lessons import find_notebook
+    from natslab.magics.waiting import ProgressLine
+
+    frontend.use(frontend.Frontend(show_progress=ProgressLine(None)))
+    path = find_notebook(notebook)
+    output = output or default_output(path.with_suffix(".html").name)
+    if not output.parent.is_dir():
+        raise CommandError(
+            f"{output} cannot be written because its folder does not exist.",
+            "Create the folder, or choose another path, for example with -o page.html.",
+        )
+    return path, output
