@@ -34,31 +34,36 @@ _UNRECORDED = "This page shows the outputs and static pictures that are stored w
 class LessonPage:
     """The page of the lesson `name`, with the outputs of `recording`, or else those stored in `notebook`.
 
+    `binder_url` opens the lesson on Binder, if the site's repository is known.
+
     Attributes
     ----------
     files: the images and recorded scenes that the page loads, by their path relative to it.
     text: the page's MyST source.
     """
 
-    def __init__(self, name: str, notebook: dict[str, Any], recording: Recording | None) -> None:
+    def __init__(
+        self, name: str, notebook: dict[str, Any], recording: Recording | None, binder_url: str = ""
+    ) -> None:
         self._name = PurePosixPath(name)
         self._recording = recording
         self._has_views = recording is not None and bytes(recording.scenes) != b"{}"
         self.files: dict[str, bytes] = {}
         blocks = [block for cell in notebook["cells"] for block in self._render_cell(cell)]
         blocks[0] = _TITLE.sub(f"# {name[:2]} ", blocks[0], count=1)
-        blocks.insert(1, self._render_note())
+        blocks.insert(1, self._render_note(binder_url))
         if recording is not None and self._has_views:
             blocks.append(self._render_scenes(recording))
         self.text = "\n\n".join(blocks) + "\n"
 
-    def _render_note(self) -> str:
+    def _render_note(self, binder_url: str) -> str:
         """Return the note that explains what the page shows, and how to run the lesson."""
         shown = _UNRECORDED if self._recording is None else _RECORDED
         if self._has_views:
             shown += f" {_CONTROLS}"
+        online = f"[open it on Binder]({binder_url}), or " if binder_url else ""
         return (
-            f"{{.lesson-note}}\n{shown} To run the cells and solve the tasks yourself, "
+            f"{{.lesson-note}}\n{shown} To run the cells and solve the tasks yourself, {online}"
             f"[start natslab](../README.md) and open `{self._name}`."
         )
 
