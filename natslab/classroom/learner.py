@@ -1,4 +1,4 @@
-"""A learner's kernel in a class: it reports name and votes, and receives the teacher's scene and faults."""
+"""A learner's kernel in a class: it reports name, votes and progress, and receives scenes and faults."""
 
 from __future__ import annotations
 
@@ -10,8 +10,11 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+import msgspec
+
 from natslab.classroom import broker, protocol, ticket
 from natslab.classroom.member import UNREACHABLE, Member, wait_until
+from natslab.classroom.progress_reader import ProgressReader
 from natslab.classroom.protocol import (
     FROM_LEARNERS,
     FROM_TEACHER,
@@ -20,6 +23,7 @@ from natslab.classroom.protocol import (
     Fault,
     Outcome,
     Picture,
+    Progress,
     Report,
     Vote,
 )
@@ -36,9 +40,14 @@ _REFUSED, _NO_HUB = "Authorization Violation", "Error trying to connect"  # in t
 
 
 class Learner(Member):
-    """A learner's membership in a class; `run_command` runs the command of a pushed fault."""
+    """A learner's membership in a class; `run_command` runs the command of a pushed fault.
 
-    def __init__(self, path: Path, own_ticket: Ticket, run_command: Callable[[str], object]) -> None:
+    `folder` has the learner's progress file; without one, no progress is reported.
+    """
+
+    def __init__(
+        self, path: Path, own_ticket: Ticket, run_command: Callable[[str], object], folder: Path | None = None
+    ) -> None:
         super().__init__(path, own_ticket)
         self.pushed = ""  # the command of the last fault that was injected here
         self._run_command = run_command
@@ -47,8 +56,10 @@ class Learner(Member):
         self._votes: dict[tuple[str, str], Vote] = {}
         self._outcome: Outcome | None = None
         self._reported: Report | None = None
+        self._progress_reader = ProgressReader(folder) if folder else None
+        self._progress: Progress | None = None  # as it was sent last
         self._scene: Scene | None = None
-        self._received_at = self._scene_at = -math.inf
+        self._received_at = self._scene_at = self._progress_at = -math.inf
         self._fault_lock = asyncio.Lock()
 
     @property
@@ -157,9 +168,17 @@ class Learner(Member):
         )
 
     async def _tick(self, heartbeat: bool) -> None:
-        """Store the current report, and send it if it has changed or `heartbeat` is true."""
+        """Store the current report, and send it if it has changed or `heartbeat` is true.
+
+        It has the progress if that has changed, or is due to be repeated.
+        """
         before, self._reported = self._reported, self._report()
-        if heartbeat or self._reported != before:
+        progress, now = self._progress_reader and self._progress_reader.read(), time.monotonic()
+        if progress != self._progress or (heartbeat and now - self._progress_at >= protocol.PROGRESS_REPEAT):
+            self._progress, self._progress_at = progress, now if self.connected else -math.inf
+            report = msgspec.structs.replace(self._reported, progress=progress, clock=time.time())
+            await self._send(FROM_LEARNERS, report)
+        elif heartbeat or self._reported != before:
             await self._send(FROM_LEARNERS, self._reported)
 
     async def _disconnect(self) -> None:

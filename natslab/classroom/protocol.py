@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import dataclasses
 import re
 from typing import Annotated, TypeAlias
 
@@ -10,13 +11,17 @@ import msgspec
 from natslab._util.text import join_names
 from natslab.drawing.scene import Scene
 from natslab.errors import CommandError
+from natslab.learning.progress import TaskStatus
 
 FROM_TEACHER = "class.teacher"
 FROM_LEARNERS = "class.learners"
 
 HEARTBEAT = 1.0  # seconds
 SILENCE = 5.0  # seconds without a heartbeat after which a member counts as away
+PROGRESS_REPEAT = 3.0  # seconds after which unchanged progress is sent again; it can be long
 MAX_NAME_LENGTH = 40
+MAX_TASKS = 500  # in a report; the course has fewer
+TASK_ID = r"[\w.-]{1,60}"
 
 FAULTS = ("kill", "freeze", "thaw", "restart", "cut", "hold", "delay", "heal")
 _FAULT_WORD = re.compile(r"--isolate|--for|\w[\w(),.-]{0,199}")
@@ -83,8 +88,33 @@ class Outcome(msgspec.Struct):
     done: bool = False
 
 
+class Progress(msgspec.Struct, frozen=True):
+    """A summary of a learner's progress file: the lesson and time of its last record, and the checked tasks.
+
+    Times are by the learner's clock.
+    """
+
+    lesson: Annotated[str, msgspec.Meta(pattern=r"^(\d\d)?\Z")] = ""  # "" if there is no record
+    t: float = 0.0
+    tasks: Annotated[list[TaskStatus], msgspec.Meta(max_length=MAX_TASKS)] = []
+
+    def __post_init__(self) -> None:
+        """Raise ValueError, which rejects a report, unless each task has a plain lesson number and id."""
+        if not all(re.fullmatch(rf"\d\d {TASK_ID}", f"{task.lesson} {task.id}") for task in self.tasks):
+            raise ValueError("invalid task")
+
+    def shift(self, seconds: float) -> Progress:
+        """Return a copy in which all times are `seconds` later."""
+        tasks = [dataclasses.replace(task, t=task.t + seconds) for task in self.tasks]
+        return Progress(self.lesson, self.t + seconds, tasks)
+
+
 class Report(msgspec.Struct):
-    """The heartbeat of one kernel of a learner, with its votes and the outcome of the last fault."""
+    """The heartbeat of one kernel of a learner, with its votes and the outcome of the last fault.
+
+    Only some reports have `progress`, along with the time on the learner's `clock`. Earlier releases send
+    neither, and ignore both.
+    """
 
     learner: str
     kernel: str
@@ -93,3 +123,5 @@ class Report(msgspec.Struct):
     votes: list[Vote] = []
     outcome: Outcome | None = None
     left: bool = False
+    progress: Progress | None = None
+    clock: float = 0.0

@@ -1,4 +1,4 @@
-"""The class roster: the learners and their votes, built from their reports."""
+"""The class roster: the learners, their votes and their progress, built from their reports."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ from collections import Counter
 from dataclasses import dataclass, field
 
 from natslab.classroom import protocol
-from natslab.classroom.protocol import Outcome, Report, Vote
+from natslab.classroom.protocol import Outcome, Progress, Report, Vote
 from natslab.learning.bets import Bet, normalize_answer
 
 _MAX_BARS = 8  # for answers that are typed or put in order
@@ -22,6 +22,8 @@ class Person:
     # by kernel id: the time of its last report, and its outcome
     kernels: dict[str, tuple[float, Outcome | None]] = field(default_factory=dict)
     votes: dict[tuple[str, str], Vote] = field(default_factory=dict)
+    progress: Progress | None = None  # None if it is unknown
+    clock_lag: float = 0.0  # seconds by which the times in `progress` are behind the teacher's clock
 
     def outcomes(self) -> list[Outcome | None]:
         """Return the latest fault outcome, or None, of each kernel that has reported recently."""
@@ -48,10 +50,10 @@ class Roster:
 
     def __init__(self) -> None:
         self._people: dict[str, Person] = {}
-        self.revision = 0  # increases whenever a name or a vote changes
+        self.revision = 0  # increases whenever a name, a vote or a learner's progress changes
 
     def add_report(self, report: Report) -> None:
-        """Add or update a learner from a report: name, time, fault outcome and any newer votes.
+        """Add or update a learner from a report: name, time, fault outcome, progress and any newer votes.
 
         One who leaves is removed with all votes, so cannot vote twice.
         """
@@ -65,6 +67,9 @@ class Roster:
             person.name, self._people[report.learner] = report.name, person
             self.revision += 1
         person.kernels[report.kernel] = time.monotonic(), report.outcome
+        if report.clock and report.progress != person.progress:
+            person.progress, person.clock_lag = report.progress, time.time() - report.clock
+            self.revision += 1
         for vote in report.votes:
             key = vote.bet, vote.question
             earlier = person.votes.get(key)
@@ -73,20 +78,28 @@ class Roster:
                 self.revision += 1
 
     def to_reports(self) -> list[Report]:
-        """Return one report for each learner, with the name and all votes."""
+        """Return one report for each learner, with the name, all votes, and the progress by this clock."""
         return [
-            Report(learner, "", person.name, person.joined, list(person.votes.values()))
+            Report(
+                learner,
+                "",
+                person.name,
+                person.joined,
+                list(person.votes.values()),
+                progress=person.progress and person.progress.shift(person.clock_lag),
+            )
             for learner, person in self._people.items()
         ]
 
     def restore(self, reports: list[Report]) -> None:
-        """Replace all names and votes with the result of `to_reports`. Learners who are present stay so."""
+        """Replace all learners with the result of `to_reports`. Learners who are present stay so."""
         self._people = {
             report.learner: Person(
                 report.name,
                 report.joined,
                 known.kernels if (known := self._people.get(report.learner)) else {},
                 {(vote.bet, vote.question): vote for vote in report.votes},
+                report.progress,
             )
             for report in reports
         }

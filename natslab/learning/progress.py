@@ -205,3 +205,26 @@ def standings(records: list[Record]) -> dict[tuple[str, str, str], tuple[Standin
         sure = record.right and not (record.kind == "task" and record.seen == "solution")
         results[key] = ("sure" if sure else "shaky", record)
     return results
+
+
+@dataclass(frozen=True)
+class TaskStatus:
+    """A task's checks up to its first success; `t` is the Unix time of the last of them."""
+
+    lesson: str
+    id: str
+    is_finished: bool
+    failures: int
+    saw_solution: bool
+    t: float
+
+
+def summarize_tasks(records: list[Record]) -> list[TaskStatus]:
+    """Return the status of each task that was checked, the one that changed last at the end."""
+    tasks: dict[tuple[str, str], TaskStatus] = {}
+    for record in records:
+        key = record.lesson, record.id
+        if record.kind == "task" and not (key in tasks and tasks[key].is_finished):
+            failures = (tasks.pop(key).failures if key in tasks else 0) + (not record.right)
+            tasks[key] = TaskStatus(*key, record.right, failures, record.seen == "solution", record.t)
+    return list(tasks.values())

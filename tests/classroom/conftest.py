@@ -84,9 +84,9 @@ def teacher():
 def join(teacher, tmp_path):
     joined = []
 
-    def one(name, port=teacher.ticket.port, code=teacher.ticket.code):
+    def one(name, port=teacher.ticket.port, code=teacher.ticket.code, folder=None):
         own = ticket.Ticket("127.0.0.1", port, code, secrets.token_hex(), time.time(), name)
-        learner = Learner(tmp_path / own.secret, own, run_pushed_fault)
+        learner = Learner(tmp_path / own.secret, own, run_pushed_fault, folder)
         run(learner.enter())
         joined.append(learner)
         until(lambda: any(person.joined == own.issued for person in teacher.roster.people().values()))

@@ -48,7 +48,7 @@ def test_votes_of_same_named_learners_survive_an_outage(teacher, join, forward, 
     vote(second, "5")
     with monkeypatch.context() as patch:
         patch.setattr(protocol, "SILENCE", 0.5)
-        until(lambda: "Away: &lt;b&gt;A (2)" in room.html(True))
+        until(lambda: "<strong>1</strong> offline" in room.html(True))
         until(lambda: not second.connected)
         assert ClassCard(second).text() not in ClassCard(second).html(True)
     run(network.start())

@@ -74,10 +74,11 @@ def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
     """Return a new, unconnected Teacher or Learner, as the ticket says; `path` is the ticket's file."""
     from natslab.classroom.learner import Learner
     from natslab.classroom.teacher import Teacher
+    from natslab.commands.learning.lessons import lesson_folder
 
     if own_ticket.is_teacher:
         return Teacher(path, own_ticket)
-    return Learner(path, own_ticket, run_pushed_fault)
+    return Learner(path, own_ticket, run_pushed_fault, lesson_folder().absolute())
 
 
 def run_pushed_fault(line: str) -> None:

@@ -14,6 +14,8 @@ from natslab.classroom.learner import Learner
 from natslab.classroom.roster import Tally
 from natslab.classroom.teacher import Teacher
 from natslab.commands.learning.card import Card, heading_html, inline_markdown
+from natslab.commands.learning.class_overview import Overview
+from natslab.commands.learning.lessons import lesson_folder
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.learning.bets import Bet
@@ -23,6 +25,7 @@ if TYPE_CHECKING:
 
 NAME_PLACEHOLDER = "YOUR-NAME"
 VOTES_ACTION = "\tvotes"  # no option begins with a tab
+_MAX_NAMES = 24  # of a larger class, the card lists names only on request
 
 
 class ClassCard(Card):
@@ -32,6 +35,11 @@ class ClassCard(Card):
         super().__init__()
         self.member = member
         self._drawn: tuple[Scene | None, str] = None, ""
+        self._overview = Overview(lesson_folder().absolute())
+
+    def say(self, what: str) -> None:
+        """Show or hide the names behind a number on the teacher's card."""
+        self._overview.toggle(what)
 
     @property
     def line(self) -> str:
@@ -45,8 +53,9 @@ class ClassCard(Card):
         if isinstance(self.member, Teacher):
             return "The class is open. The live card shows the command to join it, and who has joined."
         return (
-            "You have joined the class. The teacher sees your name and votes, and can inject faults "
-            "into your lab."
+            "You have joined the class. The teacher sees your name, your votes, your latest lesson, and how "
+            "and when your checks of tasks went, but not your code. The teacher can also inject faults into "
+            "your lab."
         )
 
     def json(self) -> dict[str, object]:
@@ -69,18 +78,16 @@ class ClassCard(Card):
         )
 
     def _teacher_html(self, teacher: Teacher) -> str:
-        """Return the HTML of the teacher's card: the join command, and who is present or away."""
+        """Return the HTML of the teacher's card: the join command, who has joined, and their progress."""
         people = teacher.roster.people()
-        present = [name for name, person in people.items() if person.is_present]
-        absent = [name for name in people if name not in present]
-        state = pluralize(len(present), "learner") if teacher.client.is_connected else "connecting"
+        state = pluralize(len(people), "learner") if teacher.client.is_connected else "connecting"
         error = teacher.roster_file.error
         return (
             f'{heading_html("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'
-            + (f"<p>{_names_html(present)}</p>" if present else "")
-            + (f'<p class="nl-soft">Away: {_names_html(absent)}</p>' if absent else "")
+            + (f"<p>{_names_html(list(people))}</p>" if 0 < len(people) <= _MAX_NAMES else "")
             + (f"<p>The votes cannot be stored ({escape(error)}), so keep this kernel.</p>" if error else "")
+            + self._overview.html(people)
         )
 
     def _learner_html(self, learner: Learner) -> str:
@@ -91,7 +98,7 @@ class ClassCard(Card):
         state = (
             self.text()
             if learner.connected
-            else "Waiting for the teacher. Your votes will be sent when the connection is back."
+            else "Waiting for the teacher. Your votes and progress will be sent when the connection is back."
         )
         pushed = f"<p>The teacher ran <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         if (scene := learner.scene) != self._drawn[0]:

@@ -14,8 +14,9 @@ import msgspec
 
 from natslab._util.files import rewriting
 from natslab._util.text import join_names, pluralize
-from natslab.classroom import ticket
+from natslab.classroom import protocol, ticket
 from natslab.classroom.credentials import class_code
+from natslab.classroom.member import wait_until
 from natslab.classroom.protocol import FAULTS, MAX_NAME_LENGTH, Fault
 from natslab.classroom.remote import parse_servers
 from natslab.classroom.teacher import Teacher
@@ -159,7 +160,8 @@ def config(
 def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca: Path | None) -> ClassCard:
     """Join a live class from all the notebooks in this folder.
 
-    The teacher sees your name and votes, and can inject faults into your lab.
+    The teacher sees your name, your votes, your latest lesson, and how and when your checks of tasks went,
+    but not your code. The teacher can also inject faults into your lab.
     """
     full_name, code = " ".join(" ".join(name).split()), code.lower()
     host, port, servers = "", 0, ""
@@ -207,7 +209,7 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca
 def status(context: Context) -> ClassCard:
     """Show a live status panel for the class.
 
-    Learners see the teacher's shared view, and the teacher sees who has joined.
+    Learners see the teacher's shared view, and the teacher sees who has finished a task and who is stuck.
     """
     if (member := attendance.current_member()) is None:
         raise LabError("You have not joined a class from this folder.", _COPY_HINT)
@@ -276,21 +278,31 @@ def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | No
 @click.argument("file")
 @switch("--force", "-f", help="overwrite the file if it exists")
 def save(context: Context, file: str, force: bool) -> Text:
-    """Write the learners' names and votes to a JSON file."""
+    """Write the learners' names, votes and checked tasks to a JSON file."""
     teacher, warnings = _require_teacher(), []
     try:
         run(teacher.people())
     except LabError as e:  # the votes must not be lost with the server
         warnings.append(f"{e.what} Votes that were cast since the connection was lost are missing.")
+    people = teacher.roster.people()
     votes = {
         name: [{"bet": v.bet, "question": v.question, "said": v.said} for v in list(person.votes.values())]
-        for name, person in teacher.roster.people().items()
+        for name, person in people.items()
     }
+    tasks = {
+        name: [
+            {"lesson": t.lesson, "task": t.id, "finished": t.is_finished, "failed_checks": t.failures}
+            for t in person.progress.tasks
+        ]
+        for name, person in people.items()
+        if person.progress
+    }
+    content = {"format": 1, "votes": votes, "tasks": tasks}
     try:
         path = Path(file).expanduser()
         require_force(force or not path.exists(), f"{file} already exists.", "add -f to replace it.")
         with rewriting(path) as out:
-            out.write(json.dumps({"format": 1, "votes": votes}, indent=2, ensure_ascii=False).encode())
+            out.write(json.dumps(content, indent=2, ensure_ascii=False).encode())
     except OSError as e:
         raise LabError(f"Could not write to {file}: {e.strerror}.", "Choose another path.") from None
     result = Text(f"The votes of {pluralize(len(votes), 'learner')} are in {file}.")
@@ -300,7 +312,7 @@ def save(context: Context, file: str, force: bool) -> Text:
 
 @CLASS.verb("leave", example="%natslab class leave", records="")
 def leave(context: Context) -> Text:
-    """Leave the class, and withdraw your name and votes."""
+    """Leave the class, and withdraw your name, votes and progress."""
     if (member := attendance.current_member()) is None:
         return Text("You have not joined a class.")
     if isinstance(member, Teacher):
@@ -308,13 +320,17 @@ def leave(context: Context) -> Text:
             "You are the teacher of this class, so you cannot leave it.",
             "To end it for everyone, run: %natslab class close",
         )
+    was_connected = run(wait_until(lambda: member.connected, protocol.SILENCE))  # it may just be rejoining
     run(member.leave())
-    return Text("You have left the class.")
+    result = Text("You have left the class.")
+    if not was_connected:
+        result.warn("The teacher could not be reached, and keeps what you sent until the class is closed.")
+    return result
 
 
 @CLASS.verb("close", example="%natslab class close", records="")
 def close(context: Context) -> Text:
-    """End the class for everyone, and discard its credentials, names and votes."""
+    """End the class for everyone, and discard its credentials, names, votes and progress."""
     if attendance.current_member() is None:
         return Text("No class is open.")
     run(_require_teacher().leave())
