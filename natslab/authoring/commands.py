@@ -19,6 +19,11 @@ from natslab.errors import CommandError
     metavar="00,03",
     help="Keep only these lessons in the folder from now on. Use `all` to include every lesson.",
 )
+@click.option(
+    "--plan",
+    metavar="PLAN",
+    help="Select lessons and cut their sections by a workshop's plan: `90-minutes`, or your own TOML file.",
+)
 @click.option("--add", multiple=True, type=click.Path(path_type=Path), help="Add a lesson that you wrote.")
 @click.option(
     "--reset",
@@ -26,14 +31,17 @@ from natslab.errors import CommandError
     metavar="NAME",
     help="Restore a lesson to its original state; the learner's work is saved in a copy.",
 )
-def lessons(folder: Path, only: tuple[str, ...], add: tuple[Path, ...], reset: tuple[str, ...]) -> None:
+def lessons(
+    folder: Path, only: tuple[str, ...], plan: str | None, add: tuple[Path, ...], reset: tuple[str, ...]
+) -> None:
     """Copy the lessons to a folder for learners, without overwriting any work they have already done."""
-    from natslab.authoring.handout import hand_out
+    from natslab.authoring.workshop import prepare_folder
 
     numbers = [number.strip() for value in only for number in value.strip(", ").split(",")]
     problems: list[str] = []
-    for line in hand_out(folder.expanduser(), numbers, [path.expanduser() for path in add], reset, problems):
-        click.echo(line)
+    paths = [path.expanduser() for path in add]
+    for line in prepare_folder(folder.expanduser(), numbers, plan, paths, reset, problems):
+        click.echo(escape_line(line))
     fail_with(problems)
 
 

@@ -17,6 +17,7 @@ from natslab._util import plugins
 from natslab._util.escaping import escape_controls, escape_line
 from natslab.authoring import commands as authoring
 from natslab.cli.export import default_output, export, run
+from natslab.cli.handout import handout
 from natslab.cli.work import choose_folder, folder_option, work
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
@@ -127,7 +128,7 @@ def _require_module(name: str, label: str, extra: str) -> None:
 def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     """Open the playground and the course in JupyterLab, with your own copies of the lessons.
 
-    It opens on the course if you have begun it, or if a teacher chose its lessons.
+    It opens on the course if you have begun it, or if a teacher chose lessons without the playground.
     Any other options are passed to JupyterLab.
     """
     import json
@@ -179,6 +180,7 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
 
 for _command in authoring.COMMANDS:
     main.add_command(_command)
+main.add_command(handout)
 main.add_command(work)
 main.add_command(run)
 main.add_command(export)

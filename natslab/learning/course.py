@@ -1,4 +1,4 @@
-"""A course: which lessons a folder has, and where their authors' editions are (docs/formats.md)."""
+"""A course: a folder's lessons and plan, and where their authors' editions are (docs/formats.md)."""
 
 from __future__ import annotations
 
@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Iterable
 from pathlib import Path
+from typing import Annotated
 
 import msgspec
 
@@ -21,6 +22,23 @@ LESSON_NAME = re.compile(r"\d\d-[\w-]+\.ipynb", re.ASCII)  # the file names that
 
 class DamagedError(CommandError):
     """The file that lists a folder's lessons cannot be read."""
+
+
+class Plan(msgspec.Struct):
+    """What a workshop adds to its selection of lessons."""
+
+    title: str = ""
+    playground: Annotated[int, msgspec.Meta(ge=0)] = 0  # minutes there before the first lesson
+    skip: dict[str, list[str]] = {}  # the titles of the sections that are cut, by the lesson's file name
+
+
+def read_plan(folder: Path) -> Plan | None:
+    """Return the folder's plan; None if it has none, or if the course file is damaged."""
+    try:
+        plan: Plan | None = msgspec.convert(read_json(folder / FILE, MB)["plan"], Plan | None)
+        return plan
+    except (OSError, ValueError, KeyError, TypeError, msgspec.ValidationError):
+        return None
 
 
 def read_selection(folder: Path) -> list[str] | None:
@@ -48,10 +66,19 @@ def read_selection(folder: Path) -> list[str] | None:
 
 
 def write_selection(folder: Path, names: Iterable[str] | None, batch: Batch | None = None) -> None:
-    """Record which lessons the folder has (None for all), at once or as part of `batch`. Raises OSError."""
-    fields = {"format": FORMAT, "only": None if names is None else sorted(set(names))}
+    """Record which lessons the folder has (None for all), at once or as part of `batch`. Raises OSError.
+
+    The folder keeps its plan.
+    """
     write = write_atomic if batch is None else batch.write
-    write(folder / FILE, f"{json.dumps(fields, indent=1)}\n")
+    write(folder / FILE, format_course(names, read_plan(folder)))
+
+
+def format_course(names: Iterable[str] | None, plan: Plan | None) -> str:
+    """Return the content of the course file for these lessons (None for all) and this plan."""
+    fields = {"format": FORMAT, "only": None if names is None else sorted(set(names))}
+    planned = {} if plan is None else {"plan": msgspec.to_builtins(plan)}
+    return f"{json.dumps(fields | planned, indent=1)}\n"
 
 
 def added_lessons(folder: Path) -> dict[str, Path]:

@@ -19,12 +19,11 @@ from natslab._util.text import available_hint, command
 from natslab.errors import CommandError
 from natslab.learning import course, notebook_file, outdated, outline, progress
 from natslab.learning.editions import find_bet, find_exercises, learner_edition, source_of
-from natslab.learning.sections import with_minutes
+from natslab.learning.sections import NEXT_LINK, cut_sections, read_cuts, with_minutes
 
 MANIFEST = ".natslab-lessons.json"
 BACKUP_PREFIX = "mine"  # the file name prefix of a learner's work after the lesson is reset
 
-_NEXT_LINK = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
 _LINK = re.compile(rf"\[([^\]]+)\]\(({course.LESSON_NAME.pattern})(?:#[^)]*)?\)")
 
 
@@ -176,16 +175,19 @@ def try_read(path: Path) -> dict[str, Any] | None:
 def list_outdated(folder: Path, names: Iterable[str] | None = None) -> list[str]:
     """Return the file names of the copies in `folder` that have a newer edition, in the order of the course.
 
-    Only `names` are considered, if given. Links and unreadable files are left out.
+    Only `names` are considered, if given. Links and unreadable files are left out. A copy with other cuts
+    than the folder's plan counts too.
     """
-    originals, matches = catalogue(folder), []
+    originals, plan, matches = catalogue(folder), course.read_plan(folder), []
     for name in in_course_order(originals.keys() if names is None else originals.keys() & names):
         path = folder / name
         if path.is_symlink() or path.resolve() == originals[name].resolve():
             continue
         copy = try_read(path)
-        if copy and (lesson := try_read(originals[name])) and outdated.is_outdated(copy, lesson):
-            matches.append(name)
+        if copy and (lesson := try_read(originals[name])):
+            cuts = read_cuts(cut_sections(lesson, plan.skip[name])) if plan and name in plan.skip else []
+            if (read_cuts(copy) or []) != cuts or outdated.is_outdated(copy, lesson):
+                matches.append(name)
     return matches
 
 
@@ -263,6 +265,7 @@ def stage_copies(
     gets the new manifest and the course's outline.
     """
     copied = _read_manifest(folder, problems)
+    plan = course.read_plan(folder)
     kept = []
     editions: dict[str, dict[str, Any]] = {}
     originals = {path.name: path for path in source.glob("*.ipynb")} | course.added_lessons(folder)
@@ -271,7 +274,7 @@ def stage_copies(
         try:
             fresh = None
             if chosen is None or name in chosen:
-                fresh = _fresh_copy(name, chosen, {**originals, **added})
+                fresh = _fresh_copy(name, chosen, {**originals, **added}, plan)
                 editions[name] = json.loads(fresh)
             content = _read_content(target) if target.exists() else None
         except CommandError as e:
@@ -300,7 +303,7 @@ def stage_copies(
             batch.remove(target)
             copied.pop(name, None)
     _write_manifest(batch, folder, copied)
-    batch.write(folder / outline.FILE, msgspec.json.encode(outline.build_outline(source, editions)))
+    batch.write(folder / outline.FILE, msgspec.json.encode(outline.build_outline(source, editions, plan)))
     return kept
 
 
@@ -322,7 +325,7 @@ def reset_lesson(target: Path) -> Path | None:
             f"{target.name} is natslab's original lesson, not your own copy.",
             "To create and open your own copies of the lessons, run: natslab lab",
         )
-    fresh = _fresh_copy(lesson.name, selection(target.parent), originals)
+    fresh = _fresh_copy(lesson.name, selection(target.parent), originals, course.read_plan(target.parent))
     backup = None
     try:
         with writing_together() as batch:
@@ -367,9 +370,14 @@ def is_untouched(folder: Path, name: str, content: bytes) -> bool:
 
 
 def opens_on_course(folder: Path) -> bool:
-    """Return whether a teacher selected or added the folder's lessons, or a learner has worked on them."""
+    """Return whether a teacher selected or added the folder's lessons, or a learner has worked on them.
+
+    If the folder's plan begins with the playground, only the learner's work counts.
+    """
     try:
-        if course.read_selection(folder) is not None or course.added_lessons(folder):
+        plan = course.read_plan(folder)
+        is_teachers = course.read_selection(folder) is not None or course.added_lessons(folder)
+        if is_teachers and not (plan and plan.playground):
             return True
         copies = (path for path in folder.glob("*.ipynb") if course.LESSON_NAME.fullmatch(path.name))
         return bool(progress.read_records(folder)) or not all(
@@ -475,18 +483,24 @@ def _read_original(original: Path | bytes) -> bytes:
     return original if isinstance(original, bytes) else _read_content(original)
 
 
-def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Path | bytes]) -> bytes:
+def _fresh_copy(
+    name: str, chosen: list[str] | None, originals: Mapping[str, Path | bytes], plan: course.Plan | None
+) -> bytes:
     """Return the file content of the learner's edition of `name`, one of the authors' editions `originals`.
 
     Links to lessons that are not `chosen` are adjusted. Raises CommandError if the file is damaged, because a
     plain copy would give away its solutions. The copy has time estimates, its original name and its
-    edition in the metadata.
+    edition in the metadata, and lacks the sections that `plan` cuts.
     """
+
+    def annotate(edition: dict[str, Any]) -> dict[str, Any]:
+        return with_minutes(edition if plan is None else cut_sections(edition, plan.skip.get(name, [])))
+
     original = originals[name]
     content = _read_original(original)
     try:
         lesson = notebook_file.parse(content)
-        notebook = learner_edition(lesson, with_minutes)
+        notebook = learner_edition(lesson, annotate)
     except (ValueError, CommandError) as e:
         reason = e.what if isinstance(e, CommandError) else f"{e}."
         raise CommandError(
@@ -502,6 +516,6 @@ def _fresh_copy(name: str, chosen: list[str] | None, originals: Mapping[str, Pat
         if chosen is not None and cell["cell_type"] == "markdown":
             cell["source"] = _LINK.sub(
                 lambda link: link[0] if link[2] in chosen else f"{link[1]} (not in this course)",
-                _NEXT_LINK.sub(lambda link: _next_link(name, chosen, link[0], originals), source_of(cell)),
+                NEXT_LINK.sub(lambda link: _next_link(name, chosen, link[0], originals), source_of(cell)),
             )
     return (json.dumps(notebook, indent=1, ensure_ascii=False) + "\n").encode(errors="replace")

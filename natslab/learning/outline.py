@@ -15,8 +15,9 @@ from typing import Any
 
 import msgspec
 
+from natslab.learning.course import Plan
 from natslab.learning.editions import RECALL, source_of
-from natslab.learning.sections import sections
+from natslab.learning.sections import read_cuts, sections
 
 FILE = "course.natslab"  # JupyterLab opens this extension as the course page
 DESCRIPTION = "course.toml"
@@ -56,12 +57,14 @@ class Outline(msgspec.Struct):
     tracks: list[Track]
     lessons: list[Lesson]
     format: int = FORMAT
+    plan: Plan | None = None
 
 
-def build_outline(source: Path, notebooks: Mapping[str, dict[str, Any]]) -> Outline:
+def build_outline(source: Path, notebooks: Mapping[str, dict[str, Any]], plan: Plan | None = None) -> Outline:
     """Return the outline of `notebooks` (either edition, by file name), as described in the folder `source`.
 
-    Tracks and prerequisites name only these lessons. A track that lacks any of its lessons is left out.
+    Tracks and prerequisites name only these lessons. A track that lacks any of its lessons is left out, and
+    a folder with a `plan` has none.
     """
     description = _read_description(source)
     lessons = {name: _read_lesson(name, notebooks[name]) for name in sorted(notebooks, key=order_key(source))}
@@ -74,10 +77,10 @@ def build_outline(source: Path, notebooks: Mapping[str, dict[str, Any]]) -> Outl
         Track(**{**fields, "lessons": _file_names(fields["lessons"])})
         for fields in description.get("tracks", [])
     ]
-    complete = [track for track in tracks if set(track.lessons) <= set(lessons)]
+    complete = [track for track in tracks if plan is None and set(track.lessons) <= set(lessons)]
     for track in complete:
         track.after = track.after if any(other.title == track.after for other in complete) else ""
-    return Outline(description.get("introduction", ""), complete, list(lessons.values()))
+    return Outline(description.get("introduction", ""), complete, list(lessons.values()), plan=plan)
 
 
 def order_key(source: Path) -> Callable[[str], tuple[str, int]]:
@@ -115,14 +118,15 @@ def title_of(name: str, notebook: dict[str, Any]) -> str:
 def _read_lesson(name: str, notebook: dict[str, Any]) -> Lesson:
     """Return the part of a lesson's outline that its notebook determines."""
     cells = [cell for cell in notebook["cells"] if source_of(cell) != RECALL]
-    parts = sections({"cells": cells})
+    parts = sections({**notebook, "cells": cells})
+    is_planned = read_cuts(notebook) is not None
     text = "\n\n".join(source_of(cell) for cell in cells if cell["cell_type"] == "markdown")
     terms = _TERM.findall("\n".join(_KEY_TERMS.findall(text)))
     return Lesson(
         name,
         title_of(name, notebook),
         minutes=sum(part.minutes for part in parts),
-        core_minutes=sum(part.minutes for part in parts if not part.skippable),
+        core_minutes=sum(part.minutes for part in parts if is_planned or not part.skippable),
         sections=[part.title for part in parts[1:]],
         terms={term: " ".join(definition.split()) for term, definition in terms},
     )

@@ -1,12 +1,13 @@
 """The sections of a lesson: an estimate of their minutes, and which can be skipped.
 
-Minutes are derived from the cells, and no author writes them. The rates are stated in docs/teaching.md.
+Minutes are derived from the cells, and no author writes them. The rates are stated in docs/benchmarks.md.
 """
 
 from __future__ import annotations
 
 import copy
 import re
+from collections.abc import Collection
 from dataclasses import dataclass, field
 from typing import Any
 
@@ -14,14 +15,17 @@ from natslab.learning import what_if
 from natslab.learning.editions import CHECK, label_of, source_of, tags_of, without_solution
 
 SKIPPABLE = "skippable"  # the tag of a heading's cell; with several headings it applies to the last
+CUTS_KEY = "cuts"  # in the metadata `natslab` of a copy made for a plan: the titles of the sections it lacks
 
 #: Seconds. Only RUN_TIME is measured; the others are assumptions about readers.
 WORD_TIME, CODE_WORD_TIME = 60 / 180, 60 / 100
 RUN_TIME, OUTPUT_TIME, PICTURE_TIME, BET_TIME, TASK_TIME = 1, 5, 20, 30, 180
 STAGE_TIME = 900
+WHAT_IF_TIME = 40  # to read a question, press its button and study the result
 
 # A fenced block is matched too, so that a comment in it is not taken for a heading.
 _HEADING = re.compile(r"^(```|~~~)(?s:.*?)^\1|^#{1,2} +(?P<title>\S.*)$", re.MULTILINE)
+NEXT_LINK = re.compile(r"\*\*Next:\*\* \[[^]]*\]\([^)]*\)")
 _OPTIONAL_LINE = "\n\n*Optional*\n"
 # Copies from earlier releases have their minutes in that place.
 _ADDED_LINE = re.compile(r"^(#{1,2} .*)\n\n\*(?:About \d+ min\b.*|Optional)\*\n", re.MULTILINE)
@@ -44,13 +48,19 @@ class Section:
 
 
 def sections(notebook: dict[str, Any]) -> list[Section]:
-    """Return the sections of a lesson in order, with their estimated times; [] if it has no heading."""
-    parts = [Section()]
+    """Return the sections of a lesson in order, with their estimated times; [] if it has no heading.
+
+    What-if questions are optional, and take time only in a copy that was made for a plan.
+    """
+    parts, is_planned = [Section()], read_cuts(notebook) is not None
     for number, cell in enumerate(notebook["cells"]):
         if cell["cell_type"] == "code":
             parts[-1].code.append(number)
             parts[-1].seconds += _cell_seconds(cell)
-        elif cell["cell_type"] == "markdown" and what_if.TAG not in tags_of(cell):  # those are optional
+        elif what_if.TAG in tags_of(cell):
+            if is_planned:
+                parts[-1].seconds += WHAT_IF_TIME * source_of(cell).count("**What if**")
+        elif cell["cell_type"] == "markdown":
             text, offset = _without_added_lines(cell), 0
             for heading in (match for match in _HEADING.finditer(text) if match["title"]):
                 parts[-1].seconds += WORD_TIME * _count_words(text[offset : heading.start()])
@@ -61,6 +71,40 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
             parts[-1].seconds += WORD_TIME * _count_words(text[offset:])
             parts[-1].skippable |= SKIPPABLE in tags_of(cell)
     return parts if parts[0].title else []
+
+
+def read_cuts(notebook: dict[str, Any]) -> list[str] | None:
+    """Return the titles of the sections that a plan has cut from a copy; None if no plan applies to it."""
+    cuts = notebook.get("metadata", {}).get("natslab", {}).get(CUTS_KEY)
+    return [title for title in cuts if isinstance(title, str)] if isinstance(cuts, list) else None
+
+
+def cut_sections(notebook: dict[str, Any], titles: Collection[str]) -> dict[str, Any]:
+    """Return a copy of the lesson for a plan, without the sections that have these titles.
+
+    The first section and the link to the next lesson stay. The metadata records what was cut.
+    """
+    edition, parts = copy.deepcopy(notebook), sections(notebook)[1:]
+    cells, is_cut = [], False
+    for number, cell in enumerate(edition["cells"]):
+        headings = [part for part in parts if part.heading[0] == number]
+        if cell["cell_type"] != "markdown" or not (is_cut or headings):
+            cells += [] if is_cut else [cell]
+            continue
+        text, kept, offset = _without_added_lines(cell), "", 0
+        for part in headings:  # a cell may end one section and begin another
+            start = text.rfind("\n", 0, part.heading[1]) + 1
+            kept += "" if is_cut else text[offset:start]
+            offset, is_cut = start, part.title in titles
+        kept += "".join(NEXT_LINK.findall(text[offset:])) if is_cut else text[offset:]
+        if is_cut and SKIPPABLE in tags_of(cell):
+            tags_of(cell).remove(SKIPPABLE)
+        if kept.strip():
+            cells.append({**cell, "source": kept if kept == text else kept.rstrip()})
+    edition["cells"] = cells
+    cuts = [part.title for part in parts if part.title in titles]
+    edition.setdefault("metadata", {}).setdefault("natslab", {})[CUTS_KEY] = cuts
+    return edition
 
 
 def needed_cells(notebook: dict[str, Any], target: int) -> list[int]:
@@ -86,9 +130,11 @@ def needed_cells(notebook: dict[str, Any], target: int) -> list[int]:
 def with_minutes(notebook: dict[str, Any]) -> dict[str, Any]:
     """Return a copy of the lesson with its sections' minutes in the metadata, and the optional ones labelled.
 
-    The panel shows those minutes: labextension/src/panel/minutes.ts.
+    What a plan keeps is not optional. The panel shows the minutes: labextension/src/panel/minutes.ts.
     """
     parts, edition = sections(notebook), copy.deepcopy(notebook)
+    for part in parts:
+        part.skippable &= read_cuts(notebook) is None
     cells = edition["cells"]
     for number in {part.heading[0] for part in parts}:
         cells[number]["source"] = _without_added_lines(cells[number])

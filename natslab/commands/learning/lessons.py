@@ -17,6 +17,7 @@ from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, outdated, progress
 from natslab.learning.editions import Exercise
 from natslab.learning.progress import Standing
+from natslab.learning.sections import cut_sections, read_cuts
 
 _LABELS: dict[Standing, str] = {"sure": "correct", "shaky": "to review", "new": "new"}
 
@@ -38,11 +39,14 @@ def read_outdated_copy(lesson: dict[str, Any]) -> dict[str, Any] | None:
 def current_edition() -> dict[str, Any]:
     """Return the edition of the running lesson that the learner has; without cells if none runs.
 
-    That is the author's edition, or an outdated copy without the learner's own cells.
+    That is the author's edition without a plan's cuts, or an outdated copy without the learner's own cells.
     """
     lesson = current_author_edition()
-    copy = read_outdated_copy(lesson)
-    return outdated.as_copied(copy) if copy else lesson
+    copy = lessons.try_read(progress.current_notebook()) if lesson["cells"] else None
+    if copy and outdated.is_outdated(copy, lesson):
+        return outdated.as_copied(copy)
+    cuts = read_cuts(copy) if copy else None
+    return cut_sections(lesson, cuts) if cuts else lesson
 
 
 def find_edition_with_cell(source: str) -> dict[str, Any]:
