@@ -209,9 +209,10 @@ docs: $(STAMP)  ## generate the command reference and index, the lists of lesson
 LESSONS :=
 JOBS :=
 REUSE :=
-site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons
+REPOSITORY :=
+site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons; REPOSITORY=URL links to Binder
 	$(BIN)/python -m website $(if $(LESSONS),--lessons "$$LESSONS") $(if $(JOBS),--jobs "$$JOBS") \
-	  $(if $(filter 1,$(REUSE)),--reuse)
+	  $(if $(filter 1,$(REUSE)),--reuse) $(if $(REPOSITORY),--repository "$$REPOSITORY")
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
 	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))

@@ -9,35 +9,55 @@ from pathlib import Path
 import click
 from sphinx.cmd.build import build_main
 
-from natslab.errors import CommandError
+from natslab.errors import CommandError, NatslabError
 from natslab.learning.lessons import match_lessons
-from website import links, search, sources
+from website import front_page, links, search, sources
+from website.playground_recording import Story, load_story, record_story
 from website.recordings import RecordingCache
+from website.repository import Repository
 
 HERE = Path(__file__).parent
+
+_NO_REPOSITORY = (
+    "It has no link to Binder and no `git clone` command, because the repository's address is not known.\n"
+    "To add them, run: make site REPOSITORY=https://github.com/OWNER/NAME"
+)
 
 
 @click.command()
 @click.option("--lessons", default="all", help='The lessons to record, such as 00,03; or "all" or "none".')
 @click.option("--reuse", is_flag=True, help="Keep recordings that were made before natslab's code changed.")
 @click.option("--jobs", type=click.IntRange(1, 16), default=2, help="How many lessons to record at once.")
+@click.option("--repository", "address", default="", help="The public address, for Binder and `git clone`.")
 @click.option(
     "--root",
     type=click.Path(exists=True, file_okay=False, resolve_path=True, path_type=Path),
     default=HERE.parent,
     help="The folder with README.md, docs and notebooks.",
 )
-def main(lessons: str, reuse: bool, jobs: int, root: Path) -> None:
-    """Build the site in build/site, recording the lessons that are not in build/site-cache."""
-    recordings = RecordingCache(root / "build" / "site-cache", reuse)
-    site = root / "build" / "site"
+def main(lessons: str, reuse: bool, jobs: int, address: str, root: Path) -> None:
+    """Build the site in build/site, recording whatever is not in build/site-cache."""
+    cache, site = root / "build" / "site-cache", root / "build" / "site"
+    recordings = RecordingCache(cache, reuse)
     try:
+        repository = Repository.parse(address) if address else None
         for line in recordings.update(_select_lessons(root / "notebooks", lessons), jobs):
             click.echo(line)
-        _build_site(root, site, recordings)
-    except CommandError as e:
-        raise click.ClickException(f"{e.what}\n{e.hint}") from None
+        _build_site(root, site, recordings, _get_story(root, cache / "playground.json", reuse), repository)
+    except NatslabError as e:
+        raise click.ClickException(f"{e.message}\n{e.hint}") from None
     click.echo(f"The site is ready: {site / 'index.html'}")
+    click.echo(f"It leads to {repository.url} and to Binder." if repository else _NO_REPOSITORY)
+
+
+def _get_story(root: Path, path: Path, reuse: bool) -> Story | None:
+    """Return the front page's recording from `path`, or else a new one; None if the README needs none."""
+    if not front_page.has_animation((root / "README.md").read_text(encoding="utf-8")):
+        return None
+    if story := load_story(path, reuse):
+        return story
+    click.echo("Recording the playground for the front page, which takes half a minute.")
+    return record_story(path)
 
 
 def _select_lessons(folder: Path, selection: str) -> list[Path]:
@@ -48,7 +68,9 @@ def _select_lessons(folder: Path, selection: str) -> list[Path]:
     return [folder / name for name in names]
 
 
-def _build_site(root: Path, site: Path, recordings: RecordingCache) -> None:
+def _build_site(
+    root: Path, site: Path, recordings: RecordingCache, story: Story | None, repository: Repository | None
+) -> None:
     """Build and check the pages, then replace the folder `site` with them.
 
     Raises CommandError, and leaves `site` as it was, after a warning of Sphinx or a broken link. It always
@@ -56,7 +78,7 @@ def _build_site(root: Path, site: Path, recordings: RecordingCache) -> None:
     """
     with tempfile.TemporaryDirectory(prefix="site-", dir=site.parent) as temporary:
         project, pages, doctrees = (Path(temporary) / name for name in ("project", "pages", "doctrees"))
-        sources.write_project(root, project, recordings)
+        sources.write_project(root, project, recordings, story, repository)
         options = ["--quiet", "--fail-on-warning", "--conf-dir", HERE, "--doctree-dir", doctrees]
         if build_main([str(argument) for argument in (*options, project, pages)]):
             raise CommandError(

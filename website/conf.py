@@ -4,9 +4,6 @@ from __future__ import annotations
 
 from typing import Any
 
-from pygments.lexer import inherit
-from pygments.lexers.python import PythonLexer
-from pygments.token import Keyword, Text
 from sphinx import addnodes
 from sphinx.application import Sphinx
 
@@ -33,19 +30,10 @@ html_theme = "furo"
 templates_path = ["templates"]
 html_static_path = ["static"]
 html_css_files = ["site.css"]
-html_js_files = ["predictions.js", "navigation.js"]
+html_js_files = ["navigation.js"]
 html_favicon = "static/favicon.svg"
 html_copy_source = html_show_copyright = False
 pygments_style, pygments_dark_style = "default", "github-dark"
-
-
-class CellLexer(PythonLexer):  # type: ignore[misc]
-    """Highlights a notebook cell: Python, except for the arguments of magics and shell commands."""
-
-    tokens = {
-        "root": [(r"(^|(?<=[ \t]))(%%?[a-z_]+\b|!(?=[a-z]))", Keyword, "arguments"), inherit],
-        "arguments": [(r"(\\\n|.)*", Text, "#pop")],
-    }
 
 
 def _convert_docstring(app: Sphinx, kind: str, name: str, obj: Any, options: Any, lines: list[str]) -> None:
@@ -68,17 +56,26 @@ def _show_public_paths(app: Sphinx, doctree: Any) -> None:
 
 
 def _add_player(app: Sphinx, page: str, template: str, context: dict[str, Any], doctree: Any) -> None:
-    """Add the player's stylesheet and loader to a page that has recorded views."""
-    if 'class="natslab-place"' in context.get("body", ""):
+    """Add the stylesheets and the script of cards and recorded views to a lesson's page."""
+    if 'class="lesson-note"' in context.get("body", ""):
         app.add_css_file("player.css")
-        app.add_js_file("replay.js")
+        app.add_css_file("lesson.css")
+        app.add_js_file("player.js")
+
+
+def _add_front_player(app: Sphinx, page: str, template: str, context: dict[str, Any], doctree: Any) -> None:
+    """Add the stylesheets and the script of the playground's recording to the page that has it."""
+    if 'class="front-recording"' in context.get("body", ""):
+        app.add_css_file("player.css")
+        app.add_css_file("front-page.css", priority=900)  # after site.css
+        app.add_js_file("front-page.js")
 
 
 def setup(app: Sphinx) -> None:
-    """Register the lexer, the event handlers, and the folder of files to copy."""
-    app.add_lexer("cell", CellLexer)
+    """Register the event handlers, and the folder of files to copy."""
     app.config.html_extra_path = [str(app.srcdir / sources.COPIED)]
     app.connect("autodoc-process-docstring", _convert_docstring)
     app.connect("autodoc-process-signature", _shorten_signature)
     app.connect("doctree-read", _show_public_paths)
     app.connect("html-page-context", _add_player)
+    app.connect("html-page-context", _add_front_player)

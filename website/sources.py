@@ -12,16 +12,19 @@ from natslab.errors import CommandError
 from natslab.learning import notebook_file
 from natslab.learning.outline import Lesson, build_outline
 from natslab.playback import html_page
-from website import api
+from website import api, front_page
 from website.lesson_page import LessonPage
+from website.playground_recording import Story
 from website.recordings import RecordingCache
+from website.repository import Repository
 
 COPIED = "_copied"  # the project's folder of files that go into the site unchanged
 _COURSE_PAGE = "docs/lessons.md"
+_INSTALLATION_PAGE = "docs/installation.md"
 _NOT_IN_SPHINX_SEARCH = "---\nnosearch: true\n---\n\n"  # it would find solutions; see website/search.py
 
 _PAGE_LINK = re.compile(r"\]\(([\w/.-]+\.md)(?:#[^)]*)?\)")
-_TABLE = re.compile(r"^\| ([^|\n]+) \|.*\n\|-.*\n((?:\| \[.*\n?)+)", re.MULTILINE)
+_PART = re.compile(r"^\| ([^][|\n]+) \| (\[.*)", re.MULTILINE)  # a table's row: a name, then links
 #: Code, in which nothing is a link; or a relative link to a lesson or to the README.
 _CODE_OR_RENAMED_LINK = re.compile(
     r"^ *(?P<fence>`{3,})[^`\n]*\n.*?^ *(?P=fence)$|`[^`\n]+`"
@@ -30,46 +33,69 @@ _CODE_OR_RENAMED_LINK = re.compile(
 )
 
 
-def write_project(root: Path, folder: Path, recordings: RecordingCache) -> None:
-    """Write the Sphinx project for the repository `root` into the empty `folder`.
+def write_project(
+    root: Path,
+    folder: Path,
+    recordings: RecordingCache,
+    story: Story | None = None,
+    repository: Repository | None = None,
+) -> None:
+    """Write the Sphinx project for the checkout `root` into the empty `folder`.
 
+    The front page plays the `story`. With a `repository`, pages link to it and to Binder.
     Raises CommandError if the README has no link to one of the manual's pages.
     """
-    for name, content in _project_files(root, recordings):
+    for name, content in _project_files(root, recordings, story, repository):
         if isinstance(content, str):
             content = (_rename_links(content) if name.endswith(".md") else content).encode()
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / name).write_bytes(content)
 
 
-def _project_files(root: Path, recordings: RecordingCache) -> Iterator[tuple[str, str | bytes]]:
+def _project_files(
+    root: Path, recordings: RecordingCache, story: Story | None, repository: Repository | None
+) -> Iterator[tuple[str, str | bytes]]:
     """Yield the path and content of each file of the project."""
-    readme = (root / "README.md").read_text(encoding="utf-8")
+
+    def read_page(name: str) -> str:
+        text = (root / name).read_text(encoding="utf-8")
+        return repository.add_clone_commands(text) if repository else text
+
+    readme = read_page("README.md")
     manual = _list_manual(root, readme)
     for name in manual:
-        yield name, (root / name).read_text(encoding="utf-8")
+        yield name, read_page(name)
     for image in root.glob("*/images/*"):
         yield image.relative_to(root).as_posix(), image.read_bytes()
 
     paths = sorted((root / "notebooks").glob("*.ipynb"))
     notebooks = {path.name: notebook_file.read(path) for path in paths}
     for path in paths:
-        page = LessonPage(path.name, notebooks[path.name], recordings.load(path))
+        binder_url = repository.build_binder_url(f"notebooks/{path.name}") if repository else ""
+        page = LessonPage(path.name, notebooks[path.name], recordings.load(path), binder_url=binder_url)
         yield f"notebooks/{path.stem}.md", _NOT_IN_SPHINX_SEARCH + page.text
         yield from ((f"{COPIED}/notebooks/{name}", content) for name, content in page.files.items())
     yield f"{COPIED}/_static/player.js", html_page.renderer_script()
     yield f"{COPIED}/_static/player.css", html_page.stylesheet()
+    yield f"{COPIED}/_static/lesson.css", html_page.lesson_stylesheet()
 
-    chapters = dict(_chapter_pages(build_outline(root / "notebooks", notebooks).lessons))
+    lessons = build_outline(root / "notebooks", notebooks).lessons
+    chapters = dict(_chapter_pages(lessons))
     reference = api.build_pages()
     yield from (chapters | reference).items()
+    if story:
+        links = {
+            "Try it live": repository.build_binder_url() if repository else "",
+            "First lesson": f"notebooks/{lessons[0].file}" if lessons else "",
+            "Install": _INSTALLATION_PAGE if _INSTALLATION_PAGE in manual else "",
+        }
+        readme = front_page.build_page(readme, story, {text: url for text, url in links.items() if url})
+        yield f"{COPIED}/{front_page.SCRIPT}", front_page.build_script(story)
+    captions = manual | dict.fromkeys(chapters, manual.get(_COURSE_PAGE, "Course"))
+    captions |= dict.fromkeys(reference, "Python API")
     navigation = (
-        _toctree([*(name for name in manual if name == _COURSE_PAGE), *chapters], "Course"),
-        *(
-            _toctree([name for name in names if name != _COURSE_PAGE], caption)
-            for caption, names in groupby(manual, manual.__getitem__)
-        ),
-        _toctree(reference, "Python API"),
+        _toctree((name for name in captions if captions[name] == caption), caption)
+        for caption in dict.fromkeys(captions.values())
     )
     yield "index.md", "\n".join([readme, *navigation])
 
@@ -77,18 +103,18 @@ def _project_files(root: Path, recordings: RecordingCache) -> Iterator[tuple[str
 def _list_manual(root: Path, readme: str) -> dict[str, str]:
     """Return the sidebar's caption for each of the manual's pages, by its path.
 
-    The pages in the README's tables come first, under the heading of their table's first column, and then
-    its other links. Raises CommandError if that omits a page in docs/.
+    The pages in the README's table come first, under the name of their row, and then its other links.
+    Raises CommandError if that omits a page in docs/.
     """
     pages: dict[str, str] = {}
-    for heading, text in [*_TABLE.findall(readme), ("other pages", readme)]:
+    for part, text in [*_PART.findall(readme), ("Other pages", readme)]:
         for name in map(posixpath.normpath, _PAGE_LINK.findall(text)):
             if name != "README.md" and (root / name).is_file():
-                pages.setdefault(name, heading.capitalize())
+                pages.setdefault(name, part)
     if unlisted := sorted({f"docs/{path.name}" for path in root.glob("docs/*.md")} - set(pages)):
         raise CommandError(
             f"The site's navigation comes from README.md, which does not list {', '.join(unlisted)}.",
-            "Add a row to its table of pages.",
+            "Add a link to its table of pages.",
         )
     return pages
 

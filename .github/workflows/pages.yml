@@ -44,7 +44,7 @@ jobs:
           path: build/site-cache
           key: site-${{ github.sha }}
           restore-keys: site-
-      - run: make site
+      - run: make site REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
         env:
           # Otherwise the cells that need a missing program would be published, and cached, as skipped.
           NATSLAB_REQUIRE_PEERS: "1"

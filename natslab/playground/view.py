@@ -26,6 +26,11 @@ def create_player(tape: Tape, *, is_cluster: bool) -> Player:
         options = flow.Options(noun="order", height=_HEIGHT, server_slot=(76, 54), merge_receivers=True)
     else:
         options = flow.Options(noun="order", height=_HEIGHT, client_slot=(280, 24), add_slot=True)
+    return create_flow_player(tape, options)
+
+
+def create_flow_player(tape: Tape, options: flow.Options) -> Player:
+    """Return a player of the flow view that draws with these options."""
     view = SimpleNamespace(**vars(flow))
     view.draw, view.describe = partial(flow.draw, options=options), partial(flow.describe, options=options)
     player = Player(tape, f"{BUILTIN_PREFIX}flow")
