@@ -204,9 +204,16 @@ def test_contributing_example_adds_a_command() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("page", ["README.md", "docs/notebook.md", "docs/security.md", "docs/metrics.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/quick-start.md", "docs/concepts.md", "docs/security.md"])
 def test_documented_cells_run_in_order(page: str, tmp_path: Path) -> None:
     manual.run([text for text in blocks(ROOT / page) if "%" in text], tmp_path)
+
+
+@pytest.mark.slow
+def test_documented_metrics_are_written(tmp_path: Path) -> None:
+    (cell,) = [text for text in blocks(ROOT / "docs" / "operations.md") if "%natslab metrics" in text]
+    manual.run([cell], tmp_path)
+    assert (tmp_path / "monitoring" / "nats-rules.yml").is_file()
 
 
 def test_every_view_has_a_documented_image() -> None:

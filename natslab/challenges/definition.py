@@ -1,4 +1,4 @@
-"""Find challenges, read their `challenge.toml` (see docs/your-own-challenge.md), and copy their starters."""
+"""Find challenges, read their `challenge.toml` (see docs/your-own-lesson.md), and copy their starters."""
 
 from __future__ import annotations
 

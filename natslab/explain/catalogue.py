@@ -55,7 +55,34 @@ Follows = Literal["server", "route", "leafnode", "gateway", "election", "replica
 
 
 class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """One problem: how to recognise it, what it means, and what to do. See docs/architecture.md."""
+    """One problem: how to recognise it, what it means, and what to do.
+
+    The same entry serves `explain`, a cell's error, the doctor and docs/errors.md. A line can match up to
+    three entries, of which the first decides the level. Of texts that overlap, the longest counts.
+
+    Attributes
+    ----------
+    title: a short noun phrase; a JetStream code needs none.
+    texts: the parts of a line that identify it. Case is ignored, words must be whole, and `*` is any text.
+    common_texts: the same, for texts that other software prints too. They count only in a server's line, in a
+        text that mentions NATS, or as most of a line.
+    fallback: it counts only if nothing else in the line does, as for the name of a general exception.
+    refines: the JetStream code that it replaces; in a cell's error only if it has `advice`.
+    narrows: the general entries, such as `timeout`, that it replaces in a line that has one of its texts, or
+        whose traceback has one of its `calls`.
+    calls: frames of a traceback, written like `texts`. If several entries fit, the first in the file counts.
+    meaning: what has happened. `general_meaning` replaces it if a JetStream error's request is not known.
+    causes: pairs of a cause and of how to recognise or remove it, the most likely first.
+    advice: the remedy, if one serves for all causes.
+    next: one command to run next, with placeholders in capitals.
+    lesson: `NN#Heading`, the section in which a learner provokes it.
+    level: in a log, `note` if healthy systems log it too, or `routine`, which is listed only as a warning.
+    problem_from: the number of lines from one server that make it a problem: about one subject since it last
+        ended, or without `ended_by`, in one hour of the clock. With `ended_by`, 20 s without the end suffice.
+    ended_by: texts that the server logs when it is over. It is then a note, unless it has ended five times.
+    follows: what the problem and its end must share: the server, a route's or leafnode's address, a gateway's
+        or RAFT group's name, or a stream or consumer. Any server may log the end of an election.
+    """
 
     name: str  # its key in the file; for a JetStream error, the code
     title: str = ""

@@ -1,4 +1,4 @@
-"""Hold each test to its tier; CONTRIBUTING.md says which make target runs which.
+"""Hold each test to its tier; docs/tests.md says which make target runs which.
 
 An unmarked test starts no process. A `live` test may use one server that a fixture of its file has started.
 Only a `slow` test may start other processes, need an optional program, inject a fault, sleep or set a short

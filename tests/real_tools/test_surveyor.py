@@ -22,7 +22,7 @@ from tests.real_cli.setting import home_variables
 from tests.real_tools.lessons import find_quoted
 
 pytestmark = pytest.mark.soak
-#: What docs/metrics.md says that natslab omits.
+#: What docs/operations.md says that natslab omits.
 OMITTED = re.compile(
     r"nats_(core_account_\w+|core_rtt_\w+|core_jetstream_meta_snapshot_\w+|jetstream_advisory_count"
     r"|latency_observations_count|survey_(?!expected_count|surveyed_count)\w+)"

@@ -186,6 +186,9 @@ def edit(
 
     A message must pass all flags; of a repeated flag that keeps messages, one value is enough. --obfuscate
     leaves the names of headers, the sizes and times of messages, and the values of counters readable.
+
+    It needs a backup from nats-server 2.15. Keep TARGET.keys.json private: it has the original names, which
+    `backup lookup` and the nats CLI can read.
     """
     if obfuscation_key and not obfuscate:
         raise CommandError("--obfuscation-key can only be used with --obfuscate.", "Add --obfuscate.")

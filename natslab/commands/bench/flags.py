@@ -20,7 +20,15 @@ from natslab.commands.core.message import HEADER
 
 BENCH = NATS.group(
     "bench",
-    help="Measure message throughput on this server and machine.",
+    help="""Measure message throughput on this server and machine.
+
+Each client is a process that writes raw protocol frames, and its count is compared with the server's.
+
+With --throughput, the rate is that of all clients together, and latency counts from when a message was due,
+so a stall shows in every message that it delays; the nats CLI counts from when it was sent. An atomic batch
+is sent when its last message is due, and an ack of `js pub fast` counts from the last message that it covers.
+With --sleep, latency counts from sending, without the pauses except those of `service serve`. With both, the
+lower rate applies. --nats-py always runs at full speed.""",
     why=(
         "Each client runs in its own process and speaks the NATS protocol as fast as its socket allows. "
         "The tape records the command, the connections and the server's counters, but not the individual "

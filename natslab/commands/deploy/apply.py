@@ -60,6 +60,17 @@ async def apply(
     All resources are checked first. Nothing is changed if one is invalid or would have to be removed and
     created again. A change that deletes stored messages needs --force, and is always refused on an attached
     NATS or together with sealing a stream. With --dry-run, the exit status is 1 if anything would change.
+
+    Messages are deleted by: a limit, age, history or TTL below what is stored; allowMsgTtl on a stream with
+    copied messages; a new mirror or source of a work queue or interest stream; and, unless a consumer still
+    waits for them, interest retention, or on such a stream a narrower filter or a shorter inactiveThreshold.
+    The check covers what is stored when the command starts. A higher firstSequence is always refused, because
+    the server would empty the stream at its next restart.
+
+    Durations are Go's, so write 168h for 7d. An omitted duplicateWindow or pauseUntil keeps its value, and
+    preventUpdate is honoured. If the server refuses a change, the error lists what was already applied; in a
+    lab, new streams that are still empty are removed. There is no -f, which kubectl users would type before a
+    file.
     """
     if bool(files) == (context.body is not None):
         raise CommandError(

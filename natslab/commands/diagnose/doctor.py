@@ -70,6 +70,9 @@ def doctor(
     of a URL or context, you can give the zip file from `audit gather`, which needs no connection.
     With no system and no file, this machine and the lab are checked. In a terminal, the exit status is 0 if
     no problem was found, 2 if there is one, and 1 if the health cannot be determined.
+
+    With --wait or --sample but no address, NATS_URL or the selected context is used. If no sample can be
+    taken, the exit status is at least 1.
     """
     if not log:
         return _diagnose(context, target, wait, sample, subject, flags)
@@ -216,6 +219,11 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     subscribes to every subject that starts with one of those tokens. If there are none, it subscribes to all
     subjects, unless that could disturb a consumer. Payloads are discarded without being read. While sampling
     is in progress, a request that has no other subscriber times out instead of failing with "no responders".
+
+    A sample misses rare subjects, and reports a subject as unsubscribed if all its subscribers are in other
+    accounts. A typo is a difference of at most two characters. Subscribing to everything needs the system
+    account or $G, no leafnode connection, no consumer in this account and, outside $G, no pull consumer in
+    another.
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)

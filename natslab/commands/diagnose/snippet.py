@@ -244,6 +244,15 @@ def snippet(
     runs in its own process, and its NATS connections are redirected to the lab, which is started if
     necessary. This is not a sandbox: the code can do whatever you can. Running it again replaces its earlier
     run.
+
+    Among shell commands without prompts, a line is a command if it begins with an installed program or with
+    shell syntax, so output that looks exactly like one may be run. A subscription does not block the next
+    line, unless pipes, loops or variables need bash. Code runs from a temporary file; so does a JavaScript
+    file outside a project with node_modules.
+
+    A failing snippet does not fail its cell; check the result's `exit_code`. In a terminal, the program's
+    output goes to stdout and the remarks to stderr, and the exit status is the program's, or 124 after
+    --wait.
     """
     if context.body is not None:
         source = Source.from_cell(context.body, language)

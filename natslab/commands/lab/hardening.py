@@ -33,6 +33,10 @@ def audit(context: Context, server: str | None, config: Path | None) -> Rows:
 
     A file or a cell body can be checked without a lab. To check the health of a NATS system instead, use
     %nats audit.
+
+    The check `login` fails wherever a client can connect without one, as on a server with only a system
+    account. For a file, the result includes what `nats-server -t` reports, except about certificates and
+    operators. JWTs, the grants of an auth callout and natslab's own users are not examined.
     """
     if sum(given is not None for given in (server, config, context.body)) > 1:
         raise CommandError(

@@ -87,6 +87,10 @@ def needs(context: Context, client: str) -> Text:
 
     CLIENT is the name given to `--as` or `lab.connect`. Its publishes and subscriptions are replayed on a
     separate server, first with all the proposed permissions and then with each one removed in turn.
+
+    Wildcards replace ids, counters and any token that varies across ten or more subjects. To test your
+    program without each permission, pass each value of `lab.permissions.needs(CLIENT).without` to
+    `lab.permissions.assign`.
     """
     needed = context.lab.permissions.needs(client)
     return Text(escape_text(repr(needed)), permissions=needed.permissions.settings(), line=needed.line)

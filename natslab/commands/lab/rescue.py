@@ -17,6 +17,9 @@ def rescue(context: Context, force: bool) -> Text:
 
     This lowers the meta group's quorum ($JS.API.META.RESCUE), waits for a leader, and permanently removes the
     dead servers. Data stored only on those servers is lost.
+
+    Streams that lost their quorum recover after `%natslab add`. It needs nats-server 2.15 and a single
+    cluster, and refuses if a server is only partitioned or frozen; `%nats server cluster rescue` cannot tell.
     """
     lab = context.lab
     dead, survivors = meta_group.find_casualties(lab.fleet)

@@ -111,5 +111,8 @@ def search_lessons(context: Context, question: tuple[str, ...], limit: int) -> S
 
     Each result links to the lesson's best section. Put the question in double quotes if it has an apostrophe
     or a word that begins with a hyphen.
+
+    The search is offline. It finds other word endings and synonyms such as DLQ, but has no operators and does
+    not correct misspellings. It never shows solutions or answers, but an excerpt can reveal a result.
     """
     return find_lessons(" ".join(question), lesson_folder(), limit, context.problems)

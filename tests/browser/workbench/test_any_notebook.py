@@ -165,7 +165,7 @@ for _ in range(3):
 
 
 def test_the_manuals_slider_runs_a_command_beside_its_view(blank):
-    enter(blank, next(block for block in manual.blocks(manual.ROOT / "docs/notebook.md") if "HBox" in block))
+    enter(blank, next(block for block in manual.blocks(manual.ROOT / "docs/python.md") if "HBox" in block))
     box = blank.page.locator(".widget-hbox")
     wait_until(lambda: box.locator(".nl:has([data-key=sentence])").evaluate(IS_WHOLE))
     box.locator(".noUi-handle").press("ArrowUp")
