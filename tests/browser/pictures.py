@@ -201,7 +201,7 @@ def views(images: list[tuple[Path, list[str]]]) -> None:
 
 
 def fault_diagram() -> None:
-    """Regenerate the README's sequence diagram."""
+    """Regenerate the sequence diagram of docs/test-your-application.md."""
     with tempfile.TemporaryDirectory() as folder:
         diagram = documented_exploration(Path(folder)).failures[0].recording.view("sequence")
         (IMAGES / "sequence-fault.svg").write_text(diagram.svg(patterns=False), "utf-8")
