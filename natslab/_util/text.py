@@ -84,6 +84,17 @@ def edit_distance(a: str, b: str, limit: int) -> int:
     return 1 + min(edit_distance(*rest, limit - 1) for rest in rests)
 
 
+def is_typo(a: str, b: str) -> bool:
+    """Return whether two different names of three or more characters look like a typo of each other.
+
+    They do if they differ only in case, or by one added, changed or swapped character. Names that differ only
+    in digits, such as web1 and web2, do not.
+    """
+    if a == b or min(len(a), len(b)) < 3 or re.sub(r"\d", "", a) == re.sub(r"\d", "", b):
+        return False
+    return a.lower() == b.lower() or edit_distance(a, b, 1) == 1
+
+
 def did_you_mean(name: str, choices: Iterable[str], cutoff: float = 0.6) -> str:
     """Return the hint "Did you mean X?" for the choice most like `name`, or "" if none is similar."""
     match = closest(name, choices, cutoff)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from natslab._util.subjects import matches, tokens
-from natslab._util.text import format_interval, pluralize
+from natslab._util.text import format_interval, is_typo, pluralize
 from natslab.tape.event import Pub
 from natslab.tape.observations import Observation
 from natslab.tape.observations.observation import clip
@@ -113,7 +113,8 @@ def describe_near_miss(pattern: str, subject: str) -> str:
             return f"in a published subject, {b} is an ordinary character, not a wildcard"
         if ("*" in a or ">" in a) and b.startswith(a.replace(">", "*").partition("*")[0]):
             return f"a wildcard must be a whole token, so {clip(a)} is taken literally"
-        return f"token {index + 1} is {clip(b)}, not {clip(a)}" if index else ""
+        is_related = index or (is_typo(a, b) and matches(".".join([b, *wanted[1:]]), subject))
+        return f"token {index + 1} is {clip(b)}, not {clip(a)}" if is_related else ""
     if wanted[-1] == ">":
         return "> stands for at least one more token"
     counts = f"it has {pluralize(len(wanted), 'token')}, and the subject has {len(given)}"

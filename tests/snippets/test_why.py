@@ -203,6 +203,8 @@ def test_a_subscriber_in_another_account_is_named_as_such():
         ("a.b*", "a.bc", "b*"),
         ("a.b", "a.*", "published"),
         ("a.b", "a.c", "c, not b"),
+        ("orders.>", "order.new", "order, not orders"),
+        ("orders", "ordres", "ordres, not orders"),
     ],
 )
 def test_near_miss(pattern, subject, fact):
@@ -211,6 +213,8 @@ def test_near_miss(pattern, subject, fact):
 
 def test_a_match_and_an_unrelated_pattern_are_no_near_miss():
     assert describe_near_miss("a.*", "a.b") == describe_near_miss("x.b", "a.b") == ""
+    assert describe_near_miss("orders.>", "prices.new") == describe_near_miss("orders.eu", "order.us") == ""
+    assert describe_near_miss("site1.>", "site2.new") == ""
 
 
 def test_every_remedy_names_a_view_and_a_section():

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from natslab._util.text import format_int, join_names, pluralize, spell_number
+from natslab._util.text import format_int, is_typo, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, first_short, join_note, short_name
 from natslab.views._contract import Table, describe_outage
 from natslab.views._shares import format_shares
@@ -228,7 +228,7 @@ def _notes_on_several_groups(state: State, groups: list[Group]) -> Iterator[str]
         (a.name, b.name)
         for i, a in enumerate(distinct)
         for b in distinct[i + 1 :]
-        if a.account == b.account and _is_typo(a.queue, b.queue)
+        if a.account == b.account and is_typo(a.queue, b.queue)
     ]
     if typos:
         a, b = (short_name(n, 14) for n in typos[0])
@@ -340,24 +340,6 @@ def _count_missing(state: State, group: Group) -> int:
     newest = state.messages.get(state.newest)
     latest = max(group.last, newest.t if newest else 0.0)
     return group.issued - group.total if group.bulk and state.now > latest + 1 else 0
-
-
-def _is_typo(a: str, b: str) -> bool:
-    """Return whether two different names of three or more characters look like a typo of each other.
-
-    They do if they differ only in case, or by one added or changed character. An added digit, or one digit
-    changed to another, does not count.
-    """
-    if a == b or min(len(a), len(b)) < 3:
-        return False
-    if a.lower() == b.lower():
-        return True
-    short, long = sorted((a, b), key=len)
-    if len(long) - len(short) == 1:
-        return any(long[:i] + long[i + 1 :] == short for i in range(len(long)) if not long[i].isdigit())
-    diffs = [(x, y) for x, y in zip(a, b, strict=False) if x != y]
-    # w1 and w2 are different names, not a typo.
-    return len(a) == len(b) and len(diffs) == 1 and not (diffs[0][0] + diffs[0][1]).isdigit()
 
 
 def table(state: State) -> Table:
