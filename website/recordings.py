@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import hashlib
 import multiprocessing
-import os
 import tempfile
 import time
 from collections.abc import Iterator, Sequence
@@ -18,22 +17,21 @@ import msgspec
 import natslab
 from natslab._util.files import write_atomic
 from natslab._util.text import pluralize
-from natslab.authoring import execute, nbval_marks
+from natslab.authoring import execute, lesson_recording, nbval_marks
+from natslab.authoring.lesson_recording import LessonRecording
 from natslab.errors import CommandError
-from natslab.learning import notebook_file
+from natslab.learning import notebook_file, what_if
 from natslab.learning.notebook_file import source_of, tags_of
-from natslab.playback.html_page import STEPS_VARIABLE
 
 CELL_TIMEOUT = 300  # seconds
 
 
 class Recording(msgspec.Struct):
-    """One run of a lesson, with the digests of the cells and of the code that produced it."""
+    """The runs of a lesson, with the digests of the cells and of the code that produced them."""
 
     lesson_digest: str
     code_digest: str
-    outputs: dict[str, list[dict[str, Any]]]  # by cell id
-    scenes: msgspec.Raw  # the player's data by element id; only the browser decodes it
+    runs: LessonRecording
 
 
 class RecordingCache:
@@ -43,7 +41,7 @@ class RecordingCache:
         self._folder = folder
         self._reuse = reuse
 
-    def load(self, lesson: Path) -> Recording | None:
+    def load(self, lesson: Path) -> LessonRecording | None:
         """Return the lesson's recording; None if it is missing, damaged or out of date."""
         try:
             recording = msgspec.json.decode(self._path(lesson).read_bytes(), type=Recording)
@@ -51,7 +49,7 @@ class RecordingCache:
             return None
         same_code = self._reuse or recording.code_digest == code_digest()
         same_lesson = recording.lesson_digest == lesson_digest(notebook_file.read(lesson))
-        return recording if same_code and same_lesson else None
+        return recording.runs if same_code and same_lesson else None
 
     def update(self, lessons: Sequence[Path], jobs: int) -> Iterator[str]:
         """Record the `lessons` that have no recording, `jobs` at a time, and yield a line for each.
@@ -84,11 +82,11 @@ class RecordingCache:
 
 
 def lesson_digest(notebook: dict[str, Any]) -> str:
-    """Return a digest of what a run depends on: the code cells, and the headings, which end live views."""
+    """Return a digest of what the runs depend on: the code cells, the what-if questions and the headings."""
     parts = [
-        (cell["id"], source_of(cell), tags_of(cell)) if cell["cell_type"] == "code" else "heading"
+        "heading" if execute.starts_section(cell) else (cell["id"], source_of(cell), tags_of(cell))
         for cell in notebook["cells"]
-        if cell["cell_type"] == "code" or execute.starts_section(cell)
+        if cell["cell_type"] == "code" or what_if.TAG in tags_of(cell) or execute.starts_section(cell)
     ]
     return hashlib.sha256(msgspec.json.encode(parts)).hexdigest()
 
@@ -108,20 +106,25 @@ def code_digest() -> str:
 def _record(lesson: Path, target: Path, code: str) -> tuple[bool, str]:
     """Run a lesson in an empty folder and write its recording to `target`; return (succeeded, message).
 
-    It skips the slow cells that `natslab test` skips. `code` is the `code_digest` to store.
+    It skips the slow cells that `natslab test` skips, and fails if a what-if question gets no answer. `code`
+    is the `code_digest` to store.
     """
-    os.environ[STEPS_VARIABLE] = "1"  # this process only records
     started = time.monotonic()
     notebook = execute.read_notebook(lesson)
     digest = lesson_digest(notebook)
     with tempfile.TemporaryDirectory(prefix="natslab-") as folder, nbval_marks.for_nbclient(notebook):
-        run = execute.run_notebook(
-            notebook, Path(folder) / lesson.name, CELL_TIMEOUT, scrub=True, error_hint=""
-        )
-    if run.error is not None:
-        return False, run.error.what
-    outputs = {cell.id: cell.outputs for cell in notebook.cells if cell.cell_type == "code"}
-    scenes = msgspec.Raw(msgspec.json.encode(run.elements))
-    write_atomic(target, msgspec.json.encode(Recording(digest, code, outputs, scenes)))
-    views = pluralize(run.pictures, "view")
-    return True, f"{lesson.name}: {views} recorded in {time.monotonic() - started:.0f} s"
+        runs, error = lesson_recording.record_original(notebook, Path(folder) / lesson.name, CELL_TIMEOUT)
+    if error is not None:
+        return False, error.what
+    try:
+        lesson_recording.record_changes(notebook, lesson.name, CELL_TIMEOUT, runs)
+        repeated = [f"\n  Recorded again: {name}: {fault}" for name, fault in runs.faults.items()]
+        if repeated:  # on a busy machine, one run in hundreds misses its timing
+            lesson_recording.record_changes(notebook, lesson.name, CELL_TIMEOUT, runs)
+    except CommandError as e:
+        return False, f"{lesson.name}: {e.what}"
+    if unanswered := lesson_recording.list_unanswered(notebook, runs):
+        return False, "\n  ".join([f"{lesson.name} has what-if questions without an answer:", *unanswered])
+    write_atomic(target, msgspec.json.encode(Recording(digest, code, runs)))
+    counts = f"{pluralize(runs.original.pictures, 'view')} and {pluralize(len(runs.changes), 'what-if run')}"
+    return True, f"{lesson.name}: {counts} recorded in {time.monotonic() - started:.0f} s{''.join(repeated)}"

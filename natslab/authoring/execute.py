@@ -4,13 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import html
-import json
-import os
 import re
-import tempfile
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -18,7 +14,7 @@ from typing import Any
 from natslab import frontend
 from natslab._util.files import LimitError, decode_text, load_json, read_bytes, rewriting
 from natslab._util.generated import add_checksum
-from natslab.authoring import kernels, nbval_marks
+from natslab.authoring import kernels, nbval_marks, scenes
 from natslab.authoring.boundaries import announce_experiments
 from natslab.errors import CommandError
 from natslab.learning import notebook_file
@@ -33,6 +29,7 @@ _REMOTE_STYLE = re.compile(
 )
 _CARD_CELL = re.compile(r"%%natslab (predict|answer|check)\b")
 _CONFLICT_MARKS = [re.compile(mark, re.MULTILINE) for mark in (r"^<{7} ", r"^={7}\r?$", r"^>{7} ")]
+_CODE_OR_COMMENT = re.compile(r"^(```|~~~).*?^\1|<!--.*?-->", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"^ {0,3}#{1,6} ", re.MULTILINE)
 _PLACEHOLDER = re.compile(r'<div class="[^"]*"([^>]*)>\s*(<div class="natslab-place")')
 
@@ -44,16 +41,16 @@ class RunResult:
     cells: int
     took: float  # seconds
     pictures: int = 0
+    changes: int = 0  # recorded runs of what-if questions
+    warnings: Sequence[str] = ()
 
 
 @dataclass
 class RecordedRun:
     """The result of running a notebook: the scenes of its pictures, and its error, if any."""
 
-    elements: dict[str, Any]  # reels and timelines by element id, as `html_page.PageData.build` returns them
-    pictures: int
+    scenes: scenes.Scenes
     error: CommandError | None
-    versions: str = ""  # a sentence about the servers that the pictures show
 
 
 def read_notebook(path: Path) -> Any:
@@ -111,28 +108,34 @@ def run_to_html(
     run = run_notebook(
         notebook, path, timeout, scrub=scrub, error_hint=f"The exported page shows the error: {output}"
     )
-    _write(
+    write_page(
         output,
-        replayable_page(notebook, path.stem, run.elements, theme, run.versions)
-        if run.elements
+        replayable_page(notebook, path.stem, run.scenes.elements, theme, run.scenes.versions)
+        if run.scenes.elements
         else static_page(notebook, path.stem, theme),
     )
     if run.error is not None:
         raise run.error
-    return RunResult(len(notebook.cells), time.monotonic() - started, run.pictures)
+    return RunResult(len(notebook.cells), time.monotonic() - started, run.scenes.pictures)
 
 
-def run_notebook(notebook: Any, path: Path, timeout: int, *, scrub: bool, error_hint: str) -> RecordedRun:
+def run_notebook(
+    notebook: Any, path: Path, timeout: int, *, scrub: bool, error_hint: str, steps: bool = False
+) -> RecordedRun:
     """Run `notebook` in a new kernel in the folder of `path`, storing the outputs in its cells.
 
-    With `scrub`, each picture's output becomes a placeholder for the scenes in the result. A failure ends the
-    run and is returned, not raised; `error_hint` is the remedy given for a cell that raised an exception.
+    With `scrub`, each picture's output becomes a placeholder for the scenes in the result, which with
+    `steps` include those of its replay. A failure ends the run and is returned, not raised; `error_hint` is
+    the remedy given for a cell that raised an exception.
     """
     from nbclient.exceptions import CellExecutionError, CellTimeoutError, DeadKernelError
 
     failed: CommandError | None = None
     progress = _CellProgress(sum(cell.cell_type == "code" for cell in notebook.cells))
-    with _scenes_file(scrub) as scenes_file, nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)):
+    with (
+        scenes.collect(scrub, steps) as scenes_file,
+        nbval_marks.for_nbclient(notebook, (nbval_marks.RAISES,)),
+    ):
         try:
             progress.run(_execute(notebook, path.parent, timeout, progress, scrub))
         except CellExecutionError as e:
@@ -147,11 +150,8 @@ def run_notebook(notebook: Any, path: Path, timeout: int, *, scrub: bool, error_
             failed = CommandError(
                 f"The kernel died while running {path.name}.", "Run the notebook in JupyterLab to see why."
             )
-        scenes = json.loads(scenes_file.read_bytes() or b'{"carried": {}}')
-    elements: dict[str, Any] = scenes["carried"]
-    if elements:
-        _set_live_ends(notebook, scenes["ends"])
-    return RecordedRun(elements, _insert_placeholders(notebook, elements), failed, scenes.get("versions", ""))
+        outputs = [output for cell in notebook.cells for output in cell.get("outputs", [])]
+        return RecordedRun(scenes.take(scenes_file, outputs), failed)
 
 
 class _CellProgress(frontend.Progress):
@@ -216,53 +216,8 @@ async def _execute(notebook: Any, folder: Path, timeout: int, progress: _CellPro
 
 def starts_section(cell: dict[str, Any]) -> bool:
     """Return whether a cell is text with a heading, at which the recordings of live views end."""
-    return cell["cell_type"] == "markdown" and bool(_HEADING.search(notebook_file.source_of(cell)))
-
-
-def _set_live_ends(notebook: Any, ends: list[int]) -> None:
-    """Set the last event of each live view's output: where its section ended, or its lab went down.
-
-    In its reference, the index "live" into `ends` is replaced by "to".
-    """
-    for cell in notebook.cells:
-        for out in cell.get("outputs", []):
-            reference = out.get("data", {}).get(html_page.PLACE_MIME, {})
-            if "live" in reference:
-                reference["to"] = ends[reference.pop("live")]
-
-
-@contextmanager
-def _scenes_file(enabled: bool) -> Iterator[Path]:
-    """Yield an empty temporary file; if `enabled`, kernels started in the block write their scenes to it.
-
-    It sets their environment variable for the block, and deletes the file afterwards.
-    """
-    before = os.environ.get(html_page.SCENES_VARIABLE)
-    with tempfile.TemporaryDirectory(prefix="natslab-") as folder:
-        path = Path(folder) / "scenes.json"
-        path.touch()
-        os.environ[html_page.SCENES_VARIABLE] = str(path) if enabled else ""
-        try:
-            yield path
-        finally:
-            os.environ.pop(html_page.SCENES_VARIABLE)
-            if before is not None:
-                os.environ[html_page.SCENES_VARIABLE] = before
-
-
-def _insert_placeholders(notebook: Any, elements: dict[str, Any]) -> int:
-    """Replace each picture output whose scenes are in `elements` with a placeholder; return how many.
-
-    The other outputs lose their reference to scenes.
-    """
-    count = 0
-    for cell in notebook.cells:
-        for out in cell.get("outputs", []):
-            reference = out.get("data", {}).pop(html_page.PLACE_MIME, None)
-            if reference and reference["reel"] in elements:
-                out.data = {"text/html": html_page.placeholder(**reference)}
-                count += 1
-    return count
+    text = _CODE_OR_COMMENT.sub("", notebook_file.source_of(cell))
+    return cell["cell_type"] == "markdown" and bool(_HEADING.search(text))
 
 
 def static_page(notebook: Any, title: str, theme: str = "light") -> str:
@@ -309,7 +264,7 @@ def _to_html(notebook: Any, title: str, theme: str) -> str:
     return _REMOTE_STYLE.sub("", body).replace("</head>", f"<style>{_IMAGE_CSS % theme}</style></head>", 1)
 
 
-def _write(path: Path, text: str) -> None:
+def write_page(path: Path, text: str) -> None:
     """Write an HTML page to `path` atomically. Raises CommandError."""
     try:
         with rewriting(path) as out:

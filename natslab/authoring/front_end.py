@@ -34,6 +34,7 @@ class Reply:
     texts: list[str] = field(default_factory=list)
     your_run: dict[str, Any] = field(default_factory=dict)
     edited_cells: list[str] = field(default_factory=list)  # the ids for Restore the original
+    outputs: list[dict[str, Any]] = field(default_factory=list)  # as a notebook stores them
 
 
 class FrontEnd:
@@ -43,6 +44,7 @@ class FrontEnd:
         self.lesson, self.manager, self._timeout = LessonCopy(path), manager, timeout
         self.client = manager.blocking_client()
         self.sources: dict[str, str] = {}  # the page, by cell id; any other cell shows its original
+        self._displays: dict[str, dict[str, Any]] = {}  # outputs that later cells may update, by display id
 
     def send(self, cell_id: str, source: str | None = None) -> str:
         """Request a run of a cell, by default with its original source, and return the request's id."""
@@ -69,6 +71,7 @@ class FrontEnd:
                 continue
             if content.get("execution_state") == "idle":
                 return reply
+            self._keep_output(reply, message["msg_type"], content)
             if message["msg_type"] == "error":
                 reply.error = f"{content['ename']}: {content['evalue']}"
             elif message["msg_type"] in ("stream", "display_data", "update_display_data", "execute_result"):
@@ -76,6 +79,22 @@ class FrontEnd:
                 metadata = content.get("metadata", {}).get("natslab", {})
                 reply.your_run = metadata.get("your_run", reply.your_run)
                 reply.edited_cells = metadata.get("edited_cells", reply.edited_cells)
+
+    def _keep_output(self, reply: Reply, kind: str, content: dict[str, Any]) -> None:
+        """Add a message's output, if it has one, to a reply; or apply its update to an earlier output."""
+        display_id = content.get("transient", {}).get("display_id")
+        if kind == "update_display_data":
+            self._displays.get(display_id, {}).update(data=content["data"], metadata=content["metadata"])
+        elif kind == "clear_output":
+            reply.outputs.clear()
+        elif kind in ("stream", "display_data", "execute_result", "error"):
+            reply.outputs.append({**content, "output_type": kind})
+            if display_id:
+                self._displays[display_id] = reply.outputs[-1]
+
+    def call(self, code: str) -> Reply:
+        """Run code that is no cell of the lesson, and that the lesson does not notice."""
+        return self.receive(self.client.execute(code, silent=True, stop_on_error=False))
 
     def run(self, cell_id: str, source: str | None = None) -> Reply:
         """Run a cell, and return what it has shown."""

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Any, Literal
 
-from natslab.authoring.front_end import FrontEnd, open_as_learner
+from natslab.authoring.front_end import FrontEnd, Reply, open_as_learner
 from natslab.errors import CommandError
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
@@ -46,8 +46,20 @@ def try_questions(
 
 def _try_question(front_end: FrontEnd, question: Question, value: str) -> tuple[str, str]:
     """Run a question's section from its first change to its experiment; return the outcome and fault."""
-    lesson = front_end.lesson
-    sources, last = question.apply(lesson.originals, value), lesson.cells[question.experiment]
+    sources = question.apply(front_end.lesson.originals, value)
+    replies, fault = run_changes(front_end, question.experiment, sources)
+    return ("it cannot be run", fault) if fault else judge_reply(question, replies[question.experiment])
+
+
+def run_changes(
+    front_end: FrontEnd, experiment: str, sources: dict[str, str]
+) -> tuple[dict[str, Reply], str]:
+    """Run an experiment with just these changed `sources` in its section, from the first of them on.
+
+    Returns the replies by cell id, and the fault that ended the run early ("" if none).
+    """
+    lesson, replies = front_end.lesson, dict[str, Reply]()
+    last = lesson.cells[experiment]
     cells = [
         cell
         for cell in lesson.find_needed(last)
@@ -57,11 +69,16 @@ def _try_question(front_end: FrontEnd, question: Question, value: str) -> tuple[
     stale = {
         name for name, source in front_end.sources.items() if source != lesson.originals.get(name, source)
     }
-    first = min(cell.index for cell in (*cells, last) if cell.id in sources or cell.id in stale)
+    first = min((cell.index for cell in cells if cell.id in sources or cell.id in stale), default=last.index)
     for cell in [*(cell for cell in cells if cell.index >= first), last]:
-        reply = front_end.run(cell.id, sources.get(cell.id))
+        reply = replies[cell.id] = front_end.run(cell.id, sources.get(cell.id))
         if reply.error and not cell.may_fail and (cell is not last or reply.error.startswith(_BROKEN_CODE)):
-            return "it cannot be run", f"Cell {cell.id} failed with {reply.error}"
+            return replies, f"Cell {cell.id} failed with {reply.error}"
+    return replies, ""
+
+
+def judge_reply(question: Question, reply: Reply) -> tuple[str, str]:
+    """Return the outcome and the fault ("" if none) that the changed run of a question's experiment shows."""
     card = reply.your_run
     counts = ", ".join(f"{label}: {yours}" for label, (_, yours) in card.get("counts", {}).items())
     outcome = card.get("result") or " ".join(filter(None, [reply.error.partition("\n")[0], counts]))

@@ -6,6 +6,7 @@ from pathlib import Path
 
 import click
 
+from natslab._util.escaping import escape_line
 from natslab.errors import CommandError
 
 _CELL_TIMEOUT = 120  # seconds a cell may take
@@ -45,20 +46,31 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 )
 @click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
               help="Colour theme of the page.")  # fmt: skip
-def export(notebook: Path, output: Path | None, timeout: int, theme: str) -> None:
+@click.option(
+    "--what-if/--no-what-if",
+    default=True,
+    show_default=True,
+    help="Record the run for each what-if question of a lesson. Without it, the export is several times "
+    "faster, and a question shows only the result that the lesson tests for.",
+)
+def export(notebook: Path, output: Path | None, timeout: int, theme: str, what_if: bool) -> None:
     """Run a notebook and save it as one HTML page with interactive timelines.
 
     The page works without a kernel or a network connection. A lesson can be specified by its file name alone:
     natslab export 01-publish-subscribe.ipynb
     """
-    from natslab.authoring import execute
+    from natslab._util.text import pluralize
+    from natslab.authoring.lesson_export import export_notebook
 
     path, output = prepare_run(notebook, output)
-    result = execute.run_to_html(path, output, timeout, scrub=True, theme=theme)
+    result = export_notebook(path, output, timeout, theme, what_if=what_if)
+    changes = f", {pluralize(result.changes, 'what-if run')}" if result.changes else ""
     click.echo(
         f"{path.name}: {result.cells} cells in {result.took:.1f} s, "
-        f"{result.pictures} pictures to scrub → {output}"
+        f"{result.pictures} pictures to scrub{changes} → {output}"
     )
+    for warning in result.warnings:
+        click.echo(escape_line(f"Warning: {warning}"), err=True)
 
 
 def default_output(name: str) -> Path:

@@ -75,13 +75,14 @@ def build_reel(player: Player, moments: Iterable[int] = (), max_frames: int = MA
 def build_steps(player: Player, to: int) -> dict[str, Any]:
     """Return the "steps" that led to event `to`, with a reel of them at the "simple" level.
 
-    A view that has both levels also gets a detailed reel, under "narrow".
+    A view that has both levels also gets a detailed reel, under "narrow". The last frame of each has the
+    view's own headline, even if a step with its caption is at the same event.
     """
     steps = find_steps(player, to)
 
     def draw(detail: bool) -> dict[str, Any]:
         deltas, frames = SceneEncoder(controls=False, bounded=False), []
-        for n in sorted({*(step.n for step in steps), to}):
+        for n in [*sorted({step.n for step in steps}), int(to)]:
             scene = player.scene(n, mode="paused", width=NARROW, detail=detail)
             frames.append(_Frame(int(n), scene.now, deltas.frame(scene)))
         return _with_tables(player, frames)
@@ -273,6 +274,15 @@ class PageData:
                 self.ends[i] = tape.head
                 self._moments[name].add(self.ends[i])
 
+    def restrict(self, references: list[dict[str, Any]]) -> None:
+        """Forget the views and moments that these results of `add` and `add_live` do not refer to."""
+        moments: dict[str, set[int | None]] = {}
+        for reference in references:
+            to = self.ends[reference["live"]] if "live" in reference else reference["to"]
+            moments.setdefault(reference["reel"], set()).add(to)
+        self._moments = moments
+        self._reels = {key: entry for key, entry in self._reels.items() if entry[0] in moments}
+
     def build(self) -> dict[str, Any]:
         """Draw all registered views, and return their reels and timelines by element id.
 
@@ -340,17 +350,22 @@ def end_live_views(tape: Tape | None = None) -> None:
         _collector.end_live(tape)
 
 
-def write() -> None:
+def write(references: list[dict[str, Any]] | None = None) -> None:
     """Write the scenes of all outputs registered for export to the file named by SCENES_VARIABLE.
 
-    It first ends the live views. Writes nothing if no output was registered.
+    With `references`, only those of the outputs that have them under PLACE_MIME. It first ends the live
+    views, and afterwards forgets all outputs. Writes nothing if no output was registered.
     """
-    if _collector is not None:
-        _collector.end_live()
+    global _collector
+    collector, _collector = _collector, None
+    if collector is not None:
+        collector.end_live()
+        if references is not None:
+            collector.restrict(references)
         content = {
-            "carried": _collector.build(),
-            "ends": _collector.ends,
-            "versions": describe_versions(_collector.tapes),
+            "carried": collector.build(),
+            "ends": collector.ends,
+            "versions": describe_versions(collector.tapes),
         }
         write_atomic(Path(os.environ[SCENES_VARIABLE]), msgspec.json.encode(content))
 
@@ -392,6 +407,11 @@ def security_policy() -> str:
 def stylesheet() -> str:
     """Return the renderer's CSS."""
     return "\n".join((STATIC / name).read_text(encoding="utf-8") for name in ("stage.css", "chrome.css"))
+
+
+def lesson_stylesheet() -> str:
+    """Return the CSS of a lesson's cells and cards on a page without a kernel."""
+    return (STATIC / "lesson.css").read_text(encoding="utf-8")
 
 
 def render_page(title: str, lead: str, figures: list[str], elements: dict[str, Any]) -> str:

@@ -1,28 +1,31 @@
-// The script of an exported page: creates a stage in every placeholder, fed from the recordings embedded in the page.
+// The script of an exported page and of a lesson on the web site: creates a stage in every placeholder.
 
-import { Playback, RecordingModel, type Recording } from '../stage/recording';
-import { Stage } from '../stage/stage';
-import type { Track } from '../stage/wire';
-import { SteppedModel, type RecordedSteps } from './stepped';
+import { setUpPredictions } from './predictions';
+import { createStages, loadScenes } from './scenes';
+import { setUpWhatIf } from './what-if';
 
-/** Return the parsed JSON in the element with this id; null if there is no such element. */
-function readEmbeddedJson<T>(id: string): T {
-  return JSON.parse(document.getElementById(id)?.textContent ?? 'null') as T;
+/** Keep the target of a link in sight while views grow above it, until the reader takes over. */
+function followTarget(): void {
+  const follower = new ResizeObserver(() => document.querySelector(':target')?.scrollIntoView({ behavior: 'instant' }));
+  const [navigation] = performance.getEntriesByType('navigation') as (PerformanceNavigationTiming | undefined)[];
+  if (navigation?.type === 'navigate') {
+    follower.observe(document.querySelector('article, main') ?? document.body);
+  }
+  for (const event of ['wheel', 'pointerdown', 'keydown']) {
+    addEventListener(event, () => follower.disconnect(), { capture: true, passive: true, once: true });
+  }
 }
 
-const { signal } = new AbortController(); // never aborted: the stages live as long as the page
-const playbacks = new Map<string, Playback>();
-const recordings = new Map<string, Recording>();
+document.documentElement.classList.add('natslab-scripted');
+setUpPredictions();
+setUpWhatIf();
 
-for (const placeholder of document.querySelectorAll<HTMLElement>('.natslab-place')) {
-  const { reel: recordingId = '', tape = '', to } = placeholder.dataset;
-  // Views of the same tape and end point share their playback; the others are independent.
-  const trackId = to === undefined ? tape : `${tape}-${to}`;
-  const playback = playbacks.get(trackId) ?? new Playback(readEmbeddedJson<Track>(trackId), signal);
-  playbacks.set(trackId, playback);
-  const recording = recordings.get(recordingId) ?? readEmbeddedJson<Recording>(recordingId);
-  recordings.set(recordingId, recording);
-  const steps = readEmbeddedJson<RecordedSteps | null>(`${recordingId}-${to}`);
-  const detail = !!placeholder.closest('[data-more-detail]');
-  new Stage(steps ? new SteppedModel(steps, recording, playback, detail) : new RecordingModel(recording, playback, signal), placeholder, signal);
+// A changed run has scenes of its own, which are loaded when it is opened.
+const places = [...document.querySelectorAll<HTMLElement>('.natslab-place:not([data-scenes] *)')];
+const source = document.querySelector<HTMLElement>('[data-page-scenes]')?.dataset.pageScenes;
+if (source) {
+  followTarget();
+  loadScenes(source, places);
+} else {
+  createStages(places, id => JSON.parse(document.getElementById(id)?.textContent ?? 'null'));
 }

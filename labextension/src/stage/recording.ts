@@ -223,6 +223,9 @@ export class RecordingModel extends LocalModel<FromKernel> {
     const { n } = this.playback;
     let i = this.frames.findIndex(frame => frame.n > n) - 1;
     i = i === -2 ? this.frames.length - 1 : Math.max(0, i);
+    if (this.playback.mode !== 'live' && i > 0 && this.frames[i - 1].n === this.frames[i].n) {
+      i--; // a replay's last step has its caption; the view's own headline follows at the same event
+    }
     const { sentState } = this;
     const next = this.stateAt(i);
     this.seq++;

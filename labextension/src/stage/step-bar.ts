@@ -45,6 +45,7 @@ export class StepBar {
     next.classList.add('nl-strong');
     this.el = h('div', { class: 'nl-steps' }, this.list, h('div', {}, replay, back, next, play, this.status, live));
     signal.addEventListener('abort', () => clearTimeout(this.timer), { once: true });
+    addEventListener('resize', () => this.measureLabels(), { signal });
     this.draw();
   }
 
@@ -112,6 +113,14 @@ export class StepBar {
     });
     this.list.replaceChildren(...items);
     this.draw();
+    this.measureLabels();
+  }
+
+  /** Give the list the class `nl-crowded` if a label is cut off. */
+  private measureLabels(): void {
+    this.list.classList.remove('nl-crowded');
+    const isCut = (el: Element): boolean => el.scrollWidth > el.clientWidth || el.scrollHeight > el.clientHeight + 2;
+    this.list.classList.toggle('nl-crowded', [...this.list.querySelectorAll('span')].some(isCut));
   }
 
   private goTo(index: number, play = false): void {
