@@ -59,7 +59,7 @@ class Hub:
     process: psutil.Process
 
     def log_in(self, browser: Browser, name: str) -> Notebook:
-        """Log in from a new browser profile, and return the page once it shows the course."""
+        """Log in from a new browser profile, open the course page, and return it."""
         page = browser.new_context(viewport={"width": 1300, "height": 900}).new_page()
         page.set_default_timeout(SLOW * 1000)
         console: list[str] = []
@@ -68,6 +68,8 @@ class Hub:
         page.get_by_label("Username").fill(name)
         page.get_by_label("Password").fill(self.password)
         page.get_by_label("Password").press("Enter")
+        page.locator(".nlc-title, .natslab-playground .nl-playground").first.wait_for()
+        page.evaluate("async () => { await jupyterapp.commands.execute('natslab:open-lessons'); }")
         page.locator(".nlc-title").first.wait_for()
         return Notebook(page, "", console)
 

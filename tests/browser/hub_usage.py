@@ -1,7 +1,7 @@
-"""Measure one JupyterHub user's memory and CPU time for docs/hosting.md: python -m tests.browser.hub_usage"""
+"""Measure one JupyterHub user's memory and CPU time for the benchmarks: python -m tests.browser.hub_usage"""
 
 import contextlib
-import shutil
+import json
 import threading
 import time
 
@@ -9,6 +9,7 @@ import psutil
 from playwright.sync_api import sync_playwright
 
 from natslab.learning import lessons
+from natslab.learning.sections import cut_sections
 from tests.browser.hub import running_hub
 from tests.browser.jupyter import FLAGS, next_notebook
 from tests.kit.workshop import CUTS
@@ -53,9 +54,10 @@ def main():
         meter = Meter(hub, "seat1")
         meter.start()
         tab = hub.log_in(browser, "seat1")
-        meter.report("course page")
-        for name in CUTS:
-            shutil.copy(lessons.shipped() / name, hub.root / "seat1/home/workshop")  # with its solutions
+        meter.report("playground and course page")
+        for name, cuts in CUTS.items():
+            solved = cut_sections(lessons.read_author_edition(name), cuts)
+            (hub.root / "seat1/home/workshop" / name).write_text(json.dumps(solved))
             tab = next_notebook(tab, f"workshop/{name}")
             for index, kind in enumerate(tab.page.evaluate(CELLS)):
                 if kind == "code":

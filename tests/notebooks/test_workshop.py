@@ -2,26 +2,34 @@
 
 from __future__ import annotations
 
+import json
+import re
 import sys
 from pathlib import Path
 
 import pytest
 
-from natslab.learning import lessons
-from natslab.learning.sections import sections
+from natslab.authoring.workshop import prepare_folder
+from natslab.learning import notebook_file, outline, what_if
+from natslab.learning.sections import WHAT_IF_TIME
 from tests.kit import workshop
 
 
-def test_documented_minutes_and_cuts_match_the_lessons() -> None:
-    shortest = 0
-    for name, cuts in workshop.CUTS.items():
-        parts = sections(lessons.read_author_edition(name) or {})
-        assert set(cuts) <= {one.title for one in parts if one.skippable}
-        assert workshop.MINUTES[name] == sum(one.minutes for one in parts if one.title not in cuts), name
-        shortest += sum(one.minutes for one in parts if not one.skippable)
-    whole = sum(workshop.MINUTES.values())
-    assert f"{whole} minutes, and leaves {90 - whole} " in workshop.TEXT
-    assert f": {shortest} minutes." in workshop.TEXT
+def test_documented_timetable_is_the_plan_and_adds_up(tmp_path: Path) -> None:
+    prepare_folder(tmp_path, [], "90-minutes", [], [], [])
+    rows = re.findall(r"^\| (\d):(\d\d) \| (\d+) \| (.+?) \| ?(\d*) \|$", workshop.TEXT, re.MULTILINE)
+    clock, documented = 0, []
+    for hour, minute, minutes, part, questions in rows:
+        assert 60 * int(hour) + int(minute) == clock, part
+        clock += int(minutes)
+        if link := re.search(r"\((?:\.\./notebooks/)?([\w-]+\.\w+)\)", part):
+            documented.append((link[1], int(minutes), int(questions or 0)))
+    planned = [("playground.md", workshop.PLAN.playground, 0)]
+    for lesson in json.loads((tmp_path / outline.FILE).read_bytes())["lessons"]:
+        count = len(what_if.find_questions(notebook_file.read(tmp_path / lesson["file"])))
+        planned.append((lesson["file"], lesson["minutes"], count))
+    assert (clock, documented) == (90, planned)
+    assert f" {round(sum(row[2] for row in planned) * WHAT_IF_TIME / 60)} minutes." in workshop.TEXT
 
 
 @pytest.mark.slow
