@@ -15,9 +15,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import getpass
 import itertools
 import json
 import os
+import re
+import secrets
 import threading
 from collections.abc import Callable
 from pathlib import Path
@@ -39,8 +42,10 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 _NOTES_HEADER = "X-Natslab-Notes"  # of a download: percent-encoded text about the files that it lacks
+_LEARNER_HEADER = "X-Natslab-Learner"  # of a download: a percent-encoded part of its file name
 _MAX_LIST_SIZE = 1200  # bytes of names in that header, so that they fit a dialog and a proxy's buffer
 ABANDONED_AFTER = 120  # seconds without a connection, after which a temporary kernel is shut down
+_SERVER_TAG = secrets.token_hex(3)
 _kernel_watchers: dict[str, asyncio.Task[None]] = {}  # by kernel id
 _folder_lock = threading.Lock()  # two tabs may send requests at once
 
@@ -95,6 +100,7 @@ class WorkHandler(FolderHandler):
         content, notes = await self._run(_download)
         self.set_header(_NOTES_HEADER, quote(" ".join(notes), errors="replace"))
         self.set_header("Cache-Control", "no-store")
+        self.set_header(_LEARNER_HEADER, quote(_name_learner()))
         self.set_attachment_header("natslab-work.zip")
         await self.finish(content, set_content_type="application/zip")
 
@@ -181,7 +187,7 @@ class StartHandler(JupyterHandler):
     @authorized
     async def get(self, name: str | None) -> None:
         """Redirect to the playground, or to the course page of the folder `name`, with the same query."""
-        from natslab.learning import lessons, outline
+        from natslab.learning import course, lessons, outline
 
         name = name or ""
         try:
@@ -195,6 +201,10 @@ class StartHandler(JupyterHandler):
             page = url_path_join("lab/tree", quote(name), outline.FILE) + "?"
         else:
             page = "lab?natslab-playground&"
+            if has_course and name and await asyncio.to_thread(course.read_plan, folder):
+                page += (
+                    f"natslab-folder={quote(name.rstrip('/'))}&"  # there may be other courses, as on Binder
+                )
         self.redirect(f"{self.base_url}{page}{self.request.query}".rstrip("?&"))
 
 
@@ -274,6 +284,16 @@ def _search(question: str, folder: Path) -> dict[str, Any]:
     problems: list[str] = []
     hits = search(question, folder, problems=problems)
     return {"hits": [{**vars(hit), "pieces": split_excerpt(hit)} for hit in hits], "problems": problems}
+
+
+def _name_learner() -> str:
+    """Return a word that tells this user's downloads from those of a class's other learners."""
+    name = os.environ.get("JUPYTERHUB_USER", "")
+    if not name:
+        with contextlib.suppress(KeyError, OSError, ImportError):  # a container's user may have no name
+            name = getpass.getuser()
+        name = f"{name[:40]}-{_SERVER_TAG}"  # a classroom's laptops may share one login
+    return re.sub(r"[^\w.@-]+", "-", name)[-80:].strip("-")
 
 
 def _download(folder: Path, root: Path) -> tuple[bytes, list[str]]:

@@ -27,10 +27,18 @@ export interface Track {
   after: string;
 }
 
+/** A workshop's plan. Its cuts are already in the lessons and their minutes. */
+export interface Plan {
+  title: string;
+  /** The minutes in the playground, before the first lesson. */
+  playground: number;
+}
+
 export interface Outline {
   introduction: string;
   tracks: Track[];
   lessons: LessonOutline[];
+  plan?: Plan | null;
 }
 
 const isText = (value: unknown): boolean => typeof value === 'string';
@@ -43,6 +51,7 @@ export function parseOutline(text: string): Outline | null {
     const valid =
       outline.format === FORMAT &&
       isText(outline.introduction) &&
+      (!outline.plan || (isText(outline.plan.title) && Number.isFinite(outline.plan.playground))) &&
       outline.tracks.every(({ title, about, after, lessons }) => isTextList([title, about, after]) && isTextList(lessons)) &&
       outline.lessons.every(
         ({ file, title, chapter, about, minutes, core_minutes, sections, after, terms }) =>

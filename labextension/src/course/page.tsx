@@ -24,8 +24,8 @@ export interface PageProps extends ClosedLabsProps, SearchProps {
 }
 
 /** Format the time for some lessons, without and with their optional sections: "20–30 min", or "4–5.5 hours". */
-function formatDuration(members: Lesson[], trans: TranslationBundle): string {
-  const sum = (field: 'core_minutes' | 'minutes'): number => members.reduce((total, { outline }) => total + (outline?.[field] ?? 0), 0);
+function formatDuration(members: Lesson[], trans: TranslationBundle, extraMinutes = 0): string {
+  const sum = (field: 'core_minutes' | 'minutes'): number => members.reduce((total, { outline }) => total + (outline?.[field] ?? 0), extraMinutes);
   const range = (values: number[]): string => [...new Set(values)].join('–');
   const minutes = [sum('core_minutes'), sum('minutes')];
   return minutes[1] < 120 ? trans.__('%1 min', range(minutes)) : trans.__('%1 hours', range(minutes.map(value => Math.round(value / 30) / 2)));
@@ -128,22 +128,45 @@ function LessonRow({ trans, lessons, open, getNewerEdition, lesson, isOutdated, 
   );
 }
 
-/** Render `members` under the headings of their chapters. */
+/** Render the playground as the first step of a plan. */
+function PlaygroundRow({ trans, openPlayground, minutes }: PageProps & { minutes: number }) {
+  return (
+    <li className="nlc-lesson" data-testid="playground">
+      <span className="nlc-number" />
+      <div>
+        <button type="button" className="nlc-title" onClick={openPlayground}>
+          {trans.__('Playground')}
+        </button>
+      </div>
+      <div className="nlc-status">{trans.__('%1 min', minutes)}</div>
+    </li>
+  );
+}
+
+/** Render `members` under the headings of their chapters or, with a plan, as one list. */
 function Chapters(props: PageProps & { members: Lesson[]; isBrief: boolean }) {
   const outdated = useOutdated(props, props.members);
+  const renderRow = (lesson: Lesson) => <LessonRow key={lesson.path} {...props} lesson={lesson} isOutdated={outdated.includes(lesson.path)} />;
+  const plan = props.lessons.outline?.plan;
+  if (plan) {
+    const { list } = props.lessons;
+    return (
+      <>
+        <ul>
+          {plan.playground > 0 && props.members[0] === list[0] && <PlaygroundRow {...props} minutes={plan.playground} />}
+          {props.members.map(renderRow)}
+        </ul>
+        <small className="nlc-note">{props.trans.__('Times are estimates, with the what-if questions: %1 in all.', formatDuration(list, props.trans, plan.playground))}</small>
+      </>
+    );
+  }
   const chapterOf = (lesson: Lesson): string => lesson.outline?.chapter || props.trans.__('Other lessons');
   return (
     <>
       {[...new Set(props.members.map(chapterOf))].map(chapter => (
         <section key={chapter}>
           <h3>{chapter}</h3>
-          <ul>
-            {props.members
-              .filter(lesson => chapterOf(lesson) === chapter)
-              .map(lesson => (
-                <LessonRow key={lesson.path} {...props} lesson={lesson} isOutdated={outdated.includes(lesson.path)} />
-              ))}
-          </ul>
+          <ul>{props.members.filter(lesson => chapterOf(lesson) === chapter).map(renderRow)}</ul>
         </section>
       ))}
       <small className="nlc-note">{props.trans.__('Times are estimates, without and with the optional sections.')}</small>
@@ -190,7 +213,7 @@ function Contents(props: TrackProps & { selected?: Track; next?: Lesson }) {
   return (
     <div ref={top} className="nlc-contents">
       <div className="nlc-heading">
-        <h2>{tracks.length > 0 ? trans.__('Choose a track') : trans._n('Your lesson', 'Your %1 lessons', list.length)}</h2>
+        <h2>{tracks.length > 0 ? trans.__('Choose a track') : lessons.outline?.plan ? trans.__('Your plan') : trans._n('Your lesson', 'Your %1 lessons', list.length)}</h2>
         {tracks.length > FIRST_TRACKS && (
           <button type="button" className="nlc-link" aria-expanded={showsAllTracks} onClick={() => setShowsAllTracks(!showsAllTracks)}>
             {trans.__('All %1 tracks', tracks.length)}
@@ -239,7 +262,7 @@ export function CoursePage(props: TrackProps) {
         <>
           <div className="nlc-opening">
             <div>
-              <h1>{trans.__('Learn NATS by running it')}</h1>
+              <h1>{lessons.outline?.plan?.title || trans.__('Learn NATS by running it')}</h1>
               <p className="nlc-lead">{lessons.outline?.introduction}</p>
               {lessons.ready && !lessons.outline && (
                 <p role="alert">{trans.__('The course outline cannot be read. To write it again, run %1 for this folder.', 'natslab lessons')}</p>

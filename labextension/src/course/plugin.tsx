@@ -93,7 +93,7 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
     const openSection = async ({ path }: Lesson, { cell, section }: Pick<Hit, 'cell' | 'section'>): Promise<void> => {
       const panel = (await app.commands.execute('docmanager:open', { path })) as NotebookPanel | undefined;
       if (panel && !panel.isDisposed) {
-        await showSection(panel, { cell, section });
+        await showSection(panel, { cell, section }, trans);
       } else {
         localStorage.setItem(`${SECTION_KEY}/${path}`, JSON.stringify({ cell, section }));
       }
@@ -124,7 +124,7 @@ export const coursePlugin: JupyterFrontEndPlugin<void> = {
       const section = localStorage.getItem(`${SECTION_KEY}/${panel.context.path}`);
       if (section !== null) {
         localStorage.removeItem(`${SECTION_KEY}/${panel.context.path}`);
-        await showSection(panel, JSON.parse(section) as Hit);
+        await showSection(panel, JSON.parse(section) as Hit, trans);
       }
     };
     const addNavigation = (panel: NotebookPanel): void => {

@@ -2,9 +2,11 @@
 
 import * as React from 'react';
 import { useEffect, useRef, useState } from 'react';
+import { Notification } from '@jupyterlab/apputils';
 import { URLExt } from '@jupyterlab/coreutils';
 import type { NotebookPanel } from '@jupyterlab/notebook';
 import { ServerConnection } from '@jupyterlab/services';
+import type { TranslationBundle } from '@jupyterlab/translation';
 import { revealAtTop } from '../lesson/scrolling';
 import type { Lesson } from '../panel/lessons';
 import type { ClosedLabsProps } from './closed-labs';
@@ -105,7 +107,7 @@ export function SearchResults({ trans, lessons, openSection, reply }: SearchProp
 const lettersOf = (heading: string): string => heading.replace(/\]\(\S*\)|[^\p{L}\p{N}]/gu, '');
 
 /** Select the cell with a section's heading, and scroll to the heading. A copy that lacks the section stays as it is. */
-export async function showSection(panel: NotebookPanel, { cell: id, section }: Pick<Hit, 'cell' | 'section'>): Promise<void> {
+export async function showSection(panel: NotebookPanel, { cell: id, section }: Pick<Hit, 'cell' | 'section'>, trans: TranslationBundle): Promise<void> {
   await Promise.all([panel.context.ready, panel.revealed]);
   const { content } = panel;
   const isWanted = (heading: string | null): boolean => lettersOf(heading ?? '') === lettersOf(section);
@@ -115,5 +117,7 @@ export async function showSection(panel: NotebookPanel, { cell: id, section }: P
     content.deselectAll();
     content.activeCellIndex = content.widgets.indexOf(cell);
     revealAtTop(content, () => [...cell.node.querySelectorAll('h1, h2')].find(({ textContent }) => isWanted(textContent)) ?? cell.node);
+  } else if ((content.model?.getMetadata('natslab') as { cuts?: string[] } | undefined)?.cuts?.some(isWanted)) {
+    Notification.info(trans.__("The section “%1” is not part of this workshop's plan.", section), { autoClose: 10_000 });
   }
 }

@@ -49,6 +49,12 @@ function readDetails(path: string, notebook?: INotebookContent): LessonDetails {
   };
 }
 
+/** Return the folder that the URL names, as natslab/server_extension.py does for a plan's playground; or else null. */
+function readRequestedFolder(): string | null {
+  const name = new URLSearchParams(location.search).get('natslab-folder');
+  return name && `${name}/`;
+}
+
 const GRADED_CELL = /^%%?natslab (answer|check|challenge check)\b/;
 
 /** The list of lessons in JupyterLab's file tree, with the learner's progress. */
@@ -59,7 +65,7 @@ export class Lessons {
   outline: Outline | null = null;
   /** Whether a search for the lessons has finished. */
   ready = false;
-  private chosenFolder: string | null = null; // that of the course page that was shown last
+  private chosenFolder = readRequestedFolder(); // or that of the course page that was shown last
   private detailsByPath = new Map<string, { modified: string; details: LessonDetails }>();
   private ranAt = new Map<string, number>(); // by path
   private results = parseMastery('');

@@ -52,7 +52,7 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
     launcher: ILauncher | null
   ) => {
     const { commands, shell } = app;
-    const { trans, links } = workbench;
+    const { trans, links, lessons } = workbench;
     const label = trans.__('NATS playground');
     const tracker = new WidgetTracker<PlaygroundTab>({ namespace: PLAYGROUND_ID });
     const connection = new PlaygroundConnection(app.serviceManager, links.pageId, label);
@@ -60,12 +60,28 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
     const saved = keepAcrossReloads(() => tab);
     const requested = new URLSearchParams(location.search).get(PARAMETER);
 
+    /** Lead from the tab to the first unfinished lesson, if the folder's plan begins with the playground. */
+    const showPlan = (): void => {
+      const plan = lessons.outline?.plan;
+      const next = lessons.list.find(lesson => !lessons.isFinished(lesson));
+      if (plan?.playground && next) {
+        const text = trans.__('Play for about %1 minutes, then go on.', plan.playground);
+        tab?.showPlan(
+          plan.title ? `${plan.title} · ${text}` : text,
+          trans.__('Next: %1 →', `${next.number} ${next.title}`),
+          () => runInBackground(commands.execute('docmanager:open', { path: next.path }), trans.__('Open %1', next.path))
+        );
+      }
+    };
+    lessons.changed.connect(showPlan);
+
     /** Return the tab. A new one starts its kernel at once, even while JupyterLab is still loading. */
     const ensureTab = (level: unknown): PlaygroundTab => {
       if (!tab) {
         const openCourse = (): void => runInBackground(commands.execute(COMMANDS.lessons));
         tab = new PlaygroundTab(connection, trans, /^[1-4]$/.test(String(level)) ? Number(level) : 1, openCourse);
         tab.disposed.connect(() => (tab = null));
+        runInBackground(lessons.refresh());
       }
       return tab;
     };

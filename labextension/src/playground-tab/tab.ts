@@ -22,6 +22,7 @@ export class PlaygroundTab extends Widget {
   private host = h('div', { class: 'natslab-playground-page' });
   private note = h('div', { class: 'natslab-playground-note', role: 'status' });
   private style = h('style');
+  private planBar = h('p', { class: 'natslab-playground-plan' });
 
   constructor(
     private connection: PlaygroundConnection,
@@ -45,6 +46,14 @@ export class PlaygroundTab extends Widget {
   /** The level that the page shows, or showed last. */
   get level(): number {
     return Number(this.host.querySelector<HTMLElement>('.nl-playground')?.dataset.level) || this.lastLevel;
+  }
+
+  /** Show a line above the page with the playground's place in a workshop's plan, and a button that leads on. */
+  showPlan(text: string, label: string, goOn: () => void): void {
+    const button = h('button', { type: 'button' }, label);
+    button.addEventListener('click', goOn);
+    this.planBar.replaceChildren(h('span', {}, text), button);
+    this.host.before(this.planBar);
   }
 
   dispose(): void {

@@ -14,6 +14,7 @@ import { OpenDocuments } from './documents';
 
 const MAX_ZIP_SIZE = 110 * 2 ** 20; // as in natslab/learning/work_archive.py; checked here to spare the upload
 const NOTES_HEADER = 'X-Natslab-Notes';
+const LEARNER_HEADER = 'X-Natslab-Learner';
 const URL_LIFETIME_MS = 600_000; // of a download's blob, which the browser reads after its "Save as" dialog
 
 /** The server's reply to a restore. `written` has paths relative to the lessons' folder. */
@@ -29,12 +30,12 @@ function showParagraphs(title: string, paragraphs: string[]): void {
   runInBackground(showDialog({ title, body: new Widget({ node }), buttons: [Dialog.okButton()] }));
 }
 
-/** Let the browser save `blob` under a name with the local date and time, and return that name. */
-function saveAsFile(blob: Blob): string {
+/** Let the browser save `blob` under a name with the learner and the local date and time, and return that name. */
+function saveAsFile(blob: Blob, learner: string): string {
   const now = new Date();
   const local = new Date(now.getTime() - now.getTimezoneOffset() * 60_000).toISOString();
   const link = document.createElement('a');
-  link.download = `natslab-work-${local.slice(0, 16).replace('T', '-').replace(':', '')}.zip`;
+  link.download = `${['natslab-work', learner, local.slice(0, 16).replace('T', '-').replace(':', '')].filter(Boolean).join('-')}.zip`;
   link.href = URL.createObjectURL(blob);
   link.click();
   setTimeout(() => URL.revokeObjectURL(link.href), URL_LIFETIME_MS);
@@ -89,7 +90,7 @@ export const workPlugin: JupyterFrontEndPlugin<void> = {
       }
       const { complete, outside } = await documents.save(folder);
       const response = await request('work', { folder });
-      const name = saveAsFile(await response.blob());
+      const name = saveAsFile(await response.blob(), decodeURIComponent(response.headers.get(LEARNER_HEADER) ?? ''));
       const nested = outside.filter(path => path.includes('/')); // the server reports those in the root
       const notes = [
         decodeURIComponent(response.headers.get(NOTES_HEADER) ?? ''),
