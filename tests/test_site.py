@@ -64,11 +64,13 @@ def root(built: Path, tmp_path: Path) -> Path:
 @pytest.mark.slow
 def test_lesson_has_its_recording_and_folds_what_gives_results_away(built: Path) -> None:
     article = read_page(built, "notebooks/80-news.html").article
-    script = (built / "build/site/notebooks" / article.script["src"]).read_text()
+    script = (
+        built / "build/site/notebooks" / article.select_one("[data-page-scenes]")["data-page-scenes"]
+    ).read_text()
     scenes = json.loads(gzip.decompress(base64.b64decode(script.split('"')[1])))
     assert len(scenes[article.select_one(".natslab-place")["data-reel"]]["frames"]) > 1
-    folded = " ".join(details.extract().text for details in article.select("details:not([open])"))
-    for spoiler in ("2 copies", "sub sport", "fan.count"):
+    folded = " ".join(details.extract().text for details in article.select("details:not(details *)"))
+    for spoiler in ("2 copies", "sub sport", "ann.count"):
         assert spoiler in folded
         assert spoiler not in article.text
     assert folded.count("pub sport goal") == 1, "the wrong solution is left out"
@@ -186,7 +188,7 @@ def test_page_missing_from_the_readme_is_refused(root: Path, tmp_path: Path) -> 
 def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     folder, lesson = root / "build/site-cache", root / "notebooks/80-news.ipynb"
     strict, reusing = recordings.RecordingCache(folder), recordings.RecordingCache(folder, reuse=True)
-    digest = reusing.load(lesson).code_digest
+    digest = json.loads((folder / "80-news.json").read_bytes())["code_digest"]
     monkeypatch.setattr(recordings, "code_digest", lambda: digest)
     lesson.write_text(lesson.read_text().replace("Describe here", "Other prose"))
     assert strict.load(lesson)
@@ -204,6 +206,24 @@ def test_failing_lesson_fails_the_build(root: Path) -> None:
     lesson.write_text(lesson.read_text().replace("(1, 1)", "(1, 2)"))
     done = build(root)
     assert done.returncode == 1 and lesson.name in done.stderr
+
+
+@pytest.mark.soak
+def test_what_if_question_without_an_answer_fails_the_build(root: Path) -> None:
+    lesson = root / "notebooks/80-news.ipynb"
+    notebook = notebook_file.read(lesson)
+    source = "**What if** ben is away?\n\n```diff\n- news --as ben\n+ other --as ben\n```\n\n"
+    source += "<!--\nassert ben.count == 7\n# result: Ben got nothing.\n-->"
+    question = {"cell_type": "markdown", "id": "80-if", "metadata": {"tags": ["what-if"]}, "source": source}
+    notebook["cells"].insert(6, question)
+    lesson.write_text(json.dumps(notebook))
+    done = build(root)
+    assert done.returncode == 1 and "ben is away" in done.stdout
+    lesson.write_text(json.dumps(notebook).replace("== 7", "== 0"))
+    assert build(root).returncode == 0
+    answer = read_page(root, "notebooks/80-news.html").select_one(".lesson-change")
+    assert "Ben got nothing" in answer.text and answer.select(".natslab-place")
+    assert (root / "build/site/notebooks" / answer["data-scenes"]).is_file()
 
 
 def test_unrecorded_lesson_shows_its_stored_pictures() -> None:

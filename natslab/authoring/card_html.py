@@ -6,6 +6,7 @@ labextension/src/page/what-if.ts opens from a button.
 
 from __future__ import annotations
 
+import difflib
 import html
 import itertools
 import re
@@ -16,7 +17,7 @@ from typing import Any
 from natslab.authoring.cell_html import StoreImage, read_data, render_code, render_outputs
 from natslab.authoring.lesson_recording import LessonRecording, Outputs, Run, list_changes, name_change
 from natslab.commands.learning.card import inline_markdown
-from natslab.learning.what_if import SLOT, Question
+from natslab.learning.what_if import Question
 
 #: Receives a run's packed scenes, and returns the value of `data-scenes` by which the page finds them.
 StoreScenes = Callable[[str], str]
@@ -28,10 +29,11 @@ _CARD = re.compile(
     r'|<p class="nl-what">.*?</p>(?P<other>.*))</div>',
     re.DOTALL,
 )
-#: The kernel's comparison addresses a learner who has made the change.
+#: The kernel's comparison addresses a learner. Its original is not the page's, so random values differ.
 _FOR_READERS = {
     ">Your run ": ">This run ",
-    "<th>yours</th>": "<th>changed</th>",
+    "<th>original</th><th>yours</th>": "<th>original, in another run</th><th>changed</th>",
+    "<p>In the original: ": "<p>In another run of the original: ",
     ", and you have run the original yourself.</small>": ".</small>",
 }
 
@@ -108,25 +110,36 @@ class CardRenderer:
         name, recording = name_change(question, value), self._recording
         run = recording.changes.get(name) if recording else None
         if run is not None:
-            content, note = self._render_run(run, question)
+            content, note = self._render_run(run, question), "A recording of a real run with this change:"
+        elif recording and name in recording.faults:
+            content, note = "", "This change could not be run when the page was recorded:"
         elif question.result:
             lead, stop, rest = question.result.partition(". ")
             content = _render_sentences([lead + stop.strip(), rest])
-            note = "This run was not recorded. That is the result that the lesson tests for."
+            note = "This change was not recorded. Its result is the one that the lesson tests for:"
         else:
-            content, note = "", "This run was not recorded. Run the lesson to see its result."
-        if run is None and recording and name in recording.faults:
-            content, note = "", "The run with this change failed while this page was recorded."
+            content, note = "", "This change was not recorded. Run the lesson to see its result:"
         scenes = f' data-scenes="{self._store_scenes(run.scenes)}"' if run and run.scenes else ""
         title = inline_markdown(question.describe(value).removesuffix("?"))
         return (
             f'<details class="lesson-change"{scenes}><summary>What if {title}?</summary>'
-            f'{_render_diff(question, value)}{content}<p class="lesson-origin"><small>{note}</small>'
-            f"{_render_button('Back to the original', 'data-original')}</p></details>"
+            f"<small>{note}</small>{self._render_diff(question, value)}{content}"
+            f"{_render_button('Back to the original', 'data-original')}</details>"
         )
 
-    def _render_run(self, run: Run, question: Question) -> tuple[str, str]:
-        """Return the HTML of a changed run, and the sentence that says what it is."""
+    def _render_diff(self, question: Question, value: str) -> str:
+        """Return the whole lines that a question removes and adds."""
+        lines = []
+        for name, source in question.apply(self._sources, value).items():
+            old, new = self._sources[name].splitlines(), source.splitlines()
+            for kind, a, b, c, d in difflib.SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
+                if kind != "equal":
+                    lines += [f"<del>{html.escape(line)}</del>" for line in old[a:b]]
+                    lines += [f"<ins>{html.escape(line)}</ins>" for line in new[c:d]]
+        return f'<pre class="lesson-diff">{"".join(lines)}</pre>'
+
+    def _render_run(self, run: Run, question: Question) -> str:
+        """Return what a changed run has printed, its card, and its pictures."""
         printed, pictures, comparison, is_follower = [], [], "", False
         for name, outputs in run.outputs.items():
             for output in outputs:
@@ -139,11 +152,8 @@ class CardRenderer:
             is_follower |= name == question.experiment
         for old, new in _FOR_READERS.items():
             comparison = comparison.replace(old, new)
-        note = "This is a recording of a real run with this change."
-        if "original" in comparison:
-            note += " The original was run again to compare, so its random values differ from those above."
         shown = (render_outputs(outputs, self._store_image) for outputs in (printed, pictures))
-        return comparison.join(shown), note
+        return comparison.join(shown)
 
 
 def _read_card(output: dict[str, Any]) -> str:
@@ -159,18 +169,6 @@ def _render_sentences(sentences: Iterable[str]) -> str:
     return "".join(
         f"{tag}{inline_markdown(text)}</p>" for tag, text in zip(tags, sentences, strict=False) if text
     )
-
-
-def _render_diff(question: Question, value: str) -> str:
-    """Return the lines that a question removes and adds. Those that it keeps are shown once."""
-    lines = []
-    for change in question.changes:
-        old, new = change.old.splitlines(), change.new.replace(SLOT, value).splitlines()
-        lines += [f"<del>{html.escape(line)}</del>" for line in old if line not in new]
-        for line in new:
-            tag = "span" if line in old else "ins"
-            lines.append(f"<{tag}>{html.escape(line)}</{tag}>")
-    return f'<pre class="lesson-diff">{"".join(lines)}</pre>'
 
 
 def _render_button(label: str, attributes: str) -> str:

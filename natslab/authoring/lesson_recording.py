@@ -161,10 +161,14 @@ def _record_change(front_end: FrontEnd, file: Path, question: Question, value: s
 
 def _run_followers(front_end: FrontEnd, experiment: str) -> dict[str, Outputs]:
     """Run the cells that complete an experiment's card, as Shift+Enter does; return its pictures' outputs."""
-    pictures = {}
-    for cell in front_end.lesson.list_followers(front_end.lesson.cells[experiment]):
+    pictures: dict[str, Outputs] = {}
+    cells = [front_end.lesson.cells[experiment]]
+    cells += front_end.lesson.list_followers(cells[0])
+    for previous, cell in itertools.pairwise(cells):
         if not (cell.is_picture or cell.is_answer or cell.is_hidden):
             break
+        if cell.is_picture and pictures and cell.index > previous.index + 1:
+            break  # a further picture has its own text, which is about the original
         reply = front_end.run(cell.id)
         if cell.is_picture and not reply.error:  # the change may have removed what it is about
             pictures[cell.id] = reply.outputs

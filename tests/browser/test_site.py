@@ -23,11 +23,12 @@ from playwright.sync_api import Browser, Page, Route, expect
 from natslab.learning.lessons import catalogue
 from tests.manual import ROOT
 
-pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(3000)]
+pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(7200)]
 
 BASE = "http://localhost/natslab/"  # never contacted: the test answers every request
 LESSON = f"{BASE}notebooks/03-request-reply.html"
 REVEAL = "document.querySelectorAll('.lesson-prediction').forEach(form => form.requestSubmit())"
+ASK_ALL = "document.querySelectorAll('[data-change]').forEach(button => button.click())"
 CUT_OFF = "[...document.querySelectorAll('.nl-scroll')].some(el => el.scrollWidth > el.clientWidth + 1)"
 
 
@@ -73,7 +74,7 @@ def visit(browser: Browser, site: Path) -> Iterator[tuple[Page, list[str]]]:
 def check_lesson(page: Page) -> None:
     page.goto(LESSON)
     check_prediction_and_replay(page)
-    view = page.locator("#load-balancing-with-a-queue-group .natslab.nl")
+    view = page.locator("#load-balancing-with-a-queue-group .lesson-outcome .natslab.nl")
     view.get_by_role("button", name="More detail").click()
     sentence = view.locator("[data-key=sentence]")
     expect(sentence).to_contain_text("30 requests")
@@ -96,13 +97,13 @@ def check_lesson(page: Page) -> None:
     expect(page).to_have_url(f"{BASE}notebooks/04-queue-groups.html")
 
     page.goto(f"{LESSON}#key-terms")
-    expect(page.locator(".natslab-place:empty")).to_have_count(0)
+    expect(page.locator(".lesson-outcome .natslab-place:empty")).to_have_count(0)
     expect(page.locator("#key-terms h2")).to_be_in_viewport()
 
 
 def check_prediction_and_replay(page: Page) -> None:
     section = page.locator("#a-request-and-its-reply")
-    view, answer = section.locator(".natslab.nl").first, section.get_by_text("counted 4")
+    view, answer = section.locator(".natslab.nl").first, section.get_by_text("counted 4").first
     expect(view).to_be_attached()
     expect(view).to_be_hidden()
     expect(answer).to_be_hidden()
@@ -130,7 +131,8 @@ def check_every_page_on_a_phone(page: Page, site: Path) -> None:
     too_wide, with_views = [], set()
     for path in sorted(site.rglob("*.html")):
         page.goto(f"{BASE}{path.relative_to(site)}")
-        expect(page.locator(".natslab-place:not(:has(.nl svg))")).to_have_count(0)
+        page.evaluate(ASK_ALL)
+        expect(page.locator(".natslab-place:not(:has(.nl svg))")).to_have_count(0, timeout=60_000)
         if page.locator(".natslab-place").count():
             with_views.add(f"{path.stem}.ipynb")
         page.evaluate("document.querySelectorAll('article details').forEach(details => details.open = true)")
