@@ -75,6 +75,11 @@ def needs(context: Context, peers: tuple[str, ...]) -> Result:
 
     If one is missing, the cell shows how to install it and succeeds; with NATSLAB_REQUIRE_PEERS=1 it fails.
     Without a cell body, list the peers and whether each was found.
+
+    The body and the programs that it starts get the variables that the peers need, such as GOPATH, PATH or
+    NODE_PATH, which Node.js reads only for `require`. Only natslab's commands display their results there, so
+    print other values. `natslab.peers.catalogue.find("helm")` returns a program's path, and
+    `natslab.peers.redis.start_redis()` and `natslab.peers.rabbitmq.start_rabbitmq()` start a private broker.
     """
     if context.body is None:
         return _list_peers(catalogue.with_requirements(peers or catalogue.PEERS))
