@@ -12,7 +12,7 @@ from sphinx.cmd.build import build_main
 from natslab.errors import CommandError, NatslabError
 from natslab.learning.lessons import match_lessons
 from website import front_page, links, search, sources
-from website.playground_recording import Story, load_story, record_story
+from website.playground_recording import Story, load_story, record_story, save_story
 from website.recordings import RecordingCache
 from website.repository import Repository
 
@@ -57,7 +57,9 @@ def _get_story(root: Path, path: Path, reuse: bool) -> Story | None:
     if story := load_story(path, reuse):
         return story
     click.echo("Recording the playground for the front page, which takes half a minute.")
-    return record_story(path)
+    story = record_story()
+    save_story(story, path)
+    return story
 
 
 def _select_lessons(folder: Path, selection: str) -> list[Path]:

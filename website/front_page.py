@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-import html
 import re
-from collections.abc import Iterator
+from html import escape
 
 import msgspec
 
@@ -15,6 +14,13 @@ SCRIPT = "_static/playground-recording.js"  # a script, because a page that was 
 
 _ANIMATION = re.compile(r'^<img src="docs/images/playground\.gif".*>$', re.MULTILINE)
 _SETTINGS = "---\nhide-toc: true\n---\n\n"
+_FIGURE = """\
+<figure class="front-recording">
+<figcaption><span>A recording of the playground, on a real NATS server</span><ol>{captions}</ol></figcaption>
+<div class="front-picture" role="img" aria-label="A shop, a stream and two packers"><div inert></div></div>
+<div class="front-controls" hidden><button type="button" class="front-play"></button>{steps}</div>
+</figure>
+<script defer src="{script}"></script>"""
 
 
 def has_animation(readme: str) -> bool:
@@ -25,8 +31,9 @@ def has_animation(readme: str) -> bool:
 def build_page(readme: str, story: Story, links: dict[str, str]) -> str:
     """Return the front page's MyST. `links` has the target of each button by its text, the main one first."""
     buttons = " ".join(f"[{text}]({target})" for text, target in links.items())
-    figure = "\n".join(_render_figure(story))
-    blocks = [f"{{.front-links}}\n{buttons}"] * bool(links) + [f"```{{raw}} html\n{figure}\n```"]
+    blocks = [f"{{.front-links}}\n{buttons}"] * bool(links) + [
+        f"```{{raw}} html\n{render_figure(story)}\n```"
+    ]
     return _SETTINGS + _ANIMATION.sub(lambda _: "\n\n".join(blocks), readme, count=1)
 
 
@@ -36,17 +43,8 @@ def build_script(story: Story) -> bytes:
     return b"natslabPlay(" + msgspec.json.encode([story, renderer]) + b");\n"
 
 
-def _render_figure(story: Story) -> Iterator[str]:
-    """Yield the lines of the recording's HTML. Its controls are hidden until the script runs."""
-    yield '<figure class="front-recording">'
-    yield "<figcaption><span>A recording of the playground, on a real NATS server</span><ol>"
-    for step in story.steps:
-        yield f"<li><strong>{html.escape(step.headline)}</strong> {html.escape(step.note)}</li>"
-    yield "</ol></figcaption>"
-    yield '<div class="front-picture" role="img" aria-label="A shop, a stream and two packers">'
-    yield "<div inert></div></div>"
-    yield '<div class="front-controls" hidden><button type="button" class="front-play"></button>'
-    for step in story.steps:
-        yield f'<button type="button" class="front-step">{html.escape(step.name)}</button>'
-    yield "</div></figure>"
-    yield f'<script defer src="{SCRIPT}"></script>'
+def render_figure(story: Story) -> str:
+    """Return the recording's HTML, which loads SCRIPT. Its controls are hidden until that has run."""
+    captions = (f"<li><strong>{escape(s.headline)}</strong> {escape(s.note)}</li>" for s in story.steps)
+    steps = (f'<button type="button" class="front-step">{escape(s.name)}</button>' for s in story.steps)
+    return _FIGURE.format(captions="".join(captions), steps="".join(steps), script=SCRIPT)

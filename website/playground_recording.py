@@ -79,20 +79,22 @@ def load_story(path: Path, reuse: bool = False) -> Story | None:
     return story if reuse or story.digest == _compute_digest() else None
 
 
-def record_story(path: Path) -> Story:
-    """Run the playground, write the story to `path`, and return it. Raises CommandError if no run fits."""
+def save_story(story: Story, path: Path) -> None:
+    """Write a story to the file `path`."""
+    write_atomic(path, msgspec.json.encode(story))
+
+
+def record_story(options: flow.Options = _OPTIONS) -> Story:
+    """Run the playground, and return the story, drawn with `options`. Raises CommandError if no run fits."""
     for _ in range(ATTEMPTS):
         playground = Playground(LEVEL)
         try:
             steps = _Run(playground.lab).play()
-            story = _draw_story(playground.lab.tape, steps)
+            return _draw_story(playground.lab.tape, steps, options)
         except _Deviation as e:
             problem = str(e)
-            continue
         finally:
             playground.stop()
-        write_atomic(path, content := msgspec.json.encode(story))
-        return msgspec.json.decode(content, type=Story)
     raise CommandError(
         f"The playground could not be recorded for the front page: {problem}.",
         "Try again when the machine is less busy. To check the installation, run: natslab doctor",
@@ -136,7 +138,7 @@ class _Run:
             Step(
                 killed - READING_TIME,
                 "Orders flow",
-                "A stream stores a shop's orders, and two packers share them.",
+                "Two packers share the orders in a stream.",
                 "Each finished order is confirmed by an ack.",
             ),
             Step(
@@ -148,7 +150,7 @@ class _Run:
             Step(
                 again.started,
                 "Second try",
-                f"The server has delivered {name} again, to {rescuer}.",
+                f"{name.capitalize()} was delivered again, to {rescuer}.",
                 "The stream had kept it.",
             ),
             Step(
@@ -184,9 +186,9 @@ class _Run:
         raise _Deviation(problem)
 
 
-def _draw_story(tape: Tape, steps: list[Step]) -> Story:
+def _draw_story(tape: Tape, steps: list[Step], options: flow.Options) -> Story:
     """Return the story of a tape, whose `steps` are in tape time."""
-    player = create_flow_player(tape, _OPTIONS)
+    player = create_flow_player(tape, options)
     events = tape.order.between(0, tape.head)
     times = list(itertools.accumulate((event.t for event in events), max))  # reports can be out of order
     # A step begins one frame after its event, so that its first scene has the related events too.

@@ -8,10 +8,7 @@ A view's name also selects its images in docs/views.md, and `views` selects all 
 
 from __future__ import annotations
 
-import base64
 import copy
-import io
-import itertools
 import subprocess
 import sys
 import tempfile
@@ -19,13 +16,13 @@ from pathlib import Path
 
 import nbformat
 from nbval.plugin import coalesce_streams
-from PIL import Image
 from playwright.sync_api import Browser, sync_playwright
 
 from natslab.authoring.masks import Masks, open_masks
 from natslab.authoring.outputs import run_lesson, write_notebook
 from natslab.commands.doctor import find_chromium
 from tests import manual
+from tests.browser.animation import animation
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.browser.playground.tab import SLOW, visit
 from tests.programs.samples import documented_exploration
@@ -158,38 +155,19 @@ def workbench(browser: Browser, target: Path) -> None:
         close_notebook(notebook)
 
 
-def animation(browser: Browser, target: Path) -> None:
-    """Save a GIF of the playground's level 3 at its real speed: a packer is killed, and no order is lost."""
-    frames: list[tuple[float, str]] = []  # each time in seconds, and its PNG in base64
-
-    def capture(frame: dict) -> None:
-        screencast.send("Page.screencastFrameAck", {"sessionId": frame["sessionId"]})
-        if not frames or frame["metadata"]["timestamp"] - frames[-1][0] > 0.06:
-            frames.append((frame["metadata"]["timestamp"], frame["data"]))
-
+def playground(browser: Browser, target: Path) -> None:
+    """Save a screenshot of the playground's level 3, after a packer was killed, to `target`."""
     with (
         tempfile.TemporaryDirectory() as folder,
         running(Path(folder)) as jupyter,
-        visit(browser, jupyter, "lab?reset&natslab-playground=3", (1200, 720)) as tab,
+        visit(browser, jupyter, "lab?reset&natslab-playground=3", (1060, 660)) as tab,
     ):
         page = tab.page
         page.get_by_role("button", name="after the work").click(timeout=SLOW)
-        page.wait_for_timeout(5000)  # let the stream fill
-        screencast = page.context.new_cdp_session(page)
-        screencast.on("Page.screencastFrame", capture)
-        screencast.send("Page.startScreencast", {"format": "png"})
-        page.wait_for_timeout(2500)
+        page.wait_for_timeout(7500)  # let the stream fill
         page.get_by_role("button", name="Kill packer-2").click()
         page.locator(".pg-goal[data-met]", has_text="Kill").wait_for()
-        page.wait_for_timeout(3000)
-        screencast.send("Page.stopScreencast")
-        x, y, width, height = tab.root.bounding_box().values()
-    screens = (Image.open(io.BytesIO(base64.b64decode(png))) for _, png in frames[:-1])
-    images = [screen.crop((x, y, x + width, y + height)).convert("RGB") for screen in screens]
-    palette = images[len(images) // 3].quantize(128, Image.Quantize.MAXCOVERAGE, kmeans=1)
-    first, *later = (image.quantize(palette=palette, dither=Image.Dither.NONE) for image in images)
-    durations = [round(1000 * (end - start), -1) for (start, _), (end, _) in itertools.pairwise(frames)]
-    first.save(target, save_all=True, append_images=later, duration=durations, loop=0)
+        tab.root.screenshot(path=target)
 
 
 def views(images: list[tuple[Path, list[str]]]) -> None:
@@ -209,7 +187,12 @@ def fault_diagram() -> None:
 
 def take_screenshots(wanted: list[str]) -> int:
     """Regenerate the named images of JupyterLab, or all if `wanted` is empty. Return the exit code."""
-    images = {screenshot: "routing.png", workbench: "workbench.png", animation: "playground.gif"}
+    images = {
+        screenshot: "routing.png",
+        workbench: "workbench.png",
+        animation: "playground.gif",
+        playground: "playground.png",
+    }
     chosen = [take for take in images if not wanted or take.__name__ in wanted]
     if not chosen:
         return 0
