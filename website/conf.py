@@ -4,11 +4,13 @@ from __future__ import annotations
 
 from typing import Any
 
+from pygments.lexers.special import TextLexer
 from sphinx import addnodes
 from sphinx.application import Sphinx
 
 import natslab
 from website import api, sources
+from website.line_breaks import add_line_breaks
 
 project = html_title = "natslab"
 release = version = natslab.__version__
@@ -30,9 +32,9 @@ html_theme = "furo"
 templates_path = ["templates"]
 html_static_path = ["static"]
 html_css_files = ["site.css"]
-html_js_files = ["navigation.js"]
+html_js_files = ["navigation.js", "tables.js"]
 html_favicon = "static/favicon.svg"
-html_copy_source = html_show_copyright = False
+html_copy_source = html_use_index = html_show_copyright = False
 pygments_style, pygments_dark_style = "default", "github-dark"
 
 
@@ -71,11 +73,19 @@ def _add_front_player(app: Sphinx, page: str, template: str, context: dict[str, 
         app.add_js_file("front-page.js")
 
 
+def _add_line_breaks(app: Sphinx, page: str, template: str, context: dict[str, Any], doctree: Any) -> None:
+    """Let the long names on a page wrap at their punctuation."""
+    if "body" in context:
+        context["body"] = add_line_breaks(context["body"])
+
+
 def setup(app: Sphinx) -> None:
-    """Register the event handlers, and the folder of files to copy."""
+    """Register the lexer, the event handlers, and the folder of files to copy."""
+    app.add_lexer("diagram", TextLexer)  # a code block that scrolls instead of wrapping
     app.config.html_extra_path = [str(app.srcdir / sources.COPIED)]
     app.connect("autodoc-process-docstring", _convert_docstring)
     app.connect("autodoc-process-signature", _shorten_signature)
     app.connect("doctree-read", _show_public_paths)
     app.connect("html-page-context", _add_player)
     app.connect("html-page-context", _add_front_player)
+    app.connect("html-page-context", _add_line_breaks)
