@@ -36,13 +36,20 @@ class History:
     runs: by the cell's id, in order.
     added: the sections in which cells that the learner added have changed the lab.
     click: the command of the latest click that has changed it.
+    pushed: the commands of the teacher's faults that have changed it.
     is_broken: the lab is not the one that the lesson left, or a rewind has not finished.
     """
 
     runs: dict[str, Run] = field(default_factory=dict)
     added: set[int] = field(default_factory=set)
     click: str = ""
+    pushed: list[str] = field(default_factory=list)
     is_broken: bool = False
+
+    @property
+    def is_disturbed(self) -> bool:
+        """Whether a click or a teacher's fault has changed the lab."""
+        return bool(self.click or self.pushed)
 
     def record(self, lesson: LessonCopy, cell: LessonCell, run: Run) -> None:
         """Add a run. If the cell has run before, the hidden cells after it are due again."""
@@ -78,7 +85,10 @@ def plan_start(
 
     That state has just these `edits` to earlier cells, by id.
     A solution, and a cell that `only_reads`, work on the lab as it is, unless the learner has moved on.
+    A teacher's fault is undone before those too, and before an answer or a check.
     """
+    if history.pushed and (target.is_answer or target.source.lstrip().startswith("%%natslab check")):
+        return Plan("disturbed", lesson.find_needed(target))
     if target.role == "passive" or ONLY_STOPS.fullmatch(target.original):
         return None
     needed = lesson.find_needed(target)
@@ -98,7 +108,8 @@ def plan_start(
     if is_outdated or history.added - {target.section}:
         return Plan("changed earlier", needed)
     has_failed = any(history.runs[cell.id].has_failed for cell in ran if cell != target)
-    if history.is_broken or has_failed or (history.click and is_exact):
+    has_fault = history.pushed and target.role != "outside"  # unlike a click, it is no part of a solution
+    if history.is_broken or has_failed or has_fault or (history.click and is_exact):
         return Plan("disturbed", needed)
     last = max((cell.index for cell in ran if cell.role != "outside"), default=-1)
     begun = {cell.section for cell in ran if cell.role == "experiment" and cell not in needed}

@@ -17,7 +17,7 @@ from natslab.classroom.roster import Roster
 from natslab.classroom.teacher import Teacher
 from natslab.commands.learning import attendance
 from natslab.commands.learning.class_cards import VOTES_ACTION, ClassCard
-from natslab.commands.learning.interference import LatestClicks, name_click
+from natslab.commands.learning.interference import find_interference
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError, NatslabError
@@ -110,7 +110,7 @@ def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
             assert lab.servers["n1"].state == "up"
             assert not go("natslab class push kill n1").facts["missed"]
             assert lab.servers["n1"].state == "down"
-            assert mentions(name_click(current_session().state(LatestClicks)[lab]), "kill n1", "teacher")
+            assert mentions(find_interference(current_session()), "kill n1", "teacher")
 
 
 @pytest.mark.slow

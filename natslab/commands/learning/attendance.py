@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from natslab.classroom import ticket
 from natslab.classroom.ticket import Ticket
-from natslab.commands.run import parse
+from natslab.commands.learning.pushed_faults import PushedFaults
 from natslab.loop import loop, run
 from natslab.session import current_session
 
@@ -82,11 +82,6 @@ def _create_member(path: Path, own_ticket: Ticket) -> Teacher | Learner:
 
 
 def run_pushed_fault(line: str) -> None:
-    """Run a teacher's command, and note it like a click, so that the next experiment gets a rewound lab."""
-    from natslab.commands.learning.interference import LatestClicks, PushedFault
-
+    """Run a teacher's command, between the cells of any lesson. Raises NatslabError."""
     session = current_session()
-    lab = session.lab
-    parse(line, python=False).run()
-    if lab is not None:
-        session.state(LatestClicks)[lab] = PushedFault(line)
+    session.state(PushedFaults).inject(session, line)

@@ -31,7 +31,7 @@ _MAX_TASKS = 5  # rows that fit on a projector
 _COLUMNS = (FINISHED, STUCK, TRIED, UNCHECKED, OFFLINE, UNKNOWN)
 _MEANINGS = {
     NOT_BEGUN: "They have no prediction or check yet.",
-    OFFLINE: "No kernel of theirs is connected.",
+    OFFLINE: "None of their notebooks is connected. The playground's tab does not count.",
     UNKNOWN: "They use an older natslab, or their progress file is unreadable.",
 }
 

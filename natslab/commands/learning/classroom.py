@@ -257,13 +257,18 @@ def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scen
 @flag("--isolate", metavar="SERVER", help="apply a link fault to all of this server's links")
 @flag("--for", "for_", metavar="DURATION", help="resume a frozen server after this duration")
 def push(context: Context, fault: str, words: tuple[str, ...], isolate: str | None, for_: str | None) -> Rows:
-    """Inject a fault into every learner's lab. Your own lab is not affected."""
+    """Inject a fault into every learner's lab. Your own lab is not affected.
+
+    In a lesson, the fault waits up to 15 s for running cells, and the learner's next cell undoes it.
+    """
     flags = [*(["--isolate", isolate] if isolate else []), *(["--for", for_] if for_ else [])]
     pushed = Fault(secrets.token_hex(8), fault, [*words, *flags])
     parse(pushed.to_command(), python=False)
     outcomes = run(_require_teacher().push(pushed))
     missed = {
-        name: max(outcome.text for outcome in reports) or "No lab is up." if reports else "No answer."
+        name: max(outcome.text for outcome in reports) or "No lab is up."
+        if reports
+        else "Offline, or no answer."
         for name, reports in outcomes.items()
         if not any(outcome.done for outcome in reports)
     }

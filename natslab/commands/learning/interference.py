@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab._util.varying import is_storing_or_testing
 from natslab.commands.learning.lessons import current_author_edition, current_edition
+from natslab.commands.learning.pushed_faults import PushedFaults
 from natslab.errors import CommandError
 from natslab.learning import again, experiments, lessons, tasks
 from natslab.learning.bets import Answer
@@ -19,26 +20,21 @@ UNKNOWN_CAUSE = "A cell may have been skipped, repeated, edited or added."
 
 
 class LatestClicks(weakref.WeakKeyDictionary["Lab", str]):
-    """For each lab of a session, the command of the latest button or pushed fault that changed it."""
+    """For each lab of a session, the command of the latest button that changed it."""
 
 
-class PushedFault(str):
-    """A command in `LatestClicks` that came from the teacher of a class."""
-
-
-def name_click(command: str) -> str:
-    """Return a phrase for a command in `LatestClicks`, such as "your click `%natslab kill n1`"."""
-    if isinstance(command, PushedFault):
-        return f"`%{command}`, which your teacher pushed"
-    return f"your click `%{command}`"
+def describe_pushed_fault(session: Session) -> str:
+    """Return a sentence about the teacher's latest fault in the running lab; "" if there is none."""
+    commands = session.state(PushedFaults).list_commands(session.lab)
+    return f"Your teacher changed the lab: `%{commands[-1]}`." if commands else ""
 
 
 def find_interference(session: Session) -> str:
-    """Return a sentence about a click or a repeated cell that has changed the running lab; "" if none has."""
-    clicked = session.state(LatestClicks).get(session.lab) if session.lab else None
-    if clicked:
-        source = "Your teacher" if isinstance(clicked, PushedFault) else "A click"
-        return f"{source} changed the lab: `%{clicked}`."
+    """Return a sentence about a fault, click or repeated cell that has changed the lab; "" if none has."""
+    if pushed := describe_pushed_fault(session):
+        return pushed
+    if clicked := session.state(LatestClicks).get(session.lab) if session.lab else None:
+        return f"A click changed the lab: `%{clicked}`."
     return tasks.describe_rerun(session.cells(), current_edition())
 
 

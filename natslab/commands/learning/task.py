@@ -17,6 +17,7 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.jobs.job import Handle
 from natslab.commands.learning.card import Card, command_button, inline_markdown
+from natslab.commands.learning.interference import describe_pushed_fault
 from natslab.commands.learning.lessons import (
     current_author_edition,
     current_edition,
@@ -170,11 +171,15 @@ def check(context: Context, name: str) -> TaskCard:
     verdict = verdict or _judge_when_settled(task, context.variables)
     if verdict.variable:
         verdict = _without_hidden_variable(verdict, context.variables)
-    if verdict.state == "not yet":
+    # Only a lab that was not rewound still has the fault, which is no mistake of the learner's.
+    pushed = describe_pushed_fault(context.session) if verdict.state == "not yet" else ""
+    if pushed:
+        verdict.warning = f"{pushed} This attempt does not count."
+    elif verdict.state == "not yet":
         task.tries += 1
         verdict.warning = tasks.rerun_warning(current_session().cells(), current_edition())
     card = cards[name] = TaskCard(task, verdict)
-    if verdict.state in ("done", "not yet") and (lesson := progress.current_lesson()) is not None:
+    if verdict.state in ("done", "not yet") and not pushed and (lesson := progress.current_lesson()):
         title = next((a.about for a in outdated.list_exercises(current_edition()) if a.id == name), name)
         seen = "solution" if task.saw_solution else ""
         note = progress.Record(lesson.name[:2], "task", name, verdict.state == "done", title, seen=seen)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import contextvars
 import re
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
@@ -17,6 +18,7 @@ from natslab._util.cell_titles import remove_title
 from natslab._util.text import join_names
 from natslab.commands.learning.comparison.outcome import measure_outcomes
 from natslab.commands.learning.comparison.runs import RunRecord
+from natslab.commands.learning.pushed_faults import PushedFaults
 from natslab.commands.learning.rewind import RewindSetting
 from natslab.errors import Cancelled, LabError, NatslabError
 from natslab.learning.lesson_cells import LessonCell
@@ -57,6 +59,10 @@ class Guide:
         self._rewinder = Rewinder(shell, self._session, self.lesson, self._page)
         self._comparer = Comparer(shell, self._session, self.lesson)
         self.replayed = self._rewinder.replayed
+        self._faults = self._session.state(PushedFaults)
+        self._context: contextvars.Context | None = (
+            None  # of the latest visible cell; it routes outputs there
+        )
         self._section = 0  # of the latest cell
         self._diverged: set[int] = set()  # sections in which a hidden cell has failed after an added one
         info = getattr(loading, "info", None)
@@ -69,14 +75,40 @@ class Guide:
     def close(self) -> None:
         """Remove its hooks from the kernel."""
         self._rewinder.safeguards.hooks.remove()
+        self._faults.announce = None
 
     def must_wait(self, cell_id: str, source: str) -> bool:
         """Return whether `run` needs an event loop for this cell."""
         self._read_page({cell_id: source})
         cell = self.lesson.cells.get(cell_id)
-        if cell is None or cell.role == "passive":
+        if cell is None:
             return False
+        if self._session.state(RewindSetting).is_on:
+            self._faults.postpone()  # so that the answer still holds when the cell begins
+        if cell.role == "passive":
+            return self._must_undo_fault(cell, source)
         return self._is_changed(cell, source) or self._plan(cell, source) is not None
+
+    def _must_undo_fault(self, cell: LessonCell, source: str) -> bool:
+        """Return whether a passive cell would judge the learner by a lab that has a teacher's fault."""
+        if not self._faults.list_commands(self._session.lab):
+            return False
+        is_unscored = cell.is_answer and not self._is_comparable(cell.section)
+        return not is_unscored and self._plan(cell, source) is not None
+
+    def _announce_fault(self, command: str) -> None:
+        """Tell the learner, below the latest visible cell, that the teacher has changed the lab."""
+        if self._context and self._session.state(RewindSetting).is_on:
+            text = f"Your teacher ran `%{command}` in your lab. The lesson's next cell undoes that."
+            self._context.run(Note(self._ip).show, text)
+
+    @contextlib.contextmanager
+    def _holding_faults(self) -> Iterator[None]:
+        """Keep a teacher's faults out of a block, unless the learner has turned the rewinds off."""
+        is_on = self._session.state(RewindSetting).is_on
+        self._faults.announce = self._announce_fault if is_on else None
+        with self._faults.held() if is_on else contextlib.nullcontext():
+            yield
 
     def _read_page(self, sources: Mapping[str, str]) -> None:
         """Update the page from the notebook's file and the current request, which runs `sources`."""
@@ -104,12 +136,20 @@ class Guide:
         """Run a cell, and return IPython's result. Unless it `can_wait`, this never suspends."""
         self._read_page({cell_id: source})
         cell = self.lesson.cells.get(cell_id)
-        if cell and cell.role == "passive":
-            return await self._run_passive(cell, source, run_cell)
-        if not (cell and cell.is_hidden):
+        if cell is None or not (cell.is_hidden or cell.role == "passive"):
             self._comparer.forget_latest()
+            self._context = contextvars.copy_context()
         if cell is None:
             return await self._run_added(cell_id, source, run_cell)
+        with self._holding_faults():
+            return await self._run_lesson_cell(cell, source, run_cell, can_wait=can_wait)
+
+    async def _run_lesson_cell(
+        self, cell: LessonCell, source: str, run_cell: RunCell, *, can_wait: bool
+    ) -> Any:
+        """Run a cell that came with the lesson, after a rewind if it needs one and `can_wait`."""
+        if cell.role == "passive" and not (can_wait and self._must_undo_fault(cell, source)):
+            return await self._run_passive(cell, source, run_cell)
         self._section = cell.section
         if not can_wait:
             return await self._run_tracked(cell, source, run_cell)
@@ -118,6 +158,8 @@ class Guide:
                 await self._prepare(cell, source)
             except (NatslabError, Cancelled) as error:
                 return await self.fail(error, run_cell)
+            if cell.role == "passive":
+                return await self._run_passive(cell, source, run_cell)
             if not self._is_changed(cell, source):
                 return await self._run_tracked(cell, source, run_cell)
             if cell.is_hidden:
@@ -140,6 +182,10 @@ class Guide:
         self._rewinder.refuse_unrun_edits(cell)
         for name in solutions.keys() & self.lesson.cells.keys():
             self._page.record_run(self.lesson.cells[name], solutions[name])
+        with self._holding_faults():
+            await self._rewind_on_request(cell)
+
+    async def _rewind_on_request(self, cell: LessonCell) -> None:
         self._rewinder.note_outside_changes()
         plan = Plan("requested", self.lesson.find_needed(cell))
         if obstacle := self._rewinder.find_obstacle(plan, cell):
@@ -332,7 +378,7 @@ class Guide:
         """Return the question about this cell whose changes are exactly those that the lab has had."""
         history = self._rewinder.history
         edits = history.list_edits(self.lesson, cell.section)
-        for question in self.lesson.questions if not (history.added or history.click) else ():
+        for question in self.lesson.questions if not (history.added or history.is_disturbed) else ():
             sources = question.apply(self.lesson.originals)
             is_same = sources.keys() == edits.keys() and question.experiment == cell.id and question.result
             if is_same and all(self._shell.is_same_code(sources[name], edits[name]) for name in edits):

@@ -14,7 +14,6 @@ from natslab._util.redaction import redact
 from natslab._util.text import join_names, pluralize
 from natslab.commands.common.context import mask_credentials
 from natslab.commands.learning.card import inline_markdown
-from natslab.commands.learning.interference import name_click
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.rewinding import History, Plan
 from natslab.magics.rewind.lesson_files import FileReport
@@ -117,7 +116,9 @@ def describe_rewind(plan: Plan, before: History, report: Report) -> str:
         cells = experiments if len(experiments) < 2 else [pluralize(len(experiments), "earlier cell")]
         sentences = [_list_after("First ran", [*cells, *ran])]
     else:
-        undone = [name_click(before.click)] if before.click else []
+        undone = [_name_faults(before.pushed)] if before.pushed else []
+        if before.click:
+            undone.append(f"your click `%{before.click}`")
         if before.added:
             undone.append("the changes made by your own cells")
         sentences = [
@@ -129,6 +130,13 @@ def describe_rewind(plan: Plan, before: History, report: Report) -> str:
         ]
     dropped = _list_after("This part runs", [f"without {edit}" for edit in report.dropped])
     return " ".join(filter(None, [*sentences, dropped]))
+
+
+def _name_faults(commands: list[str]) -> str:
+    """Return a phrase for the commands that a teacher has pushed."""
+    if len(commands) == 1:
+        return f"your teacher's fault `%{commands[0]}`"
+    return f"your teacher's {len(commands)} faults, the last of which was `%{commands[-1]}`"
 
 
 def _list_after(start: str, phrases: list[str]) -> str:

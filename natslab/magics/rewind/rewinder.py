@@ -18,6 +18,7 @@ from natslab._util.times import find_longest_timer
 from natslab.commands.learning.bet import BetCards
 from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, measure_outcomes
 from natslab.commands.learning.interference import LatestClicks
+from natslab.commands.learning.pushed_faults import PushedFaults
 from natslab.errors import Cancelled, LabError
 from natslab.learning.destinations import OutsideLesson, list_destinations
 from natslab.learning.lesson_cells import LessonCell
@@ -87,12 +88,13 @@ class Rewinder:
 
     def is_original(self, cell: LessonCell, run: Run) -> bool:
         """Return whether the latest run, which is of this cell, went as the author's did."""
-        return not (run.has_failed or self.is_changed(cell.section) or self.history.click)
+        return not (run.has_failed or self.is_changed(cell.section) or self.history.is_disturbed)
 
     def note_outside_changes(self) -> None:
-        """Add to the history what clicks have done, and whether the lab was stopped or replaced."""
+        """Add to the history what clicks and a teacher did, and whether the lab was stopped or replaced."""
         lab = self._session.lab
         self.history.click = self._session.state(LatestClicks).get(lab, "") if lab else ""
+        self.history.pushed = self._session.state(PushedFaults).list_commands(lab)
         self.history.is_broken |= lab is not self._lab
 
     def adopt(self, cell: LessonCell, source: str, earlier: set[psutil.Process], *, has_failed: bool) -> None:
@@ -135,7 +137,7 @@ class Rewinder:
         experiment = self._lesson.find_experiment(cell) if cell.is_picture else None
         period = self._periods.get(experiment.id) if experiment else None
         if period and not (
-            period.last or period.pictured or self.history.click or self.is_changed(cell.section)
+            period.last or period.pictured or self.history.is_disturbed or self.is_changed(cell.section)
         ):
             period.pictured = period.tape.head
 
