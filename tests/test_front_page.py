@@ -138,9 +138,11 @@ def test_clone_command_follows_a_sentence_without_a_code_block() -> None:
 
 def test_long_names_get_line_breaks_only_in_their_text() -> None:
     script = "<script>natslab.servers.config.server.User</script>"
-    body = f'<a href="a/b.html">natslab.servers</a>.config(&quot;n1&quot;) short.name {script}'
+    call = '<a href="a/b.html">natslab.servers</a>.config(&quot;n1&quot;)'
+    body = f"{call} <p>short.name</p><p>another.short.name</p>{script}"
     result = add_line_breaks(body)
     assert result.replace("<wbr>", "") == body
-    assert script in result and "short.name" in result
+    assert script in result and "<p>short.name</p>" in result
     assert list(BeautifulSoup(result, "html.parser").strings)[:4] == ["natslab.", "servers", ".", "config("]
     assert 'href="a/b.html"' in result
+    assert BeautifulSoup(add_line_breaks("what-if --max-age=1s"), "html.parser").span.text == "--max-age"

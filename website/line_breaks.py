@@ -1,4 +1,4 @@
-"""Let long names, paths and calls wrap at their punctuation, so that a phone breaks none inside a word."""
+"""Choose where a phone wraps code: long names, paths and calls at their punctuation, and flags nowhere."""
 
 from __future__ import annotations
 
@@ -7,18 +7,30 @@ import re
 
 MAX_RUN = 24  # characters without a space that fit into an indented line on a phone
 
-_MARKUP = r"<(?:script|style|svg)\b.*?</(?:script|style|svg)>|<[^>]*>"
-_RUN = re.compile(rf"(?:{_MARKUP}|[^<\s])+", re.DOTALL)  # highlighting puts tags inside one
-_ONLY_MARKUP = re.compile(_MARKUP, re.DOTALL)
-_MARKUP_OR_BREAK = re.compile(rf"{_MARKUP}|(?P<punctuation>[._/|,=:(\[]+)(?!$)", re.DOTALL)
+_TAG = re.compile(r"<[^>]*>")
+#: A run of text without spaces, with the inline tags that highlight it; or other markup.
+_RUN_OR_MARKUP = re.compile(
+    r"(?P<run>(?:</?(?:span|a|em|strong|code)\b[^>]*>|[^<\s])+)|<(script|style|svg)\b.*?</\2>|<[^>]*>",
+    re.DOTALL,
+)
+_TAG_OR_PUNCTUATION = re.compile(r"<[^>]*>|(?P<punctuation>[._/|,=:(\[]+)(?!$)")
+_TAG_OR_FLAG = re.compile(r"<[^>]*>|(?<![\w-])(?P<flag>--?[a-zA-Z][\w-]*)")
 
 
 def add_line_breaks(body: str) -> str:
-    """Return HTML with a `<wbr>` after the punctuation in each long run of text. Copied text is the same."""
+    """Return HTML with a `<wbr>` after the punctuation in each long run of text, and with flags marked.
 
-    def split(run: re.Match[str]) -> str:
-        if len(run[0]) <= MAX_RUN or len(html.unescape(_ONLY_MARKUP.sub("", run[0]))) <= MAX_RUN:
-            return run[0]
-        return _MARKUP_OR_BREAK.sub(lambda match: match[0] + "<wbr>" * bool(match["punctuation"]), run[0])
+    Text that a reader copies stays the same.
+    """
 
-    return _RUN.sub(split, body)
+    def mark_flag(match: re.Match[str]) -> str:
+        return f'<span class="flag">{match[0]}</span>' if match["flag"] else match[0]
+
+    def split(match: re.Match[str]) -> str:
+        if not match["run"]:
+            return match[0]
+        if len(html.unescape(_TAG.sub("", match[0]))) <= MAX_RUN:
+            return _TAG_OR_FLAG.sub(mark_flag, match[0])
+        return _TAG_OR_PUNCTUATION.sub(lambda part: part[0] + "<wbr>" * bool(part["punctuation"]), match[0])
+
+    return _RUN_OR_MARKUP.sub(split, body)

@@ -21,7 +21,7 @@ _UNFOLD = """() => {
   document.querySelectorAll('.lesson-what-if [data-change]').forEach(button => button.click());
   document.querySelectorAll('article details').forEach(details => details.open = true);
 }"""
-_IS_DRAWN = "!document.querySelector('.natslab-place:empty, .front-picture > div:empty')"
+_IS_DRAWN = "!document.querySelector(':is(.natslab-place, .front-picture):not(:has(.nl svg))')"
 _SETTLE = "new Promise(resolve => requestAnimationFrame(() => requestAnimationFrame(resolve)))"
 # A word is a run of letters and digits. It counts as clipped even if its box scrolls, except in a diagram.
 _MEASURE = r"""() => {
@@ -61,6 +61,9 @@ _MEASURE = r"""() => {
       }
     }
   }
+  for (const { scrollWidth, clientWidth } of document.querySelectorAll('.nl-scroll')) {
+    if (scrollWidth > clientWidth + 1) problems.add('a picture is cut off');
+  }
   const { scrollWidth, clientWidth } = document.documentElement;
   return [...(scrollWidth > clientWidth ? ['the page scrolls sideways'] : []), ...problems];
 }"""
@@ -78,7 +81,7 @@ def find_problems(page: Page, url: str) -> Iterator[str]:
         page.set_viewport_size(size)
         page.goto(url)
         page.evaluate(_UNFOLD)
-        page.wait_for_function(_IS_DRAWN)
+        page.wait_for_function(_IS_DRAWN, timeout=60_000)
         page.evaluate(_SETTLE)
         problems = [*page.evaluate(_MEASURE), *(f"script error: {error}" for error in errors)]
         errors.clear()

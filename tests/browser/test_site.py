@@ -21,15 +21,15 @@ import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 
 from natslab.learning.lessons import catalogue
+from tests.browser.site_layout import find_problems
 from tests.manual import ROOT
+from website import front_page
 
 pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(7200)]
 
 BASE = "http://localhost/natslab/"  # never contacted: the test answers every request
 LESSON = f"{BASE}notebooks/03-request-reply.html"
 REVEAL = "document.querySelectorAll('.lesson-prediction').forEach(form => form.requestSubmit())"
-ASK_ALL = "document.querySelectorAll('[data-change]').forEach(button => button.click())"
-CUT_OFF = "[...document.querySelectorAll('.nl-scroll')].some(el => el.scrollWidth > el.clientWidth + 1)"
 
 
 def test_complete_site(browser: Browser, site: Path, visit: tuple[Page, list[str]]) -> None:
@@ -37,7 +37,7 @@ def test_complete_site(browser: Browser, site: Path, visit: tuple[Page, list[str
     page, problems = visit
     check_lesson(page)
     check_search(page)
-    check_every_page_on_a_phone(page, site)
+    check_every_page(page, site)
     assert problems == []
     check_no_machine_paths(site)
 
@@ -126,25 +126,21 @@ def check_search(page: Page) -> None:
         expect(page.locator(f"{results} a[href^='{target}']").first).to_be_visible()
 
 
-def check_every_page_on_a_phone(page: Page, site: Path) -> None:
-    page.set_viewport_size({"width": 375, "height": 700})
-    too_wide, with_views = [], set()
+def check_every_page(page: Page, site: Path) -> None:
+    problems, with_views = [], set()
     for path in sorted(site.rglob("*.html")):
-        page.goto(f"{BASE}{path.relative_to(site)}")
-        page.evaluate(ASK_ALL)
-        expect(page.locator(".natslab-place:not(:has(.nl svg))")).to_have_count(0, timeout=60_000)
+        problems += (
+            f"{path.name}: {line}" for line in find_problems(page, f"{BASE}{path.relative_to(site)}")
+        )
         if page.locator(".natslab-place").count():
             with_views.add(f"{path.stem}.ipynb")
-        page.evaluate("document.querySelectorAll('article details').forEach(details => details.open = true)")
-        page.evaluate(REVEAL)
-        if page.evaluate("document.documentElement.scrollWidth") > 375 or page.evaluate(CUT_OFF):
-            too_wide.append(path.name)
-    assert too_wide == []
+    assert problems == []
     assert {name for name in catalogue() if "capstone" not in name} <= with_views
 
 
 def check_no_machine_paths(site: Path) -> None:
     texts = {path.name: path.read_bytes() for path in site.rglob("*.html")}
+    texts["front page"] = (site / front_page.SCRIPT).read_bytes()
     for path in site.glob("notebooks/files/*.js"):
         texts[path.name] = gzip.decompress(base64.b64decode(path.read_bytes().split(b'"')[1]))
     paths = [

@@ -1,17 +1,21 @@
 // A table that is too wide for the page becomes a list: each row a block, and each cell after its column's name.
 addEventListener("DOMContentLoaded", () => {
-  for (const table of document.querySelectorAll("article .table-wrapper > table:has(> thead)")) {
+  const tables = [...document.querySelectorAll("article table:is(.docutils, .natslab-result)")];
+  for (const table of tables.filter(table => table.tHead)) {
     const names = [...table.tHead.rows[0].cells].map(cell => cell.textContent.trim());
-    table.querySelectorAll("td").forEach(cell => (cell.dataset.column = names[cell.cellIndex]));
+    for (const cell of table.querySelectorAll("td")) {
+      if (cell.textContent.trim()) cell.dataset.column = names[cell.cellIndex];
+    }
   }
-  const wrappers = [...document.querySelectorAll("article .table-wrapper")];
-  let width = 0;
-  const fit = () => {
-    if (width === innerWidth) return; // a phone's height changes while it scrolls
-    width = innerWidth;
-    wrappers.forEach(wrapper => wrapper.classList.remove("stacked"));
-    wrappers.filter(wrapper => wrapper.scrollWidth > wrapper.clientWidth).forEach(wrapper => wrapper.classList.add("stacked"));
+  const fit = tables => {
+    tables.forEach(table => table.classList.remove("stacked"));
+    tables.filter(table => table.offsetWidth > table.parentElement.clientWidth).forEach(table => table.classList.add("stacked"));
   };
-  fit();
-  addEventListener("resize", fit);
+  let width = innerWidth;
+  fit(tables);
+  addEventListener("resize", () => {
+    if (width !== innerWidth) fit(tables); // a phone's height changes while it scrolls
+    width = innerWidth;
+  });
+  addEventListener("toggle", ({ target }) => fit(tables.filter(table => target.contains(table))), true);
 });
