@@ -129,14 +129,19 @@ class CardRenderer:
 
     def _render_diff(self, question: Question, value: str) -> str:
         """Return the whole lines that a question removes and adds."""
-        lines = []
+        lines: list[tuple[str, str]] = []
         for name, source in question.apply(self._sources, value).items():
             old, new = self._sources[name].splitlines(), source.splitlines()
-            for kind, a, b, c, d in difflib.SequenceMatcher(None, old, new, autojunk=False).get_opcodes():
-                if kind != "equal":
-                    lines += [f"<del>{html.escape(line)}</del>" for line in old[a:b]]
-                    lines += [f"<ins>{html.escape(line)}</ins>" for line in new[c:d]]
-        return f'<pre class="lesson-diff">{"".join(lines)}</pre>'
+            matcher = difflib.SequenceMatcher(None, old, new, autojunk=False)
+            # Only its neighbours show where a new line goes.
+            context = int(any(kind == "insert" for kind, *_ in matcher.get_opcodes()))
+            for group in matcher.get_grouped_opcodes(context):
+                lines += [("span", "…")] if lines else []
+                for kind, a, b, c, d in group:
+                    lines += [("span" if kind == "equal" else "del", line) for line in old[a:b]]
+                    lines += [("ins", line) for line in new[c:d] if kind != "equal"]
+        markup = "".join(f"<{tag}>{html.escape(line)}</{tag}>" for tag, line in lines)
+        return f'<pre class="lesson-diff">{markup}</pre>'
 
     def _render_run(self, run: Run, question: Question) -> str:
         """Return what a changed run has printed, its card, and its pictures."""

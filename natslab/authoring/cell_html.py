@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 import click
+import mistune
 from pygments import highlight
 from pygments.formatters.html import HtmlFormatter
 from pygments.lexer import inherit
@@ -89,7 +90,9 @@ def _render_output(output: dict[str, Any], store_image: StoreImage) -> str:
         if markup.startswith('<div class="natslab-place"'):
             markup += f"<noscript>{_render_text(text)}</noscript>"
         return f'<div class="lesson-output">{markup}</div>'
-    return _render_text(read_data(output, "text/markdown") or text)
+    if markdown := read_data(output, "text/markdown"):
+        return f'<div class="lesson-output">{mistune.html(markdown)}</div>'
+    return _render_text(text)
 
 
 def _render_text(text: str, classes: str = "lesson-output") -> str:

@@ -25,6 +25,8 @@ from natslab.learning import editions
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.lesson_page import PAGE_KEY
 
+_START_TIMEOUT = 60  # seconds
+
 
 @dataclass
 class Reply:
@@ -112,7 +114,7 @@ def open_copy(path: Path, timeout: float) -> Iterator[FrontEnd]:
     front_end = FrontEnd(path, manager, timeout)
     try:
         front_end.client.start_channels()
-        front_end.client.wait_for_ready(timeout)
+        front_end.client.wait_for_ready(max(timeout, _START_TIMEOUT))
         yield front_end
     finally:
         front_end.client.stop_channels()

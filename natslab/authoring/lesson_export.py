@@ -18,6 +18,7 @@ from natslab.errors import CommandError
 from natslab.learning.what_if import Question, find_questions
 from natslab.playback import html_page
 
+_NO_LIMIT = 86_400  # seconds
 _CODE_STYLES = {"light": "default", "dark": "github-dark"}
 _PAGE_CSS = """\
 body { margin: 0; background: var(--lesson-ground); color: var(--lesson-ink); }
@@ -58,7 +59,8 @@ def export_notebook(
     )
     try:
         if what_if and questions and error is None:
-            lesson_recording.record_changes(notebook, path.name, timeout, recording)
+            limit = timeout if timeout > 0 else _NO_LIMIT  # as nbclient reads it
+            lesson_recording.record_changes(notebook, path.name, limit, recording)
     finally:  # an interrupt keeps what has been recorded
         execute.write_page(output, render_page(notebook, path.stem, questions, recording, theme))
     if error is not None:

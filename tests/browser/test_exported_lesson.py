@@ -77,7 +77,7 @@ def test_what_if_button_shows_the_recorded_run(browser: Browser, lesson: Path) -
         expect(change.locator(".nl-main")).to_be_in_viewport()
         expect(change.locator("pre.lesson-output").first).to_contain_text("reader has 0")
         expect(change.locator(".nl-picture").first).to_contain_text("other")
-        page.get_by_role("button", name="Back to the original").click()
+        change.locator("[data-original]").click()
         expect(change).to_be_hidden()
         expect(original).to_be_in_viewport()
         assert problems == []

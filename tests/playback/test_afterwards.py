@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+import gzip
 import json
 import re
 import subprocess
@@ -10,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 import pytest
+from bs4 import BeautifulSoup
 
 import natslab
 from natslab.playback import html_page
@@ -103,8 +106,14 @@ def test_tape_from_another_version_shows_known_views(
 @pytest.mark.soak
 def test_export_command_in_teaching_docs_works(tmp_path: Path) -> None:
     subprocess.run([sys.executable, "-m", *documented("natslab export").split()], cwd=tmp_path, check=True)
-    text = next(tmp_path.glob("*.html")).read_text(encoding="utf-8")
-    carried = dict(re.findall(r'id="(natslab-tape[^"]+)"[^>]*>(.*?)</script>', text))
-    places = re.findall(r'data-tape="([^"]+)" data-to="(\d+)"', text)
-    assert len({tape for tape, _ in places}) == 2
-    assert all(json.loads(carried[f"{tape}-{to}"])["head"] == int(to) for tape, to in places)
+    page = BeautifulSoup(next(tmp_path.glob("*.html")).read_text(encoding="utf-8"), "html.parser")
+    tapes = set()
+    for place in page.select(".natslab-place"):
+        change = place.find_parent(class_="lesson-change")
+        source = (
+            change["data-scenes"] if change else page.select_one("[data-page-scenes]")["data-page-scenes"]
+        )
+        carried = json.loads(gzip.decompress(base64.b64decode(page.find(id=source).string)))
+        assert carried[f"{place['data-tape']}-{place['data-to']}"]["head"] == int(place["data-to"])
+        tapes |= set() if change else {place["data-tape"]}
+    assert len(tapes) == 2 and page.select(".lesson-change .natslab-place")
