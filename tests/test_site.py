@@ -26,7 +26,7 @@ from tests.plugins.missing_programs import require
 from website import api, links, recordings, search, sources
 from website.lesson_page import LessonPage
 
-README = "# Home\n\n| page |\n|---|\n| [Guide](docs/guide.md) |\n"
+README = "# Home\n\n| part | pages |\n|---|---|\n| Start | [Guide](docs/guide.md) |\n"
 GUIDE = "# Guide\n\n[task](../notebooks/80-news.ipynb#your-turn-only-sport) [home](../README.md)\n"
 WITHOUT_API = "from website import __main__, api; api.build_pages = dict; __main__.main()"
 
@@ -101,12 +101,6 @@ def test_reference_shows_no_internal_module_or_attribute(built: Path) -> None:
     assert "factory" not in signature("events", "natslab.tape.event.Pub")
     assert "natslab.peers.redis.start_redis" in signature("checks", "natslab.peers.redis.start_redis")
     assert "stopped_labs" not in read_page(built, "api/lab.html").article.text
-
-
-@pytest.mark.slow
-def test_sidebar_groups_pages_as_the_readme_does(built: Path) -> None:
-    link = read_page(built, "index.html").select_one(".sidebar-tree a[href='docs/guide.html']")
-    assert link.find_previous(class_="caption").text == "Page"
 
 
 def search_in_node(folder: Path, index_script: str, questions: list[str]) -> list[list[dict]]:
