@@ -60,6 +60,8 @@ def test_the_first_page_is_chosen_at_each_visit(tmp_path):
         assert find_first_page(jupyter, "/my%20class?reset") == "/lab?natslab-playground&reset"
         course.write_selection(folder, [])
         assert find_first_page(jupyter, "/my%20class?reset") == "/lab/tree/my%20class/course.natslab?reset"
+        (folder / course.FILE).write_text(course.format_course([], course.Plan(playground=5)))
+        assert find_first_page(jupyter, "/my%20class") == "/lab?natslab-playground&natslab-folder=my%20class"
         course.write_selection(jupyter.docs, [])
         assert find_first_page(jupyter, "") == "/lab?natslab-playground"  # it has no course page
         (jupyter.docs / "course.natslab").write_text("{}")

@@ -23,7 +23,7 @@ import yaml
 from playwright.sync_api import Browser
 
 from natslab.servers.process.ports import free_port
-from tests.browser.jupyter import SETTINGS, Notebook
+from tests.browser.jupyter import PUT_AWAY, SETTINGS, Notebook
 from tests.kit.waiting import wait_until
 from tests.manual import ROOT
 
@@ -69,6 +69,7 @@ class Hub:
         page.get_by_label("Password").fill(self.password)
         page.get_by_label("Password").press("Enter")
         page.locator(".nlc-title, .natslab-playground .nl-playground").first.wait_for()
+        page.evaluate(PUT_AWAY)  # several playgrounds would slow a small machine down
         page.evaluate("async () => { await jupyterapp.commands.execute('natslab:open-lessons'); }")
         page.locator(".nlc-title").first.wait_for()
         return Notebook(page, "", console)

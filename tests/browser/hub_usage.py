@@ -54,7 +54,7 @@ def main():
         meter = Meter(hub, "seat1")
         meter.start()
         tab = hub.log_in(browser, "seat1")
-        meter.report("playground and course page")
+        meter.report("playground, then course page")
         for name, cuts in CUTS.items():
             solved = cut_sections(lessons.read_author_edition(name), cuts)
             (hub.root / "seat1/home/workshop" / name).write_text(json.dumps(solved))

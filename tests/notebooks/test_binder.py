@@ -10,6 +10,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
+from natslab.learning import lessons, progress
 from tests.kit import workshop
 from tests.kit.checkout import copy_checkout
 
@@ -90,3 +91,28 @@ def test_lesson_runs(image, name, tmp_path):
 def test_workshop_lesson_runs_on_one_core(image, name):
     core = str(min(os.sched_getaffinity(0)))
     image.run(shutil.which("taskset"), "-c", core, "natslab", "test", ROOT / "notebooks" / name)
+
+
+def test_nbgitpuller_brings_an_added_lesson_and_keeps_the_learners_work(image):
+    page = (ROOT / "docs" / "hosting.md").read_text(encoding="utf-8")
+    publish = page.partition("## nbgitpuller")[2].split("```")[1].removeprefix("sh")
+    identity = {
+        f"GIT_{role}_{field}": "teacher" for role in ("AUTHOR", "COMMITTER") for field in ("NAME", "EMAIL")
+    }
+
+    def publish_and_pull(preparation):
+        pull = 'gitpuller "file://$HOME/class.git" main learner'
+        image.run("bash", "-ec", f"{preparation}\n{publish}\n{pull}", **identity)
+
+    publish_and_pull(
+        "git init --bare --initial-branch main class.git; git clone class.git handout\n"
+        "natslab lessons workshop --plan 90-minutes"
+    )
+    folder = image.home / "learner"
+    last = folder / workshop.LESSONS[-1]  # the added lesson changes its last cell
+    nbformat.write(nbformat.read(last, as_version=4), last)  # as Jupyter saves it
+    progress.append_record(folder, progress.Record("23", "bet", "mesh", right=True))
+    work = last.read_bytes(), progress.read_records(folder)
+    publish_and_pull("natslab new 80-mine; natslab lessons workshop --add 80-mine.ipynb")
+    assert (last.read_bytes(), progress.read_records(folder)) == work
+    assert "80-mine.ipynb" in lessons.lesson_names(folder) and (folder / "80-mine.ipynb").exists()

@@ -69,7 +69,8 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
         tab?.showPlan(
           plan.title ? `${plan.title} · ${text}` : text,
           trans.__('Next: %1 →', `${next.number} ${next.title}`),
-          () => runInBackground(commands.execute('docmanager:open', { path: next.path }), trans.__('Open %1', next.path))
+          () =>
+            runInBackground(commands.execute('docmanager:open', { path: next.path }), trans.__('Open %1', next.path))
         );
       }
     };
