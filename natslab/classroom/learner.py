@@ -173,7 +173,8 @@ class Learner(Member):
         It has the progress if that has changed, or is due to be repeated.
         """
         before, self._reported = self._reported, self._report()
-        progress, now = self._progress_reader and self._progress_reader.read(), time.monotonic()
+        progress = self._progress_reader.read() if self._progress_reader else None
+        now = time.monotonic()
         if progress != self._progress or (heartbeat and now - self._progress_at >= protocol.PROGRESS_REPEAT):
             self._progress, self._progress_at = progress, now if self.connected else -math.inf
             report = msgspec.structs.replace(self._reported, progress=progress, clock=time.time())

@@ -53,9 +53,9 @@ class ClassCard(Card):
         if isinstance(self.member, Teacher):
             return "The class is open. The live card shows the command to join it, and who has joined."
         return (
-            "You have joined the class. The teacher sees your name, your votes, your latest lesson, and how "
-            "and when your checks of tasks went, but not your code. The teacher can also inject faults into "
-            "your lab."
+            "You have joined the class. The teacher sees your name, votes and lesson, which tasks you have "
+            "solved or are stuck on, and whether you opened their solutions, but never your code. The "
+            "teacher can also inject faults into your lab."
         )
 
     def json(self) -> dict[str, object]:
@@ -83,7 +83,8 @@ class ClassCard(Card):
         state = pluralize(len(people), "learner") if teacher.client.is_connected else "connecting"
         error = teacher.roster_file.error
         return (
-            f'{heading_html("Class", state)}<p class="nl-soft">To join, run this in a lesson:</p>'
+            f"{heading_html('Class', state)}"
+            '<p class="nl-soft">To join, run this in a lesson, or in a notebook in the same folder:</p>'
             f'<pre class="nl-join">{escape(self.line)}</pre>'
             + (f"<p>{_names_html(list(people))}</p>" if 0 < len(people) <= _MAX_NAMES else "")
             + (f"<p>The votes cannot be stored ({escape(error)}), so keep this kernel.</p>" if error else "")

@@ -160,8 +160,8 @@ def config(
 def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca: Path | None) -> ClassCard:
     """Join a live class from all the notebooks in this folder.
 
-    The teacher sees your name, your votes, your latest lesson, and how and when your checks of tasks went,
-    but not your code. The teacher can also inject faults into your lab.
+    The teacher sees your name, votes and lesson, which tasks you have solved or are stuck on, and whether you
+    opened their solutions, but never your code. The teacher can also inject faults into your lab.
     """
     full_name, code = " ".join(" ".join(name).split()), code.lower()
     host, port, servers = "", 0, ""
