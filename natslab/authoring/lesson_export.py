@@ -28,8 +28,8 @@ h1, h2, h3 { margin: 1.5em 0 .5em; line-height: 1.25; }
 a { color: var(--lesson-link); }
 img { max-width: 100%; }
 .anchor-link { display: none; }
-.lesson-text code { font-size: .875em; }
-.lesson-text pre { padding: .625rem .875rem; overflow-x: auto; background: var(--lesson-panel); }
+.lesson-text code { display: inline-block; max-width: 100%; font-size: .875em; }
+.lesson-text pre { padding: .625rem .875rem; white-space: pre-wrap; background: var(--lesson-panel); }
 .lesson-text table { display: block; overflow-x: auto; border-collapse: collapse; font-size: .875em; }
 .lesson-text :is(th, td) { padding: .25em .6em; border: 1px solid var(--lesson-hair); text-align: left; }
 .lesson-text summary { cursor: pointer; }
