@@ -201,7 +201,8 @@ class StartHandler(JupyterHandler):
             page = url_path_join("lab/tree", quote(name), outline.FILE) + "?"
         else:
             page = "lab?natslab-playground&"
-            if has_course and name and await asyncio.to_thread(course.read_plan, folder):
+            plan = await asyncio.to_thread(course.read_plan, folder) if has_course else None
+            if plan and name:
                 page += (
                     f"natslab-folder={quote(name.rstrip('/'))}&"  # there may be other courses, as on Binder
                 )

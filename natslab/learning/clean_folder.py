@@ -223,7 +223,7 @@ def _digest(content: bytes) -> str:
 def _read_digest(target: Path, name: str) -> str | None:
     """Return the digest of a file in the handout; None if it is missing, and "" if it is no regular file."""
     path = target / name
-    if any(is_link(target / part) for part in [name, *Path(name).parents[:-1]]):
+    if any(is_link(target / part) for part in [Path(name), *Path(name).parents[:-1]]):
         return ""
     if not os.path.lexists(path):
         return None
