@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from natslab._util.text import available_hint, edit_distance, format_elapsed, format_ns
+from natslab._util.text import available_hint, edit_distance, format_elapsed, format_ns, is_typo
 from tests.kit.wording import mentions
 
 
@@ -53,3 +53,9 @@ def test_edit_distance_agrees_with_the_textbook_algorithm_up_to_its_limit():
             a,
             b,
         )
+
+
+def test_a_typo_is_one_slip_in_a_word_and_not_another_number():
+    assert all(is_typo("workers", other) for other in ("worker", "WORKERS", "wrokers", "workerz"))
+    assert not any(is_typo("web1", other) for other in ("web1", "web2", "web", "web12", "api1"))
+    assert not is_typo("eu", "us")

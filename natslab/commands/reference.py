@@ -32,8 +32,8 @@ NOTEBOOK_RULES = """\
 ## The first lab
 
 The first `%nats` or `%js` command that needs a server starts one, and so do `%natslab view`, `program add`,
-`user add` and `account add`. None does in a lesson, beside an attached system, from Python, or once the
-kernel has had a lab; use `%natslab up` there.
+`user add` and `account add`. No command starts one in a lesson, beside an attached system, from Python, or
+once the kernel has had a lab; use `%natslab up` there.
 
 ## Cell bodies
 

@@ -76,7 +76,8 @@ class Entry(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=Tru
     advice: the remedy, if one serves for all causes.
     next: one command to run next, with placeholders in capitals.
     lesson: `NN#Heading`, the section in which a learner provokes it.
-    level: in a log, `note` if healthy systems log it too, or `routine`, which is listed only as a warning.
+    level: in a log, `problem` by default, `note` if healthy systems log it too, or `routine`, which is listed
+        only if it was logged as a warning.
     problem_from: the number of lines from one server that make it a problem: about one subject since it last
         ended, or without `ended_by`, in one hour of the clock. With `ended_by`, 20 s without the end suffice.
     ended_by: texts that the server logs when it is over. It is then a note, unless it has ended five times.

@@ -63,9 +63,9 @@ async def apply(
 
     Messages are deleted by: a limit, age, history or TTL below what is stored; allowMsgTtl on a stream with
     copied messages; a new mirror or source of a work queue or interest stream; and, unless a consumer still
-    waits for them, interest retention, or on such a stream a narrower filter or a shorter inactiveThreshold.
-    The check covers what is stored when the command starts. A higher firstSequence is always refused, because
-    the server would empty the stream at its next restart.
+    waits for them, interest retention, or on such a stream a narrower filter or a new or shorter
+    inactiveThreshold. The check covers what is stored when the command starts. A higher firstSequence is
+    always refused, because the server would empty the stream at its next restart.
 
     Durations are Go's, so write 168h for 7d. An omitted duplicateWindow or pauseUntil keeps its value, and
     preventUpdate is honoured. If the server refuses a change, the error lists what was already applied; in a

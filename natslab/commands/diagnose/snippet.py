@@ -247,8 +247,9 @@ def snippet(
 
     Among shell commands without prompts, a line is a command if it begins with an installed program or with
     shell syntax, so output that looks exactly like one may be run. A subscription does not block the next
-    line, unless pipes, loops or variables need bash. Code runs from a temporary file; so does a JavaScript
-    file outside a project with node_modules.
+    line, unless pipes, loops or variables need bash. A cell's code runs from a temporary file; so does a
+    JavaScript file, unless it is plain code with a suffix that Node.js accepts, in a project with
+    node_modules.
 
     A failing snippet does not fail its cell; check the result's `exit_code`. In a terminal, the program's
     output goes to stdout and the remarks to stderr, and the exit status is the program's, or 124 after

@@ -19,7 +19,8 @@ def rescue(context: Context, force: bool) -> Text:
     dead servers. Data stored only on those servers is lost.
 
     Streams that lost their quorum recover after `%natslab add`. It needs nats-server 2.15 and a single
-    cluster, and refuses if a server is only partitioned or frozen; `%nats server cluster rescue` cannot tell.
+    cluster, and refuses if a server is only partitioned or frozen; `%nats server cluster rescue` cannot tell
+    a lost server from a partitioned one.
     """
     lab = context.lab
     dead, survivors = meta_group.find_casualties(lab.fleet)

@@ -37,11 +37,11 @@ def upgrade(context: Context, server: str | None, to: str | None, force: bool) -
     downloaded once, with your pip settings.
 
     It needs --force if the server holds the only replica of a memory stream, if a stream or consumer needs a
-    higher API level, or if another server is down or unhealthy. It is refused if the target cannot read the
-    configuration. After an interrupt, the server is back within seconds, on either version.
+    higher API level, or if another server of its cluster is down or unhealthy. It is refused if the target
+    cannot read the configuration. After an interrupt, the server is back within seconds, on either version.
 
     A lab with leafnodes can go below 2.15 only if it was started with --version. Once a lab has run an older
-    server, the raft view shows no single RAFT messages.
+    server, the raft view shows no individual RAFT messages.
     """
     target = pick_server(server)
     was_up = target.server.state == "up"

@@ -60,9 +60,8 @@ class Guide:
         self._comparer = Comparer(shell, self._session, self.lesson)
         self.replayed = self._rewinder.replayed
         self._faults = self._session.state(PushedFaults)
-        self._context: contextvars.Context | None = (
-            None  # of the latest visible cell; it routes outputs there
-        )
+        # That of the latest visible cell; it routes outputs there.
+        self._context: contextvars.Context | None = None
         self._section = 0  # of the latest cell
         self._diverged: set[int] = set()  # sections in which a hidden cell has failed after an added one
         info = getattr(loading, "info", None)
