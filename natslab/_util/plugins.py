@@ -25,7 +25,7 @@ ENTRY_POINT_GROUP = "natslab"
 TRACEBACK_VARIABLE = "NATSLAB_TRACEBACK"  # if set, each failure's traceback is printed to standard error
 LIST_COMMAND = "%natslab plugins"
 #: The built-in commands whose names were free in an earlier release. An extension with one takes precedence.
-LATER_COMMANDS = ("download", "language", "play", "rewind", "shop", "snippet", "why")
+LATER_COMMANDS = ("download", "handout", "language", "play", "rewind", "shop", "snippet", "why")
 LATER_VIEWS = ("flow",)  # likewise
 BUILTIN_PREFIX = "builtin:"  # selects such a command or view all the same
 TRACEBACK_HINT = f"For the traceback, run: {LIST_COMMAND}"

@@ -69,14 +69,13 @@ def natslab(folders, *arguments, **variables):
 
 
 def test_a_plugin_keeps_a_name_that_natslab_took_later_and_survives_a_clash(tmp_path):
-    commands = (
-        f"@extend.command('{n}')\ndef f(context):\n    return 'own {n}'" for n in ("wait", "snippet", "why")
-    )
+    later = "snippet", "why", "handout"
+    commands = (f"@extend.command('{n}')\ndef f(context):\n    return 'own {n}'" for n in ("wait", *later))
     (tmp_path / "shop.py").write_text("\n".join(["from natslab import extend", *commands]))
     (info := tmp_path / "shop-1.dist-info").mkdir()
     (info / "METADATA").write_text("Metadata-Version: 2.1\nName: shop\nVersion: 1\n")
     (info / "entry_points.txt").write_text("[natslab]\nmain = shop\n")
-    assert [natslab([tmp_path], name).stdout for name in ("snippet", "why")] == ["own snippet\n", "own why\n"]
+    assert [natslab([tmp_path], name).stdout for name in later] == [f"own {name}\n" for name in later]
     assert "--fresh" in natslab([tmp_path], "builtin:snippet", "--help").stdout
     listed = json.loads(natslab([tmp_path], "plugins", "--json").stdout)
     assert [entry["name"] for entry in listed if entry["error"]] == ["command wait"]
