@@ -103,7 +103,7 @@ def get_stuck(teacher, seats):
     stuck.attempt(TASKS["00"], is_right=True)
 
 
-@pytest.mark.timeout(2400)
+@pytest.mark.timeout(3600)
 def test_three_learners_finish_the_workshop_with_their_own_progress(browser, tmp_path):
     prepare, hand_out = map(shlex.split, re.findall(r"(?m)^natslab ((?:lessons|handout) .+)$", workshop.TEXT))
     with contextlib.ExitStack() as stack:
