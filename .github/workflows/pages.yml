@@ -15,7 +15,7 @@ concurrency:
 jobs:
   build:
     runs-on: ubuntu-latest
-    timeout-minutes: 60
+    timeout-minutes: 120
     # The lessons run for real, so this is the container of the CI workflow.
     container:
       image: python:3.11-bookworm
