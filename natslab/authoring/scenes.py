@@ -11,12 +11,13 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import write_atomic
 from natslab.playback import html_page
 
 
 @dataclass
 class Scenes:
-    """What a kernel has drawn for some outputs, of which `pictures` can be replayed."""
+    """The scenes that a kernel has drawn for some outputs, of which `pictures` can be replayed."""
 
     elements: dict[str, Any]  # reels and timelines by element id, as `html_page.PageData.build` returns them
     pictures: int
@@ -63,7 +64,7 @@ def take(path: Path, outputs: list[dict[str, Any]]) -> Scenes:
     reference. A live view ends where its section ended, or its lab went down.
     """
     content = json.loads(path.read_bytes() or b'{"carried": {}}')
-    path.write_bytes(b"")
+    write_atomic(path, b"")
     count = 0
     for output in filter(is_picture, outputs):
         reference = output["data"].pop(html_page.PLACE_MIME)

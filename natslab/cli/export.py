@@ -9,19 +9,19 @@ import click
 from natslab._util.escaping import escape_line
 from natslab.errors import CommandError
 
-_CELL_TIMEOUT = 120  # seconds a cell may take
+_NOTEBOOK = click.argument("notebook", type=click.Path(path_type=Path))
+_OUTPUT = click.option(
+    "-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write."
+)
+_TIMEOUT = click.option(
+    "--timeout", type=int, default=120, show_default=True, help="Time limit for each cell, in seconds."
+)
 
 
 @click.command()
-@click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
-@click.option(
-    "--timeout",
-    type=int,
-    default=_CELL_TIMEOUT,
-    show_default=True,
-    help="Time limit for each cell, in seconds.",
-)
+@_NOTEBOOK
+@_OUTPUT
+@_TIMEOUT
 def run(notebook: Path, output: Path | None, timeout: int) -> None:
     """Run a notebook from top to bottom and save it as one HTML page, including its pictures.
 
@@ -35,15 +35,9 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 
 
 @click.command()
-@click.argument("notebook", type=click.Path(path_type=Path))
-@click.option("-o", "--output", type=click.Path(path_type=Path, dir_okay=False), help="HTML file to write.")
-@click.option(
-    "--timeout",
-    type=int,
-    default=_CELL_TIMEOUT,
-    show_default=True,
-    help="Time limit for each cell, in seconds.",
-)
+@_NOTEBOOK
+@_OUTPUT
+@_TIMEOUT
 @click.option("--theme", type=click.Choice(["light", "dark"]), default="light", show_default=True,
               help="Colour theme of the page.")  # fmt: skip
 @click.option(

@@ -21,7 +21,7 @@ import msgspec
 
 from natslab._system.files import is_link
 from natslab._system.paths import is_inner_path
-from natslab._util.files import MB, LimitError, read_bytes, read_json, writing_together
+from natslab._util.files import MB, LimitError, read_bytes, read_json, write_atomic, writing_together
 from natslab._util.missing_packages import UPGRADE_HINT
 from natslab._util.text import command
 from natslab.errors import CommandError
@@ -133,10 +133,10 @@ def _copy_course(source: Path) -> dict[str, bytes]:
     with tempfile.TemporaryDirectory(prefix="natslab-") as name:
         folder = Path(name)
         (folder / course.ADDED_FOLDER).mkdir()
-        (folder / course.FILE).write_bytes(course.format_course(chosen, course.read_plan(source)).encode())
+        write_atomic(folder / course.FILE, course.format_course(chosen, course.read_plan(source)).encode())
         for file, path in course.added_lessons(source).items():
             if chosen is None or file in chosen:
-                (folder / course.ADDED_FOLDER / file).write_bytes(path.read_bytes())
+                write_atomic(folder / course.ADDED_FOLDER / file, path.read_bytes())
         lessons.lay_out(lessons.shipped(), folder, problems)
         problems += [
             f"{file} is selected, but missing." for file in chosen or [] if not (folder / file).exists()

@@ -25,7 +25,7 @@ class DamagedError(CommandError):
 
 
 class Plan(msgspec.Struct):
-    """What a workshop adds to its selection of lessons."""
+    """A workshop's title, time in the playground and cuts, beside its selection of lessons."""
 
     title: str = ""
     playground: Annotated[int, msgspec.Meta(ge=0)] = 0  # minutes there before the first lesson
