@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import shutil
 import subprocess
@@ -104,7 +105,7 @@ def test_progress_and_git_settings_in_the_handout_are_kept_and_reported(typed: T
     "words", ["w w", "w w/h", "w .", "nowhere h", "w h --include ../x", "w other", "w bad"]
 )
 def test_bad_input_changes_nothing(typed: Typed, words: str) -> None:
-    record = json.dumps({"format": 1, "files": {"../x": "0"}})
+    record = json.dumps({"format": 1, "files": {"../x": hashlib.sha256(b"").hexdigest()}})
     write_files(".", {"x": "", f"other/{FIRST}": "work", f"bad/{RECORD}": record})
     before = read_files(".")
     typed(f"natslab handout {words}", 1)

@@ -111,6 +111,24 @@ def test_change_that_could_not_be_run_gets_no_result_and_counts_as_unanswered() 
     assert "It is four" not in lay_out(notebook, recording).text
 
 
+def test_a_prediction_is_a_form_and_a_solution_is_folded_with_its_check() -> None:
+    def make_cell(source: str, printed: str) -> Any:
+        return new_code_cell(source, outputs=[new_output("stream", text=printed)])
+
+    cells = [
+        new_code_cell("%%natslab predict n\nHow many?\n- 1\n- 2"),
+        make_cell("### BEGIN SOLUTION\nmine = 41\n### END SOLUTION", "ran"),
+        make_cell("%%natslab check mine\nassert mine", "solved"),
+        new_markdown_cell("Later:"),
+        make_cell("%%natslab check again\nassert mine", "still solved"),
+    ]
+    page = lay_out(new_notebook(cells=cells))
+    assert [button.text for button in page.select("form button")] == ["1", "2"]
+    solution, check = (fold.text for fold in page.select(".lesson-fold"))
+    assert all(text in solution for text in ("mine = 41", "ran", "solved")) and "still solved" in check
+    assert not any(text in read_unfolded(page) for text in ("41", "solved", "assert"))
+
+
 def test_code_and_output_stay_text() -> None:
     notebook = make_lesson("n = 2  # <script>")
     notebook.cells[1].outputs = [new_output("stream", text="10%\r<script>")]

@@ -64,6 +64,8 @@ def test_status_follows_the_checks_whatever_the_learners_clock_says(tmp_path):
     (task,), omitted = overview.group_by_task(roster.people(), 1)
     assert omitted == 1 and re.findall(r"\d+", task.groups[STUCK]["silent"]) == ["1", "4"]
 
+    assert task.groups[FINISHED]["solved"] == "", "earlier failures no longer matter"
+
     restarted = Roster()
     restarted.restore(msgspec.json.decode(msgspec.json.encode(roster.to_reports()), type=list[Report]))
     restarted.add_report(Report("silent", "kernel", "silent", 0.0))
