@@ -67,8 +67,8 @@ def hold(room: Path, python: Path, seats: Sequence[str] = tuple(_TRIES)) -> None
 def _row(name: str, seat: str) -> str:
     """Return a regex for a learner's row in the report: everything that the plan keeps is done."""
     book = cut_sections(editions.learner_edition(lessons.read_author_edition(name) or {}), CUTS[name])
-    code = sum(len(one.code) for one in sections(book))
+    code = sum(len(part.code) for part in sections(book))
     done = {"bet": "[+x]", "task": "[+]" if "right" in _TRIES[seat] else "x"}
-    asked = sorted(editions.find_exercises(book), key=lambda one: one.kind)
-    signs = [done[one.kind] for one in asked]
+    exercises = sorted(editions.find_exercises(book), key=lambda exercise: exercise.kind)
+    signs = [done[exercise.kind] for exercise in exercises]
     return r"[ │|]+".join([seat, f"{code} of {code}", *signs, r"\d"])
