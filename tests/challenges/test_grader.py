@@ -52,6 +52,7 @@ def test_check_stops_at_the_failing_stage_and_its_replay_fails_again(doubler, tm
     (reason,) = (line for line in first.stdout.splitlines() if line.startswith("Once each:"))
     assert "deliver NUMBERS #1, attempt 2" in first.stdout and Path("kept/run.html").is_file()
     assert "skipped" not in first.stdout  # it was confirmed in real time
+    assert [first.output.count(f"({stage})") for stage in ("doubles", "crashes")] == [1, 1]
     expected = [("70", "doubles", True), ("70", "crashes", False)]
     assert recorded(tmp_path) == expected
 

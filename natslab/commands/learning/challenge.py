@@ -163,8 +163,6 @@ def check(
     def record_stage(grade: Grade) -> None:
         """Save a stage's result as soon as it is known, since the next stage may be interrupted."""
         result = grade.results[-1]
-        if frontend.streams_output():
-            frontend.show_note(grade.describe_stage(result)[0])
         if is_learner and not is_replay:
             passed = result.status == "passed"
             record = progress.Record(
