@@ -235,5 +235,6 @@ def find_challenge(name: str, course: Path) -> Challenge:
             return challenge
     raise CommandError(
         f"There is no challenge called {name[:60]!r}.",
-        did_you_mean(name, list(folders)) or "To list the challenges, run: %natslab challenge ls",
+        did_you_mean(name, list(folders))
+        or "Give its folder, or a name from this list: %natslab challenge ls",
     )
