@@ -129,6 +129,13 @@ def test_a_prediction_is_a_form_and_a_solution_is_folded_with_its_check() -> Non
     assert not any(text in read_unfolded(page) for text in ("41", "solved", "assert"))
 
 
+def test_solution_that_is_tagged_as_a_check_is_not_on_the_previous_card() -> None:
+    solution = new_code_cell("### BEGIN SOLUTION\nmine = 41\n### END SOLUTION", metadata={"tags": ["check"]})
+    solution.outputs = [new_output("stream", text="ran")]
+    page = lay_out(new_notebook(cells=[new_code_cell("n = 2"), solution]))
+    assert "ran" in page.select_one(".lesson-fold").text and "ran" not in read_unfolded(page)
+
+
 def test_code_and_output_stay_text() -> None:
     notebook = make_lesson("n = 2  # <script>")
     notebook.cells[1].outputs = [new_output("stream", text="10%\r<script>")]
