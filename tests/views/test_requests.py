@@ -189,8 +189,8 @@ def test_answered_no_responders_and_timeout() -> None:
     assert mentions(said, 500, "web", 801)
     assert mentions(said, "price-1", 3, "4.2", "2.6")
     marks = keyed(scene)
-    assert "done" in marks["msg/c/price-2/1@web"].classes and "dead" in marks["msg/c/1/2/503@web"].classes
-    assert "flight" in marks["msg/c/price-3/3@web"].classes, "a late reply is not an answer"
+    assert "done" in marks["msg/c/1/1/reply0@web"].classes and "dead" in marks["msg/c/1/2/503@web"].classes
+    assert "flight" in marks["msg/c/1/3/reply0@web"].classes, "a late reply is not an answer"
     assert "req/c/1/3/deadline" in marks and "req/c/1/1/deadline" not in marks
     assert marks["req/c/1/1"].state["inbox"] == "_INBOX.Xy.1", "the inbox's name is for who inspects it"
 
@@ -490,7 +490,7 @@ def test_only_new_messages_are_animated() -> None:
     story = price()
     story.ask("price.get", pick="price-2")
     flights = requests.draw(story.state).flights
-    assert {f.key for f in flights} == {"fly/c/1/1@price-2", "fly/c/price-2/1@web"}
+    assert {f.key for f in flights} == {"fly/c/1/1@price-2", "fly/c/1/1/0@web"}
     assert {f.group for f in flights} == {"req/c/1/1"} and sorted(f.delay for f in flights) == [0, 0.5]
     story.state.now += 10
     assert requests.draw(story.state).flights == []
@@ -583,6 +583,14 @@ EVENTS = st.one_of(
     st.builds(Sub, client=CLIENTS, sid=st.integers(1, 3), subject=SUBJECTS, queue=st.sampled_from(["", "q"])),
     st.builds(Conn, client=CLIENTS, state=st.sampled_from(["open", "lost", "closed"])),
 )
+
+
+def test_reply_that_is_itself_a_request_is_drawn_in_both_roles() -> None:
+    story = Story()
+    story.tell(Pub(id="c/1/1", client="web", subject="a", reply="_INBOX.1", timeout=0.5))
+    story.tell(Pub(id="c/2/1", client="api", subject="_INBOX.1", reply="_INBOX.2", timeout=0.5))
+    arrows = [mark for key, mark in keyed(check(requests, story.state, timed=True)).items() if "hop/" in key]
+    assert [arrow.message for arrow in arrows if isinstance(arrow, Path)] == ["c/1/1", "c/1/1", "c/2/1"]
 
 
 @seeded(80)

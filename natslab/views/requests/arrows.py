@@ -27,7 +27,7 @@ class Arrows:
         """Return the mark key of the arrow from node `a` to `b`: "hop/…" into the server, else "msg/…"."""
         r = band.request
         kind, _, i = a.partition(" ") if a.startswith(("rep ", "back ")) else ("", "", "")
-        name = (r.replies[int(i)].id or f"{r.id}/reply{i}") if kind else r.id
+        name = f"{r.id}/reply{i}" if kind else r.id  # a reply's own ID may also be that of a request
         if b == "refused":
             name = f"{r.id}/503"
         line = band.nodes[b].line

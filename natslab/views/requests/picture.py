@@ -207,7 +207,7 @@ class _Canvas:
                 begin = f"M{coords(f'rep {i}')}L" if f"rep {i}" in nodes else "M"
                 flights.append(
                     Flight(
-                        key=f"fly/{reply.id or f'{r.id}/{i}'}@{r.requester}",
+                        key=f"fly/{r.id}/{i}@{r.requester}",
                         d=f"{begin}{coords(f'back {i}')}L{coords(f'came {i}')}",
                         t0=reply.sent or reply.came,
                         t1=reply.came,
