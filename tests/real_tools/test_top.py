@@ -27,7 +27,8 @@ def clients(lab):
             await nats.connect(lab.server(server).url, name=name) for name, server in places.items()
         ]
         orders = await web.subscribe("orders")
-        await web.flush()
+        for _ in range(2):  # the first PING overtakes the buffered SUB
+            await web.flush()
         for _ in range(7):
             await importer.publish("orders", b"tea")
             await orders.next_msg(TIMEOUT)

@@ -94,24 +94,28 @@ def test_core_messages(traced, seed):
     routing, queue = run_watched(traced, seed, share_messages, "routing", "queue")
     log = traced.server("n1").log_file.read_text()
     members = set(re.findall(r':(w\d)".* <<- \[SUB x\S+ q (\d+)\]', log))
-    received, chosen = [Counter()], []
+    received, chosen = [Counter()], []  # chosen: the number of a message, and the member's client
     for client, operation, arguments in read_protocol(traced):
         if operation == "PUB":
             received.append(received[-1].copy())
         else:
             received[-1][client] += 1
-            chosen += [client] * ((client, arguments[1]) in members)
+            chosen += [(len(received) - 1, client)] * ((client, arguments[1]) in members)
     steps = find_steps(routing, traced.tape.head)
     assert +Counter(routing.at(steps[-1].n).received) == received[-1]
     for step in steps:
         state = routing.at(step.n)
         assert +Counter(state.received) == received[int(state.last.id.split("/")[2]) if state.last else 0]
-    shares = Counter()
+    shown = []
     for step in find_steps(queue, traced.tape.head):
         lanes = [lane for group in queue.at(step.n).groups.values() for lane in group.lanes.values()]
-        shares = Counter(lane.client for lane in lanes for _ in range(lane.count))
-        assert shares == Counter(chosen[: shares.total()]) and not any(lane.lost for lane in lanes)
-    assert shares.total() == len(chosen)
+        shown = sorted((int(brick.id.split("/")[2]), lane.client) for lane in lanes for brick in lane.bricks)
+        assert all(lane.count == len(lane.bricks) and not lane.lost for lane in lanes)
+        # Only a receipt tells one client's members apart, so their messages may be shown after later ones.
+        ambiguous = {client for client, count in Counter(lane.client for lane in lanes).items() if count > 1}
+        so_far = {each for each in chosen if shown and each <= shown[-1]}
+        assert set(shown) <= so_far and {client for _, client in so_far - set(shown)} <= ambiguous
+    assert shown == chosen
 
 
 async def work_on_jobs(connect, r):
