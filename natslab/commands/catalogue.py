@@ -97,8 +97,7 @@ def build_index() -> str:
         for name, command in sorted(group.commands.items()):
             if isinstance(command, Group):
                 groups.append(command)
-            path = command.module if isinstance(command, Group) else command.run.__module__
-            key = path.removeprefix(f"{__package__}.")
+            key = command.module.removeprefix(f"{__package__}.")
             modules[key] = " ".join([*modules.get(key, "").split(), name, *command.aliases])
     return json.dumps(index, indent=1, sort_keys=True) + "\n"
 
@@ -108,9 +107,7 @@ def _sort_commands(group: Group) -> None:
 
     Those in _LISTED_FIRST lead, then commands by module (the group's own module first), then subgroups.
     """
-    files = {
-        name: command.run.__module__ for name, command in group.commands.items() if isinstance(command, Verb)
-    }
+    files = {name: command.module for name, command in group.commands.items() if isinstance(command, Verb)}
 
     def sort_key(name: str) -> tuple[bool, bool, str]:
         """Return the key (is a subgroup, is declared outside the group's module, module or subgroup name)."""

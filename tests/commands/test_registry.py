@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import importlib
 import json
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor, wait
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +20,7 @@ from natslab.commands.common.flags import parse_seconds
 from natslab.commands.run import Command
 from natslab.errors import CommandError, NatslabError
 from tests.kit.refusals import assert_message, cases, raises
+from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 
 DATA = Path(__file__).parents[1] / "data"
@@ -358,3 +361,33 @@ def test_out_of_range_values_are_refused(line: str, body: str | None, facts, sna
         parse(line, body).run()
     assert_message(caught.value, snapshot, *facts)
     assert caught.value.hint
+
+
+HALF_IMPORTED = """
+from threading import Event
+from natslab.commands.common.registry import Group
+
+group, resume = Group("test"), Event()
+
+@group.verb("early")
+def early(context):
+    return late
+
+resume.wait()
+late = 42
+"""
+
+
+@pytest.mark.slow
+def test_command_is_not_run_while_another_thread_imports_its_module(tmp_path, monkeypatch):
+    (tmp_path / "half_imported.py").write_text(HALF_IMPORTED)
+    monkeypatch.syspath_prepend(tmp_path)
+    with ThreadPoolExecutor() as pool:
+        pool.submit(importlib.import_module, "half_imported")
+        wait_until(lambda: hasattr(sys.modules["half_imported"], "early"))
+        module = sys.modules["half_imported"]
+        result = pool.submit(lambda: module.group.find("early").run(None))
+        wait([result], timeout=0.2)
+        module.resume.set()
+    del sys.modules["half_imported"]
+    assert result.result() == 42

@@ -6,6 +6,7 @@
 from __future__ import annotations
 
 import copy
+import importlib
 import inspect
 import itertools
 import re
@@ -114,6 +115,7 @@ class Verb(click.Command):
     ) -> None:
         summary, _, rest = inspect.cleandoc(run.__doc__ or "").partition("\n")
         self.run = run
+        self.module = run.__module__
         self.aliases = aliases
         self.example = example
         self.records = records
@@ -354,12 +356,16 @@ class Group(click.Command):
         name = name.removeprefix(plugins.BUILTIN_PREFIX) if self is NATSLAB else name
         if self.find_loaded(name) is None:
             load_command(self, name)
-        command = self.find_loaded(name)
-        return plugins.COMMANDS.find(name) if command is None and self is NATSLAB else command
+        if (command := self.find_loaded(name)) is None:
+            return plugins.COMMANDS.find(name) if self is NATSLAB else None
+        # Another thread may be halfway through the module that has declared it.
+        importlib.import_module(command.module)
+        return command
 
     def find_loaded(self, name: str) -> Verb | Group | None:
         """Return the already imported command or subgroup with this name or alias, or None."""
-        return self.commands.get(name) or next((c for c in self.commands.values() if name in c.aliases), None)
+        commands = self.commands.copy()  # another thread may be adding to them
+        return commands.get(name) or next((c for c in commands.values() if name in c.aliases), None)
 
     def names(self) -> list[str]:
         """Load all of the group's commands and subgroups, and return their names and aliases."""
