@@ -3,6 +3,7 @@
 import contextlib
 import html
 import re
+import time
 
 import nats.errors
 import pytest
@@ -98,7 +99,14 @@ def test_dead_server_is_one_finding_after_the_restart_grace(tmp_path, monkeypatc
 
     with Foreign(tmp_path, 3) as shop:
         client = run(shop.connect("maker"))
-        until(lambda: run(make(client, "SAFE", num_replicas=3)))
+        deadline = time.monotonic() + 15
+        until(lambda: run(make(client, "SAFE", num_replicas=3)) or time.monotonic() > deadline)
+        if time.monotonic() > deadline:
+            # About one new cluster of 2.10 in 100 leaves a server out of its meta group until a restart.
+            for name in shop.ports:
+                shop.kill(name)
+            shop.start(*shop.ports)
+            until(lambda: run(make(client, "SAFE", num_replicas=3)))
         until(lambda: run(make(client, "LONE", placement=Placement(tags=["e3"]))))
         there = shop.attach()
         monkeypatch.setattr(servers, "RESTART_GRACE", 60.0)
