@@ -66,7 +66,7 @@ def test_reply_labels_do_not_cross_arrows():
         state = replay_with_delays(story.log, random.Random(seed))
         scene = requests.draw(state)
         request = split_requests(state)[0][-1]
-        replies = tuple(f"msg/{reply.id}@" for reply in request.replies)
+        replies = f"msg/{request.id}/reply"
         arrows = [path_points(m.d) for m in scene.marks if m.key.startswith(replies) and hasattr(m, "d")]
         labels = [box for box in text_boxes(scene) if box.key.startswith(replies)]
         assert labels and len(arrows) == 3
