@@ -2,13 +2,14 @@
 
 import contextlib
 import gc
+import os
 import sys
 import time
 from collections import Counter
 
 import pytest
 
-from natslab.playground import page
+from natslab.playground import goals, page
 from natslab.playground.levels import MAX_STORED
 from natslab.playground.playground import TAPE_SIZE
 from tests.kit.waiting import wait_until
@@ -17,6 +18,7 @@ from tests.playground.playing import get_counts, playing, use, wait
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(4000)]
 
 MINUTES = 60
+OVERLOAD = 8  # processes that wait for each core; the packers then really fall behind the shop
 
 
 def measure_files(playground):
@@ -47,24 +49,26 @@ def test_an_hour(tmp_path, monkeypatch):
         use(unmanned, "kill/packer-1", "kill/packer-2", "rate=3")
         use(stopped, "kill/n2", "kill/n3")
         pages = [attend(game, stack) for game in untouched]
-        blocks, files = [], []
+        blocks, files, loads = [], [], []
         for minute in range(MINUTES):
             for messages in pages:
                 messages.clear()
             time.sleep(60)
             assert all(messages.total() - messages["panel"] > 60 for messages in pages)
+            loads.append(os.getloadavg()[0] / os.cpu_count())
             gc.collect()
             blocks.append(sys.getallocatedblocks())
             files.append([measure_files(game) for game in games])  # which also attends them
-            print(minute, blocks[-1], files[-1], flush=True)
+            print(minute, blocks[-1], files[-1], loads[-1], flush=True)
 
         assert max(blocks[-5:]) < 1.03 * max(blocks[: MINUTES * 3 // 4])
         assert max(map(max, files)) < 3_000_000  # the log of a server without peers grows most
         for game in games:
             assert game.lab.tape.cut
             assert game.lab.save(tmp_path / "game.tape").stat().st_size < 1.1 * TAPE_SIZE
+        allowed = [goals.ACKNOWLEDGE[0].text] if max(loads) > OVERLOAD else []
         for game in untouched:
-            assert [goal.reason for goal in game.goals if goal.met] == []
+            assert [goal.reason for goal in game.goals if goal.met and goal.text not in allowed] == []
             assert sum(get_counts(game).values()) > 55 * MINUTES
 
         def count_unaccounted():
