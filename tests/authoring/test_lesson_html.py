@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from pathlib import Path
 from typing import Any
 
@@ -14,8 +15,12 @@ from natslab.authoring import lesson_recording
 from natslab.authoring.lesson_export import export_notebook
 from natslab.authoring.lesson_html import LessonLayout
 from natslab.authoring.lesson_recording import LessonRecording, Run
+from natslab.commands.learning.comparison.output import CellOutput
+from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
+from natslab.commands.learning.your_run import YourRunCard
 from natslab.learning import lessons, notebook_file
 from natslab.learning.what_if import find_questions
+from natslab.playback.picture_facts import PictureFacts
 
 QUESTIONS = """\
 **What if** it is doubled?
@@ -109,6 +114,36 @@ def test_change_that_could_not_be_run_gets_no_result_and_counts_as_unanswered() 
     recording.faults[lesson_recording.name_change(doubled, "")] = "It timed out."
     assert len(lesson_recording.list_unanswered(notebook, recording)) == 1
     assert "It is four" not in lay_out(notebook, recording).text
+
+
+@pytest.mark.parametrize(
+    ("original", "changed"),
+    [
+        (
+            RunRecord(answer=MeasuredAnswer("How many?", "2")),
+            RunRecord(answer=MeasuredAnswer("How many?", "3")),
+        ),
+        (
+            RunRecord(picture=PictureFacts("Two got it.", {}, "two")),
+            RunRecord(output=CellOutput(("3",)), picture=PictureFacts("Three got it.", {}, "three")),
+        ),
+        (RunRecord(output=CellOutput(("n: 2",))), RunRecord(output=CellOutput(("n: 3",)))),
+        (
+            RunRecord(output=CellOutput(("n: 2",))),
+            RunRecord(output=CellOutput(("n: 3",)), proofs={"It is even.": False}, is_random=True),
+        ),
+    ],
+)
+def test_recorded_comparison_does_not_say_that_the_reader_ran_it(
+    original: RunRecord, changed: RunRecord
+) -> None:
+    notebook = make_lesson()
+    markup = f'<div class="natslab-result">{YourRunCard(changed, original).html(False)}</div>'
+    output = new_output("display_data", {"text/html": markup}, metadata={"natslab": {"your_run": {}}})
+    recording = LessonRecording(Run({"load": [], "n": []}))
+    recording.changes[lesson_recording.name_change(find_questions(notebook)[1], "3")] = Run({"n": [output]})
+    answer = lay_out(notebook, recording).select(".lesson-change")[-1]
+    assert answer.select_one(".nl-main") and not re.search(r"(?i)\byou(rs?)?\b", answer.get_text(" "))
 
 
 def test_a_prediction_is_a_form_and_a_solution_is_folded_with_its_check() -> None:
