@@ -59,7 +59,13 @@ class _Group(Part, frozen=True):
 class ClusterInfo(_Group, frozen=True):
     raft_group: str = ""
     leader_since: str = ""  # only in the leader's own report
+    traffic_account: str = ""  # reported from nats-server 2.11.9, like `leader_since`
     desired: Json = {}  # a move or a change of size that is under way
+
+    @property
+    def is_taking_over(self) -> bool:
+        """In a leader's own report, whether it has yet to commit its first entry, and so accepts nothing."""
+        return bool(self.traffic_account and not self.leader_since)
 
 
 class MetaClusterInfo(_Group, frozen=True):

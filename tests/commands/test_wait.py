@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab.errors import LabError
+from natslab.errors import LabError, Timeout
 from tests.kit.wording import mentions
 
 pytestmark = pytest.mark.lab(servers=3, fresh=True)
@@ -37,6 +37,20 @@ def test_waits_for_a_leader_with_a_quorum_and_for_replicas(lab):
     for name in ("n2", "n3"):
         lab.server(name).kill()
     assert_gives_up(lab, "leader ORDERS", "n2", "n3", "%natslab restart")
+
+
+@pytest.mark.slow
+def test_an_elected_leader_counts_once_it_accepts_messages(lab):
+    lab.run("stream add PAY --subjects pay --replicas 2 --defaults")
+    leader, [follower] = lab.leader("PAY"), lab.followers("PAY")
+    lab.server(follower).kill()
+    with pytest.raises(Timeout):  # the next leader has to commit this entry before it subscribes
+        lab.run(f"pub pay first -J --on {leader} --timeout 500ms")
+    lab.server(leader).kill()
+    for name in (leader, follower):
+        lab.run(f"natslab restart {name}")
+    leader = lab.run("natslab wait leader PAY").json()["leader"]
+    assert lab.run(f"pub pay second -J --on {leader}")
 
 
 @pytest.mark.lab(fresh=True)

@@ -49,7 +49,7 @@ class _NotYet(LabError):
 @click.argument("consumer", required=False)
 @_TIMEOUT
 async def leader(context: Context, stream: str, consumer: str | None, timeout: float) -> Text:
-    """Wait until a stream, or one of its consumers, has a leader that can reach a quorum."""
+    """Wait until a stream, or one of its consumers, has a leader that is ready and can reach a quorum."""
 
     async def probe(fleet: Fleet) -> Text:
         group = await _find_led_group(fleet, stream, consumer)
@@ -166,7 +166,7 @@ async def _poll(context: Context, probe: Callable[[Fleet], Awaitable[Text]], tim
 
 
 async def _find_led_group(fleet: Fleet, stream: str, consumer: str | None = None) -> leaders.RaftGroup:
-    """Return the RAFT group of a stream or consumer. Raises _NotYet unless its leader reaches a quorum."""
+    """Return the RAFT group of a stream or consumer. Raises _NotYet unless its leader can do its work."""
 
     def explain_lost_quorum(origin: str) -> tuple[str, str] | None:
         return quorum.describe_lost_quorum(stream, members, quorum.unreachable_from(fleet, origin), origin)
@@ -178,6 +178,8 @@ async def _find_led_group(fleet: Fleet, stream: str, consumer: str | None = None
     else:
         members = [name for name in fleet.servers if name in (group.leader, *group.followers)]
         if explain_lost_quorum(group.leader) is None:
+            if group.is_taking_over:
+                raise _NotYet(f"{group.leader} is still taking over {group.name}.", _STATUS_HINT)
             return group
         problem = f"{group.leader} is cut off, and {group.name} has no new leader yet."
     raise _NotYet(*explain_lost_quorum(best_connected(fleet, members)) or (problem, _STATUS_HINT))

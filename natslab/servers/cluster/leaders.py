@@ -33,6 +33,7 @@ class RaftGroup:
     name: str
     leader: str
     followers: tuple[str, ...]  # in the lab's server order
+    is_taking_over: bool = False  # the leader is elected, but does not accept messages or requests yet
 
 
 async def find_meta_group(fleet: Fleet) -> RaftGroup:
@@ -65,7 +66,7 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
     stream outside the default account is called NAME@ACCOUNT.
     """
     label = f"{stream} > {consumer}" if consumer else stream
-    claims: list[tuple[float, str, tuple[str, ...], str]] = []
+    claims: list[tuple[float, str, RaftGroup, str]] = []
     stream_names: set[str] = set()
     members: set[str] = set()
     running = filter_running(fleet, list(fleet.servers))
@@ -79,7 +80,8 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
                 members |= {name, *peers}
                 since = unix_time(asset.cluster.leader_since) if asset.is_led_by(name) else -1.0
                 order = tuple(member for member in fleet.servers if member in peers)
-                claims.append((since, name, order, fleet.topology.domain_of(name)))
+                group = RaftGroup(label, name, order, asset.cluster.is_taking_over)
+                claims.append((since, name, group, fleet.topology.domain_of(name)))
     if stream not in stream_names:
         if absent := [name for name in fleet.servers if name not in running]:
             raise LabError(
@@ -104,7 +106,7 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
             f"{label} is ambiguous because it exists in more than one JetStream domain: {domains}.",
             "Specify the server by name instead.",
         )
-    since, leader, followers, _ = max(claims)
+    since, _, group, _ = max(claims, key=lambda claim: claim[:2])
     if since < 0:
         title = f"Consumer {label}" if consumer else f"Stream {label}"
         raise NobodyLeads(
@@ -113,7 +115,7 @@ async def find_group(fleet: Fleet, stream: str, consumer: str | None = None) -> 
             title,
             (n for n in fleet.servers if n in members),
         )
-    return RaftGroup(label, leader, followers)
+    return group
 
 
 async def _query_all(names: list[str], query: Callable[[str], Awaitable[T]]) -> dict[str, T]:
