@@ -106,13 +106,17 @@ def test_nbgitpuller_brings_an_added_lesson_and_keeps_the_learners_work(image):
 
     publish_and_pull(
         "git init --bare --initial-branch main class.git; git clone class.git handout\n"
-        "natslab lessons workshop --plan 90-minutes"
+        "natslab new 80-mine; natslab lessons workshop --plan 90-minutes --add 80-mine.ipynb"
     )
     folder = image.home / "learner"
-    last = folder / workshop.LESSONS[-1]  # the added lesson changes its last cell
-    nbformat.write(nbformat.read(last, as_version=4), last)  # as Jupyter saves it
+    begun, original = folder / "80-mine.ipynb", image.home / "80-mine.ipynb"
+    nbformat.write(nbformat.read(begun, as_version=4), begun)  # as Jupyter saves it
     progress.append_record(folder, progress.Record("23", "bet", "mesh", right=True))
-    work = last.read_bytes(), progress.read_records(folder)
-    publish_and_pull("natslab new 80-mine; natslab lessons workshop --add 80-mine.ipynb")
-    assert (last.read_bytes(), progress.read_records(folder)) == work
-    assert "80-mine.ipynb" in lessons.lesson_names(folder) and (folder / "80-mine.ipynb").exists()
+    work = begun.read_bytes(), progress.read_records(folder)
+    revised = nbformat.read(original, as_version=4)
+    revised.cells.insert(1, nbformat.v4.new_markdown_cell("A new paragraph."))  # git could merge this
+    nbformat.write(revised, original)
+    publish_and_pull("natslab new 81-more; natslab lessons workshop --add 80-mine.ipynb --add 81-more.ipynb")
+    assert b"A new paragraph." in (image.home / "handout" / begun.name).read_bytes()
+    assert (begun.read_bytes(), progress.read_records(folder)) == work
+    assert "81-more.ipynb" in lessons.lesson_names(folder) and (folder / "81-more.ipynb").exists()
