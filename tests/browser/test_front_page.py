@@ -47,7 +47,9 @@ def visit(browser: Browser, url: str) -> Iterator[Callable[..., Page]]:
         page.close()
 
 
-@pytest.mark.parametrize("size", [LAPTOP, PHONE], ids=["laptop", "phone"])
+@pytest.mark.parametrize(
+    "size", [pytest.param(LAPTOP, marks=pytest.mark.gate), PHONE], ids=["laptop", "phone"]
+)
 def test_story_plays_on_the_first_screen_and_repeats(visit: Callable[..., Page], size: dict) -> None:
     page = visit(viewport=size)
     for part in (".front-links", ".front-recording"):

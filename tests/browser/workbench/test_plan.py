@@ -13,6 +13,7 @@ from tests.browser.workbench.test_work import CURRENT, SLOW, download_work
 pytestmark = pytest.mark.browser
 
 
+@pytest.mark.gate
 def test_a_planned_folder_beside_another_course(browser, tmp_path, monkeypatch):
     monkeypatch.setenv("JUPYTERHUB_USER", "seat/1")
     with running(tmp_path) as jupyter:  # its root folder has lessons too
