@@ -9,7 +9,7 @@ from collections import Counter
 
 import pytest
 
-from natslab.playground import goals, page
+from natslab.playground import page
 from natslab.playground.levels import MAX_STORED
 from natslab.playground.playground import TAPE_SIZE
 from tests.kit.waiting import wait_until
@@ -18,7 +18,7 @@ from tests.playground.playing import get_counts, playing, use, wait
 pytestmark = [pytest.mark.slow, pytest.mark.soak, pytest.mark.timeout(4000)]
 
 MINUTES = 60
-OVERLOAD = 8  # processes that wait for each core; the packers then really fall behind the shop
+OVERLOAD = 8  # processes that wait for each core; then packers really fall behind, and publishes time out
 
 
 def measure_files(playground):
@@ -49,13 +49,17 @@ def test_an_hour(tmp_path, monkeypatch):
         use(unmanned, "kill/packer-1", "kill/packer-2", "rate=3")
         use(stopped, "kill/n2", "kill/n3")
         pages = [attend(game, stack) for game in untouched]
-        blocks, files, loads = [], [], []
+        blocks, files, loads, met = [], [], [], {}
         for minute in range(MINUTES):
             for messages in pages:
                 messages.clear()
             time.sleep(60)
             assert all(messages.total() - messages["panel"] > 60 for messages in pages)
             loads.append(os.getloadavg()[0] / os.cpu_count())
+            for game in untouched:
+                for goal in game.goals:
+                    if goal.met:
+                        met.setdefault((game, goal.text), (minute, goal.reason))
             gc.collect()
             blocks.append(sys.getallocatedblocks())
             files.append([measure_files(game) for game in games])  # which also attends them
@@ -66,9 +70,9 @@ def test_an_hour(tmp_path, monkeypatch):
         for game in games:
             assert game.lab.tape.cut
             assert game.lab.save(tmp_path / "game.tape").stat().st_size < 1.1 * TAPE_SIZE
-        allowed = [goals.ACKNOWLEDGE[0].text] if max(loads) > OVERLOAD else []
+        for minute, reason in met.values():
+            assert max(loads[max(0, minute - 1) : minute + 2]) > OVERLOAD, reason
         for game in untouched:
-            assert [goal.reason for goal in game.goals if goal.met and goal.text not in allowed] == []
             assert sum(get_counts(game).values()) > 55 * MINUTES
 
         def count_unaccounted():
