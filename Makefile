@@ -57,7 +57,7 @@ test: $(STAMP)  ## run ruff, the tests that are not marked slow, and six lessons
 gate: $(STAMP)  ## run what CI runs: lint, test, every slow test and lesson, and a browser test for each feature
 	@$(call run_targets,$(GATE)); $(list_missing); $(report_targets)
 
-test-all: $(STAMP)  ## run lint and every test but the long versions: more than an hour
+test-all: $(STAMP)  ## run lint and every test but the long versions: about an hour
 	@$(call run_targets,$(TIERS)); $(list_missing); $(report_targets)
 
 check: lint quick  ## run lint and the tests that start no process
