@@ -9,7 +9,7 @@ from typing import Any
 import msgspec
 import pytest
 
-from natslab.drawing.scene import Group, Path, Rect, Scene, Text, walk
+from natslab.drawing.scene import NARROW, WIDTH, Group, Path, Rect, Scene, Text, walk
 from natslab.drawing.text import text_width
 from natslab.tape.event import Ack, Deliver, Drop, Event, Server, Snap, Store
 from natslab.views import stream
@@ -18,7 +18,7 @@ from natslab.views.stream.plan import choose_columns
 from natslab.views.stream.state import MAX_SLOTS
 from natslab.views.stream.summary import format_bytes, format_duration
 from tests.kit.wording import mentions
-from tests.views.pictures import check, keyed
+from tests.views.pictures import assert_legible, check, keyed
 from tests.views.summaries import summary
 
 NS = 1_000_000_000
@@ -702,6 +702,21 @@ def test_time_left_does_not_overlap_duplicate_symbol() -> None:
     left, sign = marks["msg/ORDERS/1/left"], marks["msg/ORDERS/1/twice"]
     assert isinstance(left, Text) and isinstance(sign, Path)
     assert left.x > float(sign.d[1:].split()[0]) + 7
+
+
+@pytest.mark.parametrize("width", [NARROW, WIDTH])
+@pytest.mark.parametrize("window", [1, 120, 5400])
+def test_duplicate_window_is_legible_wherever_its_messages_are(width: int, window: int) -> None:
+    for expired in range(4):
+        story = Story("ORDERS")
+        story.add_stream(duplicate_window=window * NS)
+        story.consumer("billing")
+        story.store(*range(1, expired + 1), t=1.0)
+        for seq in range(expired + 1, 12):
+            story.store(seq, headers=[("Nats-Msg-Id", str(seq))], t=2.0 + window)
+            scene = stream.draw(msgspec.structs.replace(story.state, width=width))
+            assert "window/ORDERS/bracket" in keyed(scene)
+            assert_legible(scene)
 
 
 @pytest.mark.parametrize("left", [1, 2, 3])

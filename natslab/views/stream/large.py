@@ -93,8 +93,9 @@ class Large:
         low = y + 16 * max(0, len(self.blades) - 1)
         if self.shows_window():
             under = y + 16 * max(0, len(self.blades) - 2)  # the blades' labels
-            marks += self.draw_window(under + 20)
-            low = max(low, under + 30)
+            window, window_low = self.draw_window(under + 20)
+            marks.append(window)
+            low = max(low, window_low)
         narrow = self.at is SLIM
         gauges, gauge_low = ([], 0.0) if narrow else self.draw_gauges(y)
         marks += gauges
@@ -438,8 +439,8 @@ class Large:
         return self.stream.limits.window > 0 and bool(self.stream.slots) and (
             self.stream.ids or self.stream.limits.window != DEFAULT_WINDOW)  # fmt: skip
 
-    def draw_window(self, y: float) -> list[Mark]:
-        """Return a list with one mark: a labelled bracket at `y` along the messages in the duplicate window.
+    def draw_window(self, y: float) -> tuple[Mark, float]:
+        """Return a labelled bracket at `y` along the messages in the duplicate window, and the y below it.
 
         If no drawn message is inside the window, the mark has only the label.
         """
@@ -454,18 +455,21 @@ class Large:
             text += ": expired for all"
             x = min(self.belt.left, self.at.right - text_width(text, "t12"))
             pen.label("words", x, y + 10, text, "t12 ink2")
-            return [pen.group(title)]
+            return pen.group(title), y + 10
         a, b = inside[0].x - inside[0].w / 2, inside[-1].x + inside[-1].w / 2
         middle = min(max((a + b) / 2, self.belt.left + half), self.at.right - half)
+        gap, x, base, anchor = "", middle, y + 10, " middle"
         if b - a > 2 * half + 16:
-            d = f"M{a:.2f} {y:g}V{y + 6:g}H{middle - half:.2f}M{middle + half:.2f} {y + 6:g}H{b:.2f}V{y:g}"
-            x, anchor = middle, " middle"
+            gap = f"H{middle - half:.2f}M{middle + half:.2f} {y + 6:g}"
+        elif b + 8 + 2 * half < self.at.right:
+            x, anchor = b + 8, ""
+        elif a - 2 * half > 0:
+            x, anchor = a - 8, " end"
         else:
-            d = f"M{a:.2f} {y:g}V{y + 6:g}H{b:.2f}V{y:g}"
-            x, anchor = (b + 8, "") if b + 8 + 2 * half < self.at.right else (a - 8, " end")
-        pen.path("bracket", d, "edge ink none", 1.25)
-        pen.label("words", x, y + 10, text, f"t12 ink2{anchor}")
-        return [pen.group(title)]
+            base += 12
+        pen.path("bracket", f"M{a:.2f} {y:g}V{y + 6:g}{gap}H{b:.2f}V{y:g}", "edge ink none", 1.25)
+        pen.label("words", x, base, text, f"t12 ink2{anchor}")
+        return pen.group(title), base
 
     def draw_gauges(self, y: float) -> tuple[list[Mark], float]:
         """Return the gauges of the stream's messages, bytes and, if limited, consumers, and the y below them.
