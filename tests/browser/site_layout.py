@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Iterator
+from itertools import product
 from pathlib import Path
 
 from playwright.sync_api import Page, sync_playwright
@@ -70,22 +71,26 @@ _MEASURE = r"""() => {
 
 
 def find_problems(page: Page, url: str) -> Iterator[str]:
-    """Load `url`, unfold everything, and yield a line for each problem at either width."""
+    """Load `url`, unfold everything, and yield a line for each problem at either width or level of detail."""
     errors: list[Exception] = []
 
     def collect(error: Exception) -> None:
         errors.append(error)
 
     page.on("pageerror", collect)
-    for size in (LAPTOP, PHONE):
+    page.goto(url)
+    levels = (True, False) if page.locator(".natslab-place").count() else (False,)
+    for detail, size in product(levels, (LAPTOP, PHONE)):
+        page.evaluate("detail => localStorage.setItem('natslab:more-detail', detail)", detail)
         page.set_viewport_size(size)
-        page.goto(url)
+        errors.clear()
+        page.reload()
         page.evaluate(_UNFOLD)
         page.wait_for_function(_IS_DRAWN, timeout=60_000)
         page.evaluate(_SETTLE)
         problems = [*page.evaluate(_MEASURE), *(f"script error: {error}" for error in errors)]
-        errors.clear()
-        yield from (f"at {size['width']} px, {problem}" for problem in problems)
+        where = f"at {size['width']} px{' with more detail' if detail else ''}"
+        yield from (f"{where}, {problem}" for problem in problems)
     page.remove_listener("pageerror", collect)
 
 
