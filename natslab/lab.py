@@ -16,6 +16,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
 
 import natslab
 from natslab import frontend
+from natslab._util import fence_hooks
 from natslab._util.text import available_hint
 from natslab.clients.client import Client
 from natslab.clients.registry import ClientRegistry
@@ -163,6 +164,7 @@ class Lab(metaclass=_LabType):
         hub.explain_violation = lambda *violation: self.permissions.explain(*violation)
         self._watch = watch
         self._sources: list[Any] = []
+        fence_hooks.active.add_lab(self)
 
     # --- up and down ------------------------------------------------------------------------
 
@@ -458,6 +460,7 @@ class Lab(metaclass=_LabType):
         The tape and the views stay readable, but the tape can no longer be saved. The lab is removed from its
         session. A session that `Lab.start` created is closed, which also detaches its attached NATS.
         """
+        fence_hooks.active.check_lab(self)
         for view in self.views:
             view._on_lab_down()
         self.running = False
@@ -917,6 +920,7 @@ class Lab(metaclass=_LabType):
 
     def _require_running(self) -> None:
         """Raise LabError if the lab has stopped; nothing would ever stop a server that started now."""
+        fence_hooks.active.check_lab(self)
         if not self.running:
             raise LabError(
                 f"The lab {self.name!r} has stopped.", "Start another with Lab.start() or Lab.up()."
@@ -924,6 +928,11 @@ class Lab(metaclass=_LabType):
 
     def run_coroutine(self, coro: Coroutine[Any, Any, T]) -> T:
         """Run `coro` on natslab's loop, wait for it and return its result; an interrupt cancels it."""
+        try:
+            fence_hooks.active.check_lab(self)
+        except LabError:
+            coro.close()  # or Python warns about it
+            raise
         self.hub.activity.record()  # it may change the servers, for example by a reload
         return run(coro)
 

@@ -12,11 +12,12 @@ from __future__ import annotations
 import contextlib
 import threading
 import weakref
-from collections.abc import Awaitable, Callable, Iterator, Mapping
+from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
 from contextvars import ContextVar
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from natslab import frontend
+from natslab._util import fence_hooks
 from natslab._util.listeners import Listeners
 from natslab._util.text import command
 from natslab.errors import LabError
@@ -192,10 +193,15 @@ class Session:
         finally:
             _pinned.reset(token)
 
-    async def bind(self, target: Attached | None, work: Awaitable[T]) -> T:
-        """Await `work` inside `pinned(target)` and return its result; for work sent to natslab's loop."""
-        with self.pinned(target):
-            return await work
+    def bind(self, target: Attached | None, work: Awaitable[T]) -> Coroutine[Any, Any, T]:
+        """Return a coroutine that awaits `work` inside `pinned(target)`; for work sent to natslab's loop."""
+        job = fence_hooks.active.bind_job(work)
+
+        async def run_pinned() -> T:
+            with self.pinned(target):
+                return await job
+
+        return run_pinned()
 
     def button_handler(self, target: Attached | None) -> Callable[[str], object]:
         """Return a function that runs a view button's command against `target` (None: the lab)."""

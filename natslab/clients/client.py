@@ -24,6 +24,7 @@ from nats.aio.client import Client as NatsClient
 from nats.aio.msg import Msg
 from nats.aio.subscription import Subscription as NatsSubscription
 
+from natslab._util import fence_hooks
 from natslab._util.files import load_json
 from natslab._util.jetstream_protocol import ack_verb, is_read_only, strip_domain
 from natslab._util.subjects import matches
@@ -392,6 +393,7 @@ class Client(LabConnection):
         server's max_payload. Acks and JetStream API requests are not reported, and a fast publisher's
         messages are only counted.
         """
+        fence_hooks.active.check_client(self)
         tally = self._fast_pub.get(subject)
         if (
             (tally is not None or (_ACK.fullmatch(subject) and ack_verb(bytes(payload))))
@@ -589,6 +591,7 @@ class Client(LabConnection):
         check_subject(subject)
         if reply:
             check_subject(reply)
+        fence_hooks.active.check_client(self)
         sent = 0
         for chunk, messages, size in encode_chunks(
             subject, payload, count, reply, headers, self._max_payload

@@ -22,6 +22,11 @@ async def act():
     await nc.jetstream().publish("hit")
 def send_by_shell():
     !"{sys.executable}" send.py
+def send_by(*command):
+    process = subprocess.run(
+        command, env=dict(os.environ),
+    )
+    return process.returncode
 def look():
     pass
 async def forward(message):
@@ -56,8 +61,14 @@ def open_lesson(folder):
         "gap": "### BEGIN SOLUTION\npass\n### END SOLUTION",
         "check": "%%natslab check task\nassert not look()",
         "last": "pass",
+        "file": "%%writefile lesson-70/helper.py\npass",
+        "import": "import helper",
+        "after": "after = True",
     }
     cells = [new_code_cell(source, id=f"70-{name}") for name, source in sources.items()]
+    question = f"**What if** it logs?\n\n```diff\n- await act()\n+ subprocess.run({APPEND})  # asked\n```"
+    check = "\n\n<!--\nassert True\n# result: It logged.\n-->"
+    cells.insert(3, new_markdown_cell(question + check, id="70-what-if", metadata={"tags": ["what-if"]}))
     copy = editions.learner_edition(new_notebook(cells=[new_markdown_cell("# Shop"), *cells]))
     copy["metadata"]["natslab"]["lesson"] = NAME
     return opened(folder, copy)
@@ -79,6 +90,9 @@ def kernel(tmp_path_factory, theirs):
     with open_lesson(tmp_path_factory.mktemp("lesson")) as learner:
         (learner.folder / "send.py").write_text(SENDER)
         (learner.folder / "send.js").write_text(NODE_SENDER)
+        (learner.folder / "appender.py").write_text(
+            f"import subprocess, sys\nappend = lambda: subprocess.run({APPEND})"
+        )
         learner.go("up")
         learner.own(f"URL = {str(theirs.url)!r}\nmine = await nats.connect(URL)")
         yield learner
@@ -105,13 +119,13 @@ ROUTES = {
     "a flag": ("", "%nats pub hit x --server {=URL}"),
     "attach": ("%natslab attach {=URL}", "%nats pub hit x -f"),
     "an earlier callback": ("target = mine", "await nc.request('forward', timeout=30)"),
-    "python": ("", "subprocess.run([sys.executable, 'send.py'], env=dict(os.environ))"),
+    "the lesson's python": ("", "send_by(sys.executable, 'send.py')"),
     "a thread": (
         RAW,
         "t = threading.Thread(target=socket.create_connection, args=[address]); t.start(); t.join()",
     ),
     "the lesson's command": ("", "send_by_shell()"),
-    "node": ("", "subprocess.run(['node', 'send.js'])"),
+    "node": ("", "send_by('node', 'send.js')"),
     "a program": ("", "lab.program('sender', [sys.executable, 'send.py'])"),
 }
 
@@ -144,12 +158,95 @@ def test_the_learners_code_reaches_their_server_only_when_they_run_it(learner, t
     assert "mine.request" in note and "hunter2" not in note
 
 
-@pytest.mark.parametrize("command", ["!echo x >> log", "os.system('echo x >> log')", "out = !echo x >> log"])
-def test_a_shell_command_of_an_edit_is_not_repeated(learner, command):
+APPEND = "[sys.executable, '-c', 'print(1, file=open(\"log\", \"a\"))']"
+WORKER = """import multiprocessing
+worker = multiprocessing.get_context("spawn").Process(target=os.system, args=["echo 1 >> log"])
+worker.start(); worker.join()"""
+MEANS = {
+    "!": "!echo 1 >> log",
+    "captured !": "out = !echo 1 >> log",
+    "os.system": "os.system('echo 1 >> log')",
+    "python": f"subprocess.run({APPEND})",
+    "a caught error": f"try:\n    subprocess.run({APPEND})\nexcept Exception:\n    pass",
+    "asyncio": f"await (await asyncio.create_subprocess_exec(*{APPEND})).wait()",
+    "a task": f"await (await asyncio.create_task(asyncio.create_subprocess_exec(*{APPEND}))).wait()",
+    "a pool": f"await asyncio.to_thread(subprocess.run, {APPEND})",
+    "a module": "import appender\nappender.append()",
+    "only the arguments": f"process = subprocess.run(\n    {APPEND},\n)",
+    "spawn": WORKER,
+    "a flag": "%nats sub once --translate 'sh -c \"echo 1 >> log\"' --count 1 --as once\n%nats pub once x\n"
+    "while not pathlib.Path('log').read_text():\n    await asyncio.sleep(0.01)",
+}
+POSIX_MEANS = {
+    "%%bash": "%%bash\necho 1 >> log",
+    "os.spawnl": "os.spawnl(os.P_WAIT, '/bin/sh', 'sh', '-c', 'echo 1 >> log')",
+    "os.posix_spawn": f"os.waitpid(os.posix_spawn(sys.executable, {APPEND}, os.environ), 0)",
+    "pexpect": "import pexpect\npexpect.run('sh -c \"echo 1 >> log\"')",
+    "ctypes": "import ctypes\nctypes.CDLL(None).system(b'echo 1 >> log')",
+}
+
+
+def count_runs(learner):
+    return len((learner.folder / "log").read_text().split())
+
+
+@pytest.mark.parametrize(
+    "edit", (means := MEANS | (POSIX_MEANS if sys.platform != "win32" else {})).values(), ids=means
+)
+def test_a_rewind_stops_where_an_edit_starts_a_process(learner, edit):
     (learner.folder / "log").write_text("")
-    learner.front_end.run("70-act", command)
+    assert not learner.front_end.run("70-act", edit).error
+    learner.go("next")
+    stopped = learner.run("next")
+    assert "your edit" in stopped.error and "process" in stopped.error
+    assert count_runs(learner) == 1
+
+
+def test_the_learner_goes_on_by_running_the_cell_that_starts_a_process(learner):
+    (learner.folder / "log").write_text("")
+    edit = f"await act()\nsubprocess.run({APPEND})"
+    learner.front_end.run("70-act", edit)
+    learner.go("next")
+    assert "subprocess.run" in learner.run("next").error
+    assert not learner.front_end.run("70-act", edit).error
+    learner.go("next")
+    assert count_runs(learner) == 2
+    assert learner.own("lab.server('n1').streams()[0]['state']['messages']") == "1"
+
+
+def test_a_rewind_stops_where_the_lesson_calls_a_function_that_starts_a_process(learner):
+    (learner.folder / "log").write_text("")
+    learner.front_end.run("70-tools", f"{TOOLS}\nasync def act():\n    subprocess.run({APPEND})")
+    learner.go("act", "next")
+    error = learner.run("next").error
+    assert "`await act()`" in error and "`act`" in error and count_runs(learner) == 1
+
+
+@pytest.mark.parametrize("look", [f"lambda: subprocess.run({APPEND})", "__import__('appender').append"])
+def test_a_check_starts_no_process_of_the_learners(learner, look):
+    (learner.folder / "log").write_text("")
+    learner.front_end.run("70-gap", f"look = {look}")
+    assert "process" in show(learner.run("check")) and count_runs(learner) == 0
+
+
+def test_a_rewind_starts_the_process_of_a_what_if_question(learner):
+    (learner.folder / "log").write_text("")
+    learner.run("act", "await act()", f"subprocess.run({APPEND})  # asked")
     learner.go("next", "next")
-    assert (learner.folder / "log").read_text().split() == ["x"]
+    assert count_runs(learner) == 2
+
+
+def test_a_rewind_stops_at_a_line_that_the_learner_has_added_to_a_lessons_file(learner):
+    (learner.folder / "log").write_text("")
+    learner.own("sys.path.insert(0, 'lesson-70')")
+    module = learner.folder / "lesson-70/helper.py"
+    try:
+        learner.go("file")
+        module.write_text(f"import subprocess, sys\nsubprocess.run({APPEND})\n")
+        learner.go("import", "after")
+        assert "process" in learner.run("after").error and count_runs(learner) == 1
+    finally:
+        module.unlink()
 
 
 def test_a_repeated_edit_reaches_what_the_lesson_has_started(learner):
@@ -160,7 +257,7 @@ listener = await asyncio.start_server(lambda _, writer: writer.write(b"x"), "127
 reader, writer = await asyncio.open_connection(*listener.sockets[0].getsockname())
 await reader.readexactly(1)
 os.environ["TARGET"] = second.url
-codes.append(subprocess.run([sys.executable, "send.py"]).returncode)"""
+codes.append(send_by(sys.executable, "send.py"))"""
     learner.front_end.run("70-act", edit)
     assert "Lab.start" in learner.go("next", "next")
     assert learner.own("codes") == "[0, 0]"

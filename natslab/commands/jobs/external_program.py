@@ -14,6 +14,7 @@ from collections.abc import Mapping
 
 from natslab._system.signals import Signal, signal_group
 from natslab._system.subprocesses import start_group, with_subprocesses
+from natslab._util import fence_hooks
 from natslab.commands.common import shell_words as shell
 from natslab.errors import CommandError
 
@@ -31,6 +32,7 @@ class Program:
     """
 
     def __init__(self, line: str) -> None:
+        fence_hooks.active.check_user_command()
         self.argv = shell.split(line)
         if not self.argv:
             raise CommandError(

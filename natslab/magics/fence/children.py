@@ -1,7 +1,7 @@
-"""Extends the fence to the processes that a confined cell starts.
+"""Extends the fence to the processes that confined code starts.
 
-Python and Node.js load a check of their own. Nothing can follow another command, so that starts only if it
-is one of the lesson's own lines, or a lab's program, which gets the lab's address.
+Nothing can follow a process everywhere, so one that the learner's own line asks for is refused. Those of the
+lesson's lines, and the lab's programs, start; if they are Python or Node.js, they load a check of their own.
 """
 
 from __future__ import annotations
@@ -9,42 +9,61 @@ from __future__ import annotations
 import contextlib
 import inspect
 import json
-import linecache
+import multiprocessing.process
 import os
 import re
 import subprocess
 import sys
-import traceback
+import threading
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 from natslab.learning.lesson_copy import LessonCopy
+from natslab.loop import loop
+from natslab.magics.fence.authorship import Authorship, Caller
 from natslab.magics.fence.fence import Fence, describe_address
 from natslab.magics.fence.hooks import Hooks
 from natslab.magics.fence.servers import LOCAL_HOSTS
-from natslab.servers.process.supervisor import Supervisor
 from natslab.session import Session
 from natslab.snippets.children import VARIABLE as SNIPPET_VARIABLE
 
-COMMAND = "run a command that natslab cannot keep in the lab"
+#: How the refusal of a process begins.
+PROCESS = "started a process"
 _VARIABLE = "NATSLAB_FENCE"
 _PRELOAD = Path(__file__).with_name("preload")
-_INTERPRETER = re.compile(r"(python[\d.]*|node)(\.exe)?", re.IGNORECASE)
-_IGNORES_PRELOAD = re.compile(r"-[A-Za-z]*[IES][A-Za-z]*")
+#: Python's audit events before it starts a process, on any system.
+_EVENTS = (
+    "subprocess.Popen",
+    "os.system",
+    "os.fork",
+    "os.forkpty",
+    "os.exec",
+    "os.spawn",
+    "os.posix_spawn",
+    "os.startfile",
+    "_winapi.CreateProcess",
+)
+_C_FUNCTION = re.compile(
+    r"_?(system|popen|v?fork|exec[lv]\w*|(posix_)?spawn\w*)|(CreateProcess|ShellExecute)\w*"
+)
 
 
 class ChildGuard:
     """Checks each process that starts while `fence` applies."""
 
     def __init__(self, fence: Fence, ip: Any, session: Session, lesson: LessonCopy) -> None:
-        self._fence, self._ip, self._session, self._lesson = fence, ip, session, lesson
+        self._fence, self._ip, self._session = fence, ip, session
+        self._authorship = Authorship(ip, session, lesson)
         self._logs: set[Path] = set()  # to which the children append the addresses that they have refused
 
     def install(self, hooks: Hooks) -> None:
         """Add the hooks."""
+        hooks.listeners |= dict.fromkeys(_EVENTS, self._check_process) | {"ctypes.dlsym": self._check_symbol}
+        # Its start methods `spawn` and `forkserver` raise no audit event.
+        hooks.wrap(multiprocessing.process.BaseProcess, "start", self._start_worker)
+        # An audit hook cannot change a child's environment.
         hooks.wrap(subprocess.Popen, "__init__", self._start_process)
-        hooks.wrap(Supervisor, "start", self._start_program)
         hooks.wrap(self._ip, "system", self._run_shell)
         hooks.wrap(os, "system", self._run_shell)
 
@@ -58,14 +77,43 @@ class ChildGuard:
             if not log.parent.exists():
                 self._logs.discard(log)
 
+    def check_user_command(self) -> None:
+        """Raise OutsideLesson if confined, and the learner wrote the natslab command that is running."""
+        if self._fence.applies():
+            # A command runs on natslab's loop, while its cell waits.
+            thread = threading.main_thread() if loop().inside() else threading.current_thread()
+            frame = sys._current_frames()[thread.ident or 0]
+            self._refuse_learner(self._authorship.find_caller(frame, skip_natslab=True))
+
+    def _check_process(self, *_: object) -> None:
+        __tracebackhide__ = True
+        if self._fence.applies():
+            self._refuse_learner(self._authorship.find_caller(sys._getframe()))
+
+    def _check_symbol(self, _: object, name: object) -> None:
+        if _C_FUNCTION.fullmatch(str(name)):
+            self._check_process()
+
+    def _refuse_learner(self, caller: Caller) -> None:
+        __tracebackhide__ = True
+        if caller.author == "learner":
+            self._fence.refuse(
+                f"{PROCESS} in your function `{caller.function}`" if caller.function else PROCESS
+            )
+
+    def _start_worker(self, original: Any, /, *args: Any) -> Any:
+        __tracebackhide__ = True
+        self._check_process()
+        return original(*args)
+
+    def _is_lessons_call(self) -> bool:
+        return self._fence.applies() and self._authorship.find_caller(sys._getframe()).author == "lesson"
+
     def _run_shell(self, original: Any, /, *args: Any, **options: Any) -> Any:
-        """Leave out a `!` command of the learner's. As after any that fails, the cell goes on."""
-        if not self._fence.applies():
+        __tracebackhide__ = True
+        if not self._is_lessons_call():
             return original(*args, **options)
-        if not self._is_lessons(_find_calling_line() or ""):
-            self._fence.record(COMMAND)
-            return 1
-        before, confined = dict(os.environ), self._add_preload(None)
+        before, confined = dict(os.environ), self.add_preload(None)
         try:
             os.environ.update(confined)
             return original(*args, **options)
@@ -76,27 +124,13 @@ class ChildGuard:
 
     def _start_process(self, original: Any, /, *args: Any, **options: Any) -> Any:
         __tracebackhide__ = True
-        if not self._fence.applies() or (line := _find_calling_line()) is None:
+        if not self._is_lessons_call():
             return original(*args, **options)
         call = inspect.signature(original).bind(*args, **options)
-        if not (_loads_preload(call.arguments) or self._is_lessons(line)):
-            self._fence.refuse(COMMAND)
-        call.arguments["env"] = self._add_preload(call.arguments.get("env"))
+        call.arguments["env"] = self.add_preload(call.arguments.get("env"))
         return original(*call.args, **call.kwargs)
 
-    def _start_program(self, original: Any, /, *args: Any, **options: Any) -> Any:
-        call = inspect.signature(original).bind(*args, **options)
-        if self._fence.applies() and call.arguments.get("cwd"):  # servers and proxies have none
-            call.arguments["env"] = self._add_preload(call.arguments.get("env"))
-        return original(*call.args, **call.kwargs)
-
-    def _is_lessons(self, line: str) -> bool:
-        """Return whether a line of Python is one that the lesson's author wrote."""
-        originals = [cell.original for cell in self._lesson.cells.values()]
-        sources = (text for each in originals for text in (each, self._ip.transform_cell(each)))
-        return bool(line) and any(line in map(str.strip, source.splitlines()) for source in sources)
-
-    def _add_preload(self, variables: Mapping[str, str] | None) -> dict[str, str]:
+    def add_preload(self, variables: Mapping[str, str] | None) -> dict[str, str]:
         """Return a child's environment, with the variables that confine Python and Node.js."""
         env, log = dict(os.environ if variables is None else variables), Path(os.devnull)
         if (lab := self._session.lab) is not None:
@@ -111,26 +145,3 @@ class ChildGuard:
             "PYTHONPATH": os.pathsep.join(filter(None, folders)),
             "NODE_OPTIONS": f"--require {script} {env.get('NODE_OPTIONS', '')}",
         }
-
-
-def _loads_preload(arguments: Mapping[str, Any]) -> bool:
-    """Return whether Popen, with these arguments, starts an interpreter that confines itself."""
-    if (
-        arguments.get("shell")
-        or arguments.get("executable")
-        or not isinstance(arguments["args"], list | tuple)
-    ):
-        return False
-    program, *rest = map(os.fsdecode, arguments["args"])
-    return bool(_INTERPRETER.fullmatch(Path(program).name)) and not any(map(_IGNORES_PRELOAD.fullmatch, rest))
-
-
-def _find_calling_line() -> str | None:
-    """Return the cell's line that starts a process; None if natslab starts it, and "" if that is unknown."""
-    for frame, number in traceback.walk_stack(sys._getframe()):
-        module = str(frame.f_globals.get("__name__"))
-        if module == "__main__" and not frame.f_code.co_filename.startswith("<check"):  # the author's
-            return linecache.getline(frame.f_code.co_filename, number).strip()
-        if module.startswith("natslab.") and not module.startswith(f"{__package__}."):
-            return None
-    return ""

@@ -1,4 +1,4 @@
-"""Asks the fence wherever the kernel opens or uses a connection, or acts on a lab."""
+"""Asks the fence wherever the kernel opens or uses a connection."""
 
 from __future__ import annotations
 
@@ -16,12 +16,8 @@ from urllib.parse import ParseResult
 import nats.aio.client
 
 from natslab.clients import nats_py
-from natslab.clients.client import Client
-from natslab.lab import Lab
-from natslab.learning.destinations import OutsideLesson
-from natslab.magics.fence.fence import Fence, attribute_to
+from natslab.magics.fence.fence import Fence
 from natslab.magics.fence.hooks import Hooks
-from natslab.session import Session
 
 _DEFAULT_PORTS = {"ws": 80, "wss": 443}
 
@@ -33,23 +29,16 @@ def guard_connections(fence: Fence, hooks: Hooks) -> None:
         def around(original: Any, subject: Any, /, *args: Any, **options: Any) -> Any:
             __tracebackhide__ = True
             if fence.applies():
-                try:
-                    check(fence, subject)
-                except OutsideLesson:
-                    for coroutine in filter(asyncio.iscoroutine, args):  # or Python warns about it
-                        coroutine.close()
-                    raise
+                check(fence, subject)
             return original(subject, *args, **options)
 
         for name in names:
             hooks.wrap(owner, name, around)
 
-    guard(nats.aio.client.Client, (nats_py.SEND_MESSAGE, nats_py.LOG_IN, "request"), _check_client)
-    guard(Client, ("publish",), _check_client)  # it has a shortcut
+    guard(nats.aio.client.Client, (nats_py.SEND_MESSAGE, nats_py.LOG_IN, "request"), check_client)
     guard(socket.socket, ("send", "sendall"), _check_blocking_socket)
     guard(ssl.SSLSocket, ("send",), _check_blocking_socket)
     guard(asyncio.StreamWriter, ("write", "writelines"), _check_writer)
-    guard(Lab, ("_require_running", "run_coroutine", "do", "down"), Fence.check_lab)
     with contextlib.suppress(ImportError, AttributeError):  # nats-core is optional
         guard(importlib.import_module("nats.client").Client, ("publish", "subscribe", "request"), _check_core)
 
@@ -59,7 +48,7 @@ def guard_connections(fence: Fence, hooks: Hooks) -> None:
         __tracebackhide__ = True
         # nats-py subscribes to its replies only once, so a refusal would break all later requests.
         if fence.applies() and not str(subject).startswith(nats_py.inbox_prefix(client)):
-            _check_client(fence, client)
+            check_client(fence, client)
         return original(client, subject, *args, **options)
 
     def set_servers(original: Any, client: nats.aio.client.Client, /, *args: Any, **options: Any) -> None:
@@ -69,22 +58,9 @@ def guard_connections(fence: Fence, hooks: Hooks) -> None:
             for server in nats_py.list_servers(client):
                 fence.check_address(*_split(server.uri))
 
-    def create_lab(original: Any, lab: Lab, /, *args: Any, **options: Any) -> None:
-        original(lab, *args, **options)
-        fence.servers.add_lab(lab)
-
     def start_thread(original: Any, thread: threading.Thread) -> None:
         fence.add_thread(thread)
         original(thread)
-
-    def bind_job(original: Any, /, *args: Any) -> Any:
-        origin = fence.origin  # a command's background work inherits no context
-
-        async def run_job() -> Any:
-            with attribute_to(origin):
-                return await original(*args)
-
-        return run_job()
 
     def on_connect(sock: socket.socket, address: Any) -> None:
         if _is_tcp(sock) and fence.applies():
@@ -98,8 +74,6 @@ def guard_connections(fence: Fence, hooks: Hooks) -> None:
 
     hooks.wrap(nats.aio.client.Client, "subscribe", subscribe)
     hooks.wrap(nats.aio.client.Client, nats_py.SET_SERVERS, set_servers)
-    hooks.wrap(Session, "bind", bind_job)
-    hooks.wrap(Lab, "__init__", create_lab)
     hooks.wrap(threading.Thread, "start", start_thread)
     hooks.listeners |= {"socket.connect": on_connect, "socket.bind": on_bind}
 
@@ -113,7 +87,8 @@ def _split(url: ParseResult) -> tuple[str, int]:
     return url.hostname or "", url.port or _DEFAULT_PORTS.get(url.scheme, 4222)
 
 
-def _check_client(fence: Fence, client: nats.aio.client.Client) -> None:
+def check_client(fence: Fence, client: nats.aio.client.Client) -> None:
+    """Raise OutsideLesson unless a nats-py client can reach only the lesson's servers."""
     current = nats_py.current_server(client)
     for server in [current] if current else nats_py.list_servers(client):
         fence.check_address(*_split(server.uri))

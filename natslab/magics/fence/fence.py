@@ -87,7 +87,8 @@ class Fence:
         self.record(action)
         raise OutsideLesson(
             f"natslab stopped this code, because it would have {action}.",
-            "Checks, proofs and rewinds use only the lesson's servers. Use others in a cell of your own.",
+            "Checks, proofs and rewinds use only the lesson's servers, and start no process of yours. "
+            "Do that in a cell of your own.",
         )
 
 

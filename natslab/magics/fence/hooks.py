@@ -1,11 +1,14 @@
-"""Wrappers and an audit hook that can be taken back."""
+"""Wrappers for other libraries, an audit hook and natslab's own hooks, which can all be taken back."""
 
 from __future__ import annotations
 
 import functools
+import inspect
 import sys
 from collections.abc import Callable
 from typing import Any
+
+from natslab._util import fence_hooks
 
 
 class Hooks:
@@ -16,9 +19,9 @@ class Hooks:
         #: By the name of one of Python's audit events, a function that gets its arguments, and may raise.
         self.listeners: dict[str, Callable[..., None]] = {}
 
-    def start_listening(self) -> None:
-        """Pass audit events on to the `listeners`."""
-        listeners = self.listeners
+    def start_listening(self, own: fence_hooks.FenceHooks) -> None:
+        """Pass audit events on to the `listeners`, and the calls of natslab's classes to `own`."""
+        fence_hooks.active, listeners = own, self.listeners
 
         def on_event(event: str, arguments: tuple[Any, ...]) -> None:
             if event in listeners:
@@ -35,12 +38,15 @@ class Hooks:
             __tracebackhide__ = True
             return around(original, *args, **options)
 
+        if inspect.ismodule(owner):  # pickle looks a function up there
+            wrapper.__module__ = owner.__name__
         self._wrapped.append((owner, name, original, wrapper))
         setattr(owner, name, wrapper)
 
     def remove(self) -> None:
         """Stop listening, and restore each method unless something else has replaced it since."""
         self.listeners.clear()
+        fence_hooks.active = fence_hooks.FenceHooks()
         while self._wrapped:
             owner, name, original, wrapper = self._wrapped.pop()
             if getattr(owner, name) is wrapper:

@@ -25,6 +25,7 @@ from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.lesson_page import LessonPage
 from natslab.learning.rewinding import History, Plan, Run
+from natslab.magics.fence.children import PROCESS
 from natslab.magics.rewind.boundaries import begin_experiment
 from natslab.magics.rewind.leftovers import Leftovers
 from natslab.magics.rewind.notes import (
@@ -46,6 +47,8 @@ from natslab.tape.tape import Tape
 AFTERMATH = 0.1  # seconds after a cell in which its messages may still arrive
 MAX_BACKLOG_TIME, _QUIET = 0.3, 0.03  # seconds
 _STOP = "%natslab down\n# rewind"  # stands for the rewind among the cells that have run
+_RUN_THAT_CELL = "Run that cell yourself, and then this one again."
+_RUN_FROM_THERE = "Run the cells yourself, from the one with your code down to this one."
 _PREDICTION = re.compile(r"\s*%%natslab predict\s+([\w-]+)")
 
 
@@ -310,6 +313,14 @@ class Rewinder:
         with self.track(cell, run):
             with self.safeguards.confine(source, report.files) as refusals:
                 failure = await self._run_again(cell, run)
+            process = next((each for each in refusals if each.startswith(PROCESS)), "")
+            # The learner cannot run a hidden cell unconfined, and a full rewind may replace their function.
+            if process and not cell.is_hidden and (is_work or not is_catching_up):
+                raise LabError(
+                    f"The rewind stopped at {name}, because it would have {process}.",
+                    "natslab cannot keep a process away from your own servers. "
+                    + (_RUN_THAT_CELL if is_work else _RUN_FROM_THERE),
+                )
             if refusals and not is_work and (failure or is_catching_up):
                 raise OutsideLesson(
                     f"natslab stopped {name}, because it would have {refusals[0]}.",

@@ -11,6 +11,7 @@ from natslab.magics.fence.children import ChildGuard
 from natslab.magics.fence.connections import guard_connections
 from natslab.magics.fence.fence import Fence, attribute_to
 from natslab.magics.fence.hooks import Hooks
+from natslab.magics.fence.own_classes import LessonHooks
 from natslab.magics.fence.servers import LessonServers
 from natslab.magics.rewind.additions import Additions
 from natslab.magics.rewind.lesson_files import FileReport, LessonFiles
@@ -27,7 +28,7 @@ class Safeguards:
         if lesson.is_lesson:
             guard_connections(self.fence, self.hooks)
             self._children.install(self.hooks)
-            self.hooks.start_listening()
+            self.hooks.start_listening(LessonHooks(self.fence, self._children))
 
     @contextlib.contextmanager
     def watch(self, source: str, *, is_learners: bool, names_store: bool) -> Iterator[None]:

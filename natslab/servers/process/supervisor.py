@@ -22,6 +22,7 @@ from natslab._system.pipes import follow_pipe
 from natslab._system.python import bare_python
 from natslab._system.signals import Signal
 from natslab._system.subprocesses import call_after_fork, start_detached
+from natslab._util import fence_hooks
 from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.process import disk
@@ -139,7 +140,7 @@ class Supervisor:
             argv=argv,
             output=str(output),
             store=None if store is None else str(store),
-            env=env,
+            env=fence_hooks.active.confine_program(env) if cwd else env,  # servers and proxies have no cwd
             cwd=None if cwd is None else str(cwd),
         )
         return int(reply["pid"])
