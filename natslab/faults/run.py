@@ -8,9 +8,10 @@ import time
 from collections.abc import Awaitable, Callable
 
 import msgspec
+import nats.errors
 
 from natslab.clients.client import Client
-from natslab.errors import LabError
+from natslab.errors import ClientError, LabError
 from natslab.faults import cluster_faults
 from natslab.faults.command_driver import CommandDriver
 from natslab.faults.consumers import Consumers
@@ -34,12 +35,14 @@ from natslab.lab_program import format_output
 from natslab.servers.programs.copy import POLL_INTERVAL
 from natslab.servers.programs.injector import IDLE, KERNEL_ACTIONS, RESTART_ACTIONS, UPGRADE_ACTIONS
 from natslab.servers.programs.messages import Step, Struck
+from natslab.tape.tape import Tape
 
 QUIET = 0.15  # seconds without a counted frame
 PUBLISHER_QUIET = 3.0  # the same for a program that subscribes to nothing, and has not exited
 RETRY = 0.5  # seconds for which a failing invariant is checked again
 FIRST_RETRY = 3.0  # the same without faults, before the user is told what the run waits for
 MAX_BUSY = 5.0  # further seconds for a program that is still computing
+MAX_LABS = 3  # for one run, if natslab loses its own connection
 _STALL_CHECK, _ANNOUNCE_AFTER = 0.25, 8.0  # seconds
 _STILL_ACTIVE = "the program was still sending or receiving messages"
 IGNORE_HINT = "If these are heartbeats or requests from the invariant, list their subject in IGNORE"
@@ -51,9 +54,23 @@ async def run_schedule(
 ) -> Outcome:
     """Run the plan under `schedule`; `baseline` is the fault-free run, or None if this is the first run.
 
-    With `guess`, an ack wait may be skipped for a living holder. Raises LabError if a program cannot be
-    started in the first run.
+    With `guess`, an ack wait may be skipped for a living holder. A run in which natslab loses a connection of
+    its own says nothing about the program, and is repeated in a new lab. Raises LabError if a program cannot
+    be started in the first run.
     """
+    for _ in range(MAX_LABS):
+        try:
+            return await _run_in_new_lab(plan, schedule, baseline, guess=guess)
+        except (ClientError, nats.errors.Error) as error:
+            cause = str(getattr(error, "what", error)).rstrip(".")
+    reason = f"natslab lost its own connection in {MAX_LABS} labs in a row ({cause})"
+    return Outcome(schedule, "undecided", reason, tape=Tape())
+
+
+async def _run_in_new_lab(
+    plan: Plan, schedule: Schedule, baseline: Outcome | None, *, guess: bool
+) -> Outcome:
+    """Return the outcome of one run. Raises ClientError or nats-py's error if natslab loses a connection."""
     async with plan.labs.take() as lab:
         users = find_unrestricted_users(lab, plan.services[0].user)
         tenants, accounts = lab.fleet.accounts.tenants, [lab.fleet.accounts.user(user)[0] for user in users]
@@ -83,6 +100,7 @@ class _Run:
         guess: bool,
     ) -> None:
         self._plan, self._outcome, self._baseline, self._lab = plan, outcome, baseline, lab
+        self._clients = clients
         self._pace = pace = baseline.pace if baseline else Pace()
         self._folder = lab.fleet.folder / "work"
         self._tracker = tracker = Tracker()
@@ -118,6 +136,7 @@ class _Run:
             await self._play()
         except Ended as ended:
             outcome.status, outcome.reason = ended.status, lab.fleet.secrets.mask_names(ended.reason)
+        self._require_own_connections()
         if self._baseline is None and self._workload and outcome.lazy:
             services.require_connections()
         if outcome.status == "held" and len(tracker.struck) < len(outcome.schedule):
@@ -134,6 +153,11 @@ class _Run:
             outcome.output = format_output([*services.copies, *services.commands])
             outcome.tape = lab.tape.part(0, lab.tape.head)
         return outcome
+
+    def _require_own_connections(self) -> None:
+        """Raise ClientError if one of natslab's clients is closed, and so will not reconnect."""
+        if any(client.is_closed for client in self._clients):
+            raise ClientError("The server closed it.")
 
     def _add_notes(self) -> None:
         """Add remarks on a slow recovery and on a missing permission, and mask the secrets in all."""
@@ -263,6 +287,7 @@ class _Run:
     async def _wait(self, describe: Callable[[], Awaitable[str]]) -> None:
         """Keep the programs running until `describe()` returns ""; at the deadline, end with what it says."""
         while True:
+            self._require_own_connections()
             await self._services.restart_dead()
             for task in self._faults:
                 if task.done() and isinstance(error := task.exception(), LabError):

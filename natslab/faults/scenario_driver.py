@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab.clients.client import Client
+from natslab.errors import ClientError
 from natslab.faults.labs import find_unrestricted_users
 from natslab.faults.plan import Ended, Outcome, Plan
 from natslab.faults.scenario import Scenario, ScenarioError, ScenarioThread, is_ready_function
@@ -42,7 +43,10 @@ class ScenarioDriver:
         """Load the scenario, connect its client, and call `setup`."""
         user = find_unrestricted_users(self._lab, self._plan.services[0].user)[0]
         self._functions = await self._require("loading the scenario", self._scenario.load)
-        self._client = await self._require("connecting", lambda: self._lab.connect("workload", user=user))
+        try:
+            self._client = await self._call("connecting", lambda: self._lab.connect("workload", user=user))
+        except ScenarioError as e:
+            raise ClientError(self._describe(e)) from None  # the failure is natslab's, not the scenario's
         await self._require("setup", self._functions["setup"], self._client, self._folder)
         await self._require("setup", self._client.sync)
 

@@ -358,6 +358,36 @@ def test_note_names_why_the_search_stopped_early(explore, monkeypatch, status, b
     assert all(note in result.text() for note in result.notes)
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("name", "loss", "losses", "status"),
+    [
+        ("natslab", "refused", 1, 1),
+        ("natslab", "closed", 1, 1),
+        ("workload", "refused", 1, 1),
+        ("natslab", "refused", 9, 2),
+    ],
+)
+def test_search_survives_the_loss_of_natslabs_own_connection(
+    explore, monkeypatch, name, loss, losses, status
+):
+    connect, labs = natslab.Lab.connect, []
+
+    async def lose(lab, client_name, **options):
+        labs.extend([lab] * (client_name == name))
+        if client_name != name or not 2 <= len(labs) < 2 + losses:  # the first lab has no fault
+            return await connect(lab, client_name, **options)
+        if loss == "refused":
+            return await connect(lab, client_name, **options, password="wrong")
+        await (client := await connect(lab, client_name, **options)).close()
+        return client
+
+    monkeypatch.setattr(natslab.Lab, "connect", lose)
+    result = explore(only="kill before ack 1")
+    assert result.exit_code == status, result.text()
+    assert ("own connection" in result.text()) == (status == 2)
+
+
 @pytest.mark.parametrize(("exhaustive", "numbers"), [(False, [2]), (True, [2, 1])])
 def test_failure_that_repeats_is_preferred(explore, monkeypatch, exhaustive, numbers):
     statuses = iter(["held", "broken", *["held"] * 3, *["broken"] * 4])
