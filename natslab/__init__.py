@@ -44,7 +44,7 @@ if TYPE_CHECKING:
     from natslab.tape import event as events
     from natslab.tape.subject import matches
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 moved_modules.install()
 pytest_internals.skip_assert_rewriting()
 __all__ = [

@@ -14,7 +14,7 @@ from tests.released.checks import (
     restricted_to,
 )
 
-COMMITS = ("5f1054a", "40e101f", "0a38ab6", "c03f565")
+COMMITS = ("5f1054a", "40e101f", "0a38ab6", "c03f565", "062f5b5")
 #: For each tape, its number of events and whether each view's table has rows.
 TAPES = {
     **{f"5f1054a/{name}": facts for name, facts in read_json(RELEASED / "5f1054a/facts.json").items()},

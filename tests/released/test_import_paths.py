@@ -30,7 +30,7 @@ print(len(names))
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("release", ["5f1054a", "40e101f", "0a38ab6", "c03f565"])
+@pytest.mark.parametrize("release", ["5f1054a", "40e101f", "0a38ab6", "c03f565", "062f5b5"])
 def test_every_released_module_is_importable_and_loaded_once(release):
     names = (RELEASED / release / "modules.txt").read_text()
     result = subprocess.run([sys.executable, "-c", CHECK], input=names, text=True, capture_output=True)
