@@ -59,7 +59,7 @@ def open_lesson(folder):
         "next": 'pathlib.Path("lesson-70/made.py").write_text("second");',
         "proof": "%%natslab proves It acts.\nawait act()\nassert True",
         "gap": "### BEGIN SOLUTION\npass\n### END SOLUTION",
-        "check": "%%natslab check task\nassert not look()",
+        "check": "%%natslab check task\nsubprocess.check_call([sys.executable, '-V'])\nassert not look()",
         "last": "pass",
         "file": "%%writefile lesson-70/helper.py\npass",
         "import": "import helper",
@@ -229,6 +229,11 @@ def test_a_check_starts_no_process_of_the_learners(learner, look):
     assert "process" in show(learner.run("check")) and count_runs(learner) == 0
 
 
+def test_a_check_starts_its_own_process(learner):
+    learner.front_end.run("70-gap", "look = list")
+    assert "done" in learner.go("check")
+
+
 def test_a_rewind_starts_the_process_of_a_what_if_question(learner):
     (learner.folder / "log").write_text("")
     learner.run("act", "await act()", f"subprocess.run({APPEND})  # asked")
@@ -295,6 +300,9 @@ def test_a_second_lab_of_the_learners_is_left_alone(learner):
     )
     learner.front_end.run("70-act", "alias = other\nawait client.request('hit', timeout=30)")
     learner.go("next", "next")
+    # An ack bypasses nats-py's code.
+    learner.own("async def act():\n    await client.publish('$JS.ACK.HITS.reader.1.1.1.1.0', b'+ACK')")
+    assert learner.own("print(other.url.rpartition('@')[2])") in show(learner.run("proof"))
     learner.own("look = other.server('n1').kill")
     learner.go("check")
     assert learner.own("with other: print(other.server('n1').streams()[0]['state']['messages'])") == "1"
