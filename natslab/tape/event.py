@@ -524,6 +524,8 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     settings differ: the `settings` (name: [requested, actual or None]) that the server has changed or ignored
         when `client` created or updated a `stream` or `consumer`, and whether that `has_backoff`.
     settings named: the consumer `settings` ("name=value": value) in the code of the snippet `client`.
+    run report: the `errors` in the output of the snippet `client`, the `pitfalls` in its code, and its exit
+        `code`; see why/output.py. A later one replaces an earlier one of the same run.
     kv read: `client` got the `revision` (0 for none) of the key `subject` in `stream` after `waited` seconds.
         It may have an `error`. A client reports 50 of these kinds a second; the 50th has last=True.
     fault: what `explore` did to `client`: `action`, `seconds`, and the `kind`, `subject` and `count` of the

@@ -2,16 +2,17 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import available_hint
+from natslab._util.text import available_hint, join_names
 from natslab.drawing.text import sanitize_text
 from natslab.errors import CommandError
-from natslab.explain.catalogue import Entry
 from natslab.explain.matching import find_entries
 from natslab.tape.event import Conn, Deliver, Many, Pub, Snap, Store
 from natslab.tape.observations import Observation, merge_similar
+from natslab.tape.observations.observation import clip
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
 from natslab.tape.tape import Tape
 from natslab.why import pulls, settings
@@ -19,10 +20,12 @@ from natslab.why.hindsight import find_in_hindsight
 from natslab.why.history import BUCKETS, INBOXES, Finding, History
 from natslab.why.libraries import Library, describe_options, list_libraries
 from natslab.why.misses import explain_miss
-from natslab.why.remedies import REMEDIES, Remedy
+from natslab.why.output import add_reports
+from natslab.why.remedies import REMEDIES, Remedy, build_remedy
+from natslab.why.repeats import explain_repeat
+from natslab.why.verdicts import Verdicts
 
 MAX_MISSES = 200  # the latest messages without a receiver that are examined singly
-MAX_CAUSES = 2  # of an error
 MAX_EXIT_DELAY = 2.0  # seconds from an error to the exit that it causes
 
 _UNKNOWN = "The tape does not show why."
@@ -38,10 +41,8 @@ _NEED_A_CAUSE = (
     "acked again",
 )
 #: Ordinary observations that deserve an answer: by kind, and by reason.
-_NOTABLE_KINDS = ("removed", "at limit", "position kept", "late ack", "pinned")
-_NOTABLE_REASONS = (
-    "captured", "several responders", "no deliver group", "inactive", "ack all", "unwanted", "all held",
-)  # fmt: skip
+_NOTABLE_KINDS = ("removed", "at limit", "position kept", "late ack", "void ack", "pinned")
+_NOTABLE_REASONS = ("captured", "no deliver group", "inactive", "ack all", "unwanted", "all held")
 _FATES = (
     "published", "requested", "received", "replied", "stored", "copied", "written", "delivered", "acked",
     "nak", "in progress", "ack wait expired",
@@ -56,7 +57,8 @@ class Answer:
     ----------
     topic: names the kind of cause.
     cause: "" if the tape does not show it.
-    remedy: None for an ordinary step of a message.
+    remedy: None for an ordinary step of a message. It has advice only for a loss, a repeat, a refusal or a
+        stall, whose rank is at least SURPRISE.
     step: its position on the tape; 0 if it has none.
     stream: the stream concerned, or "".
     """
@@ -158,7 +160,8 @@ def _follow(history: History, message: Pub | None, stream: str, seq: int) -> lis
 
     observed = [each for each in history.observations if each.n in positions or is_stored_as(each)]
     later = [f for f in find_in_hindsight(history) if is_stored_as(f) or (message and message.id in f.ids)]
-    return sorted([*_explain_observations(history, observed, is_whole=True), *later], key=lambda f: f.n)
+    findings = [*_explain_observations(history, observed, is_whole=True), *later]
+    return sorted(map(Verdicts(history).judge, findings), key=lambda each: each.n)
 
 
 def _survey(history: History, name: str) -> list[Finding]:
@@ -173,6 +176,8 @@ def _survey(history: History, name: str) -> list[Finding]:
     # Failed fetches are observed as a sample. Their exact count replaces that, where the tape has it.
     counted = {each.stream for each in later if each.topic in ("fetch failed", "pull too small")}
     findings = [f for f in findings if f.topic != "fetch failed" or f.stream not in counted] + later
+    findings = [each for each in add_reports(history, findings) if _concerns(history, name, each)]
+    findings = list(map(Verdicts(history).judge, findings))
     if name:
         _check_name(history, name, is_known=bool(observed or findings))
         steps = merge_similar(each for each in observed if each.kind in _FATES and each.significance)
@@ -229,7 +234,8 @@ def _explain_observations(history: History, observed: list[Observation], *, is_w
     for each in chosen if is_whole else merge_similar(chosen, key=identify):
         topic, cause = causes.get(each.first) or (_find_topic(each), each.cause)
         lowest = NOTABLE if topic else ROUTINE
-        findings.append(_convert(each, topic, max(each.significance, lowest), cause))
+        finding = _convert(each, topic, max(each.significance, lowest), cause)
+        findings.append(explain_repeat(history, each, finding))
     return findings
 
 
@@ -252,12 +258,12 @@ def _convert(observation: Observation, topic: str, rank: int = NOTABLE, cause: s
     return Finding(
         topic, observation.sentence, observation.cause if cause is None else cause, observation.n, rank,
         observation.subjects, clients, observation.stream, tuple(observation.seqs),
-        consumer=observation.consumer,
+        consumer=observation.consumer, reason=observation.reason,
     )  # fmt: skip
 
 
 def _answer(finding: Finding, libraries: list[Library]) -> Answer:
-    remedy = REMEDIES.get(finding.topic)
+    remedy, is_problem = finding.remedy or REMEDIES.get(finding.topic), finding.rank >= SURPRISE
     if remedy and finding.topic in ("request failed", "rejected"):
         for match in find_entries(finding.cause, is_about_nats=True)[:1]:
             found = build_remedy(match.entry)
@@ -266,18 +272,25 @@ def _answer(finding: Finding, libraries: list[Library]) -> Answer:
         remedy = remedy._replace(advice="", lesson="")  # either would imply a cause
     elif remedy and finding.topic in _MISSES and all(s.startswith(INBOXES) for s in finding.subjects):
         remedy = remedy._replace(view="")  # the views take a message to an inbox for a reply
-    if remedy and remedy.advice:
+    if remedy and not is_problem:
+        remedy = remedy._replace(advice="")
+    elif remedy and remedy.advice and not finding.remedy:
         remedy = remedy._replace(advice=" ".join([remedy.advice, *describe_options(finding, libraries)]))
-    texts = sanitize_text(finding.sentence), sanitize_text(finding.cause)
+    sentence = _name_subject(finding) if is_problem else finding.sentence
+    texts = sanitize_text(sentence), sanitize_text(finding.cause)
     return Answer(finding.topic, *texts, remedy, int(finding.n), finding.rank, finding.stream)
 
 
-def build_remedy(entry: Entry) -> Remedy:
-    """Return the remedy for an error of the catalogue, with its usual causes. It has no view."""
-    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes[:MAX_CAUSES])
-    return Remedy(
-        "", entry.lesson, f"Usual causes, not checked: {causes}" if causes else entry.general_advice
-    )
+def _name_subject(finding: Finding) -> str:
+    """Return a finding's sentence, with its stream or its subjects if it names none of them."""
+    subjects = sorted(each for each in finding.subjects if each)
+    stream = finding.stream.removeprefix("KV_")
+    words = {*re.split(r"[\s,()“”]+|[.:](?=\s|$)", f"{finding.sentence} {finding.cause}")}
+    names = (stream, finding.consumer, *subjects)
+    if not (stream or subjects) or any({clip(name), clip(name, 60)} & words for name in names if name):
+        return finding.sentence
+    listed = join_names([*(clip(each, 60) for each in subjects[:3]), *["others"] * bool(subjects[3:])])
+    return f"{finding.sentence.removesuffix('.')} ({f'in {clip(stream)}' if stream else f'on {listed}'})."
 
 
 def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: int) -> bool:

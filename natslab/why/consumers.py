@@ -141,6 +141,9 @@ class ConsumerFates:
             names = sorted({"you" if is_user(client) else clip(client) for client in clients})
             who = f" to {join_names(names)}" if 0 < len(names) <= 3 and all(names) else ""
             cause = f"{'They were' if count > 1 else 'It was'} delivered{who}. "
+            has_left = bool(clients) and all(client in self._history.context.absent for client in clients)
+            if has_left and self._was_unsubscribed(held[-1].seq):
+                cause += "The client ended its subscription and left before it had acked. "
             if held and all(map(record.last_chance, held)):
                 cause += f"That was the last delivery, because max_deliver is {record.max_deliver}."
             else:
@@ -153,11 +156,13 @@ class ConsumerFates:
                 cause += " A push consumer sends ahead, up to max_ack_pending, even if nobody reads."
             messages = "{messages}" if held else pluralize(count, "message")
             sentence = f"{self._label} still lacks an ack for {messages}."
-            yield self._describe("unacked", sentence, cause, NOTABLE, (cell.seq for cell in held))
+            is_overdue = any(cell.state == "expired" for cell in held)
+            rank = SURPRISE if has_left or is_overdue else NOTABLE  # otherwise its ack may still come
+            yield self._describe("unacked", sentence, cause, rank, (cell.seq for cell in held))
         if spent := {seq for seq in naked if record.last_chance(record.cells[seq])}:
             cause = f"The nak was for the last delivery, because max_deliver is {record.max_deliver}."
             sentence = f"{self._label} will not deliver {{messages}} again."
-            yield self._describe("max_deliver", sentence, cause, NOTABLE, spent)
+            yield self._describe("max_deliver", sentence, cause, SURPRISE, spent)
         if naked := [seq for seq in naked if seq not in spent]:
             cause = "After a nak, a message stays ack pending. It waits for the nak’s delay, if any, and for "
             cause += "a subscriber." if record.push else "a fetch."
@@ -174,6 +179,11 @@ class ConsumerFates:
                     cause += " An ordered consumer always has that policy, whatever you pass."
                 sentence = f"{self._label} will not deliver {{messages}} again."
                 yield self._describe("ack none", sentence, cause, NOTABLE, (e.seq for e in self._new))
+
+    def _was_unsubscribed(self, seq: int) -> bool:
+        """Return whether a client has ended the subscription that got a message's latest delivery."""
+        delivery = next((event for event in reversed(self._deliveries) if event.seq == seq), None)
+        return delivery is not None and self._history.find_unsubscribe(delivery) < math.inf
 
     def _find_undelivered(self) -> Iterator[Finding]:
         record, target = self._record, self._config.get("deliver_subject", "")

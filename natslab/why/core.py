@@ -7,10 +7,10 @@ from collections.abc import Iterator
 
 from natslab._util.subjects import matches, tokens
 from natslab._util.text import join_names, pluralize
-from natslab.tape.event import Many, Recv
+from natslab.tape.event import End, Many, Pub, Recv
 from natslab.tape.observations.observation import clip
-from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE
-from natslab.why.history import INTERNAL, Finding, History
+from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
+from natslab.why.history import INBOXES, INTERNAL, Finding, History
 
 MAX_MEMBERS = 8  # of a queue group, whose shares are listed
 
@@ -34,12 +34,23 @@ def find_copies(history: History) -> Iterator[Finding]:
         everyone = [receipt for receivers in messages for receipt in receivers]
         amount = pluralize(len(messages), "message")
         sentence = f"{amount} on {_list_subjects(everyone)} reached several subscriptions."
+        rank = NOTABLE if topic == "groups" else ROUTINE
         if all(r.id in history.published and history.published[r.id].timeout for r in everyone):
-            topic, text = (
-                "several responders",
-                f"{text} Each may reply, but a request returns only the first.",
-            )
-        yield _describe(topic, sentence, text, NOTABLE if topic == "groups" else ROUTINE, everyone)
+            topic, rank = "several responders", ROUTINE
+            if _has_discarded_replies(history, {receipt.id for receipt in everyone}):
+                text, rank = (
+                    f"{text} Several replied, but a plain request returns only the first reply.",
+                    SURPRISE,
+                )
+        yield _describe(topic, sentence, text, rank, everyone)
+
+
+def _has_discarded_replies(history: History, ids: set[str]) -> bool:
+    """Return whether one of these requests had several replies, and its client took only one."""
+    replies = Counter(event.subject for event in history.list_new(Pub))
+    taken = {event.id: event.count for event in history.list_new(End) if event.of == "request"}
+    inboxes = {each: history.published[each].reply for each in ids}
+    return any(taken.get(id) == 1 < replies[to] and to.startswith(INBOXES) for id, to in inboxes.items())
 
 
 def find_shares(history: History) -> Iterator[Finding]:

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from natslab.tape.ledger.records import Attempt, Cell, Consumer, Ledger
 from natslab.tape.observations.observation import clip
-from natslab.tape.observations.texts.kinds import NOTABLE
+from natslab.tape.observations.texts.kinds import SURPRISE
 from natslab.why.history import Finding
 from natslab.why.outcome import UNEXPLAINED, Outcome
 from natslab.why.streams import StreamFates
@@ -48,4 +48,4 @@ def find_all(stream: StreamFates, outcomes: list[Outcome]) -> Iterator[Finding]:
         sentence = f"{clip(stream.name)} had already delivered {{messages}} at the time of removal."
         cause = "A removal does not take back what a client has received."
         seqs = (each.seq for each in removed)
-        yield stream.describe("already delivered", sentence, cause, NOTABLE, seqs, removed[-1].n)
+        yield stream.describe("already delivered", sentence, cause, SURPRISE, seqs, removed[-1].n)

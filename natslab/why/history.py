@@ -12,6 +12,7 @@ from natslab.tape.ledger.records import MAX_TRACKED, NEW_LIFE, Attempt, Cell, Co
 from natslab.tape.observations import Observation, Story, observe
 from natslab.tape.observations.story import apply_actor
 from natslab.tape.tape import Tape
+from natslab.why.remedies import Remedy
 
 E = TypeVar("E")
 
@@ -31,6 +32,8 @@ class Finding:
     rank: how surprising it is, on the scale of `Significance`.
     seqs: ranges of the stream's sequences that it concerns.
     ids: the core messages that it concerns.
+    reason: that of its observation, if it has one.
+    remedy: replaces the remedy of its topic, if the cause calls for another.
     """
 
     topic: str
@@ -44,6 +47,8 @@ class Finding:
     seqs: tuple[tuple[int, int], ...] = ()
     ids: frozenset[str] = frozenset()
     consumer: str = ""
+    reason: str = ""
+    remedy: Remedy | None = None
 
 
 @dataclass
@@ -110,6 +115,7 @@ class History:
             self._add_observations(event)
             self._follow_streams(event)
             self._follow_subscriptions(event)
+        self._withdraw_unwanted()
         self.published = {event.id: event for event in self.list_all(Pub)}
         self.hops: dict[str, list[Hop]] = {}  # by message id
         for hop in self.list_all(Hop):
@@ -128,6 +134,15 @@ class History:
             elif each.kind in ("created", "found") and each.stream in self._deleted:
                 self._deleted.remove(each.stream)
                 self.recreated[each.stream], self.stored[each.stream] = each.n, {}
+
+    def _withdraw_unwanted(self) -> None:
+        """Take back that no consumer wanted a message, if one has delivered it or wants it by now."""
+        delivered = {(event.stream, event.seq): event.n for event in self.list_all(Deliver)}
+        for each in (each for each in self.observations if each.reason == "unwanted"):
+            records = self.context.ledger.of_stream(each.stream)
+            is_wanted = any(record.wants(each.subjects[0]) for record in records)
+            if is_wanted or delivered.get((each.stream, each.seqs[0][0]), 0) > each.n:
+                each.reason = ""
 
     def _follow_streams(self, event: Event) -> None:
         for entry in self.context.ledger.entries:
@@ -173,6 +188,13 @@ class History:
         return max((s for s in starts if s < n), default=0), min(
             (s for s in starts if s > n), default=math.inf
         )
+
+    def find_unsubscribe(self, delivery: Deliver) -> float:
+        """Return where a client ended the subscription that got a delivery; inf if it did not."""
+        key = delivery.client, delivery.sid
+        changes = (e for e in self.list_all(Sub) if (e.client, e.sid) == key and e.n > delivery.n)
+        first = next(changes, None)  # a later connection can have the same label and sid
+        return first.n if first and first.state == "closed" else math.inf
 
     def find_config(self, stream: str, n: int) -> dict[str, Any]:
         """Return a stream's configuration at position `n`; {} if it did not exist then."""

@@ -18,7 +18,12 @@ def explain_miss(history: History, miss: Observation) -> tuple[str, str] | None:
     """Return the topic and the cause of a message that reached nobody; None if hindsight adds nothing."""
     if miss.reason == "invalid subject":
         return miss.reason, miss.cause
-    if (message := history.ended.get(miss.first)) is None or message.subject.startswith(INTERNAL):
+    return explain_message(history, message) if (message := history.ended.get(miss.first)) else None
+
+
+def explain_message(history: History, message: Pub) -> tuple[str, str] | None:
+    """Return what `explain_miss` does, given the publish of a message that reached nobody."""
+    if message.subject.startswith(INTERNAL):
         return None
     hops = history.hops.get(message.id, [])
     if mapping := next((hop for hop in hops if hop.step == "map"), None):
@@ -83,6 +88,7 @@ def _find_near_miss(
     history: History, message: Pub, subscriptions: list[Subscription]
 ) -> tuple[str, str] | None:
     live = (each.opened for each in subscriptions if each.opened.n < message.n < each.closed)
+    live = (sub for sub in live if not (message.reply and matches(sub.subject, message.reply)))
     patterns = [(f"{clip(sub.client)} had subscribed to", sub.subject) for sub in live]
     for stream in history.context.streams:
         subjects = history.find_config(stream, message.n).get("subjects") or ()

@@ -1,64 +1,170 @@
-"""Explain the errors in a program's output. A client raises some without sending anything."""
+"""Explain the errors in a program's output. A client raises some without sending anything.
+
+A snippet puts them on the tape as a `RunReport`, so that `why` and a recording have them too.
+"""
 
 from __future__ import annotations
 
+import contextlib
 import re
 from collections.abc import Iterator
 from dataclasses import replace
 
-from natslab.drawing.text import sanitize_text
+import msgspec
+
+from natslab._util.redaction import redact
 from natslab.explain.catalogue import Entry, load_entries, load_group
 from natslab.explain.matching import Match, find_entries, is_common_text, narrow_by_calls
 from natslab.explain.tracebacks import attach_calls
 from natslab.tape.observations.observation import clip
 from natslab.tape.observations.texts.kinds import ROUTINE, SURPRISE
-from natslab.why.answers import Answer, Answers, build_remedy
+from natslab.why.history import Finding, History
+from natslab.why.remedies import REMEDIES, build_remedy
 
+REPORT = "run report"  # the `what` of its Snap
 MAX_LINES = 500  # of the output's beginning, and of its end
 MAX_ERRORS = 3
 
-_UNEXPLAINED = "The output has no NATS error that natslab knows."
+_DROPS = "client-slow-consumer"
 _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
 _MISSING_KEYS = ("key missing", "key elsewhere")
 _CAUSES_ON_TAPE = {"no-stream-response": ("no responders", "no stream")}
+#: The errors of a lookup -> whether it is that of a consumer
+_LOOKUPS = {"10059": False, "bucket-not-found": False, "10014": True}
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
+_SUBJECT = re.compile(r'(?:subject: |subscription on ")([^\s",]{1,200})')  # in nats-py and nats.go
 
 
-def add_errors(answers: Answers, output: str, *, has_failed: bool = False, language: str = "") -> Answers:
-    """Return the answers, preceded by the output's errors that none of them explains.
+class OutputError(msgspec.Struct):
+    """An error in a program's output: the `name` of its entry in the catalogue, and any subject it names."""
 
-    If the program `has_failed`, its last error counts even if it is usually harmless, such as a timeout.
-    """
+    name: str
+    text: str
+    subject: str = ""
+
+    @property
+    def is_timeout(self) -> bool:
+        """Whether it only says that a wait has ended."""
+        entry = load_entries().get(self.name)
+        return entry is not None and not {"timeout", "pull-no-messages"}.isdisjoint(
+            (self.name, *entry.narrows)
+        )
+
+
+class Pitfall(msgspec.Struct):
+    """A finding that needs a program's code. It has the step `n`, or 0 for none."""
+
+    topic: str
+    sentence: str
+    cause: str
+    n: int
+    rank: int
+
+
+class RunReport(msgspec.Struct, omit_defaults=True):
+    """The Snap REPORT, at position `n`. The last of the `errors` has ended a run with a positive `code`."""
+
+    client: str
+    code: int | None = None
+    errors: list[OutputError] = []
+    pitfalls: list[Pitfall] = []
+    n: int = 0
+
+    @property
+    def ending(self) -> OutputError | None:
+        """The error with which the program has failed, if any."""
+        return self.errors[-1] if self.errors and (self.code or 0) > 0 else None
+
+    @property
+    def has_timeout(self) -> bool:
+        """Whether the program has printed a timeout error."""
+        return any(error.is_timeout for error in self.errors)
+
+    @property
+    def has_timed_out(self) -> bool:
+        """Whether the program has failed with a timeout."""
+        return self.ending is not None and self.ending.is_timeout
+
+    def covers(self, history: History, finding: Finding) -> bool:
+        """Return whether a finding is about this run of the program."""
+        start, end = history.find_run(self.client, self.n)
+        programs = {client.partition("+")[0] for client in finding.clients} or {self.client}
+        return self.client in programs and (not finding.n or start < finding.n < end)
+
+
+def read_errors(output: str, language: str = "") -> list[OutputError]:
+    """Return one error of each kind in a program's output, in the order of their last occurrences."""
     if language == "java":  # its client raises exceptions, and has this prefix only for ordinary events
         output = re.sub(r"\bnats: [a-z ]+", "", output)
-    texts = (f"{a.sentence} {a.cause}" for a in answers.items if a.rank >= SURPRISE)
+    errors: dict[str, OutputError] = {}
+    for entry, text, line in _find_errors(output):
+        subject = _SUBJECT.search(line) if entry.name == _DROPS else None
+        errors.pop(entry.name, None)
+        errors[entry.name] = OutputError(entry.name, clip(redact(text), 120), subject[1] if subject else "")
+    return list(errors.values())
+
+
+def list_reports(history: History) -> list[RunReport]:
+    """Return the latest report of each run after `since`."""
+    reports = {}
+    for event in history.list_snaps(REPORT):
+        with contextlib.suppress(msgspec.ValidationError):
+            report = msgspec.convert(event.data | {"n": event.n}, RunReport)
+            if (start := history.find_run(report.client, event.n)[0]) >= history.since:
+                reports[report.client, start] = report
+    return list(reports.values())
+
+
+def add_reports(history: History, findings: list[Finding]) -> list[Finding]:
+    """Return the findings, preceded by what the runs' reports add to them."""
+    added: dict[Finding, None] = {}
+    for report in list_reports(history):
+        start, end = history.find_run(report.client, report.n)
+        own = [each for each in findings if start < each.n < end]
+        if report.ending and report.ending.name == "key-not-found":
+            missing = [each for each in own if each.topic in _MISSING_KEYS]
+            findings = [replace(each, rank=SURPRISE) if each in missing else each for each in findings]
+        errors = sorted(_explain_errors(history, report, own), key=lambda each: -each.rank)
+        added |= dict.fromkeys(errors[:MAX_ERRORS])
+        for each in report.pitfalls:
+            if each.topic not in {finding.topic for finding in own}:
+                remedy = remedy._replace(view="") if (remedy := REMEDIES.get(each.topic)) else None
+                finding = Finding(*msgspec.structs.astuple(each), clients=(report.client,), remedy=remedy)
+                added[finding] = None
+    return [*added, *findings]
+
+
+def _explain_errors(history: History, report: RunReport, findings: list[Finding]) -> Iterator[Finding]:
+    """Yield the errors of a run that its other `findings` do not explain, the ending first."""
+    start, end = history.find_run(report.client, report.n)
+    observed = [each for each in history.observations if start < each.n < end]
+    texts = [f"{each.sentence} {each.cause}" for each in findings if each.rank >= SURPRISE]
+    texts += [each.cause for each in observed if each.kind == "request failed" and not report.ending]
     known = {match.entry.name for text in texts for match in find_entries(text, is_about_nats=True)}
-    explained = {answer.topic for answer in answers.items if answer.cause}
-    found, errors, items = list(_find_errors(output)), [], answers.items
-    ending = found[-1:] if has_failed else []
-    for entry, text in ending + found:
-        is_ending = (entry, text) in ending
-        is_timeout = "timeout" in (entry.name, *entry.narrows) or entry.name == "pull-no-messages"
-        if entry.name in known or (entry.code and explained.intersection(_REFUSALS)):
+    explained = {each.topic for each in findings if each.cause}
+    created = {bool(each.consumer) for each in observed if each.kind == "created"}
+    for error in sorted(report.errors, key=lambda each: each is not report.ending):
+        entry, is_ending = load_entries().get(error.name), error is report.ending
+        if entry is None or entry.name in known or (entry.code and explained.intersection(_REFUSALS)):
             continue
-        known.add(entry.name)
         if entry.name == "key-not-found" and explained.intersection(_MISSING_KEYS):
-            items = [replace(a, rank=SURPRISE) if a.topic in _MISSING_KEYS else a for a in items]
             continue
+        if _LOOKUPS.get(entry.name) in created and not is_ending:
+            continue  # the program has looked whether it had to create it
         remedy = build_remedy(entry)
-        if explained.intersection(_TIMEOUTS if is_timeout else _CAUSES_ON_TAPE.get(entry.name, ())):
-            remedy = remedy._replace(advice="")  # the tape knows better than a list of usual causes
-        rank = SURPRISE if is_ending or (entry.level == "problem" and not is_timeout) else ROUTINE
-        sentence = sanitize_text(f"The output has the error “{clip(text, 120)}”.")
-        errors.append(Answer("error", sentence, entry.means, remedy, 0, rank))
-    errors.sort(key=lambda error: -error.rank)
-    caveats = [_UNEXPLAINED] if has_failed and not found else []
-    return Answers([*errors[:MAX_ERRORS], *items], answers.caveats + caveats)
+        is_survived = report.code is not None and not is_ending and entry.name != _DROPS
+        causes = _TIMEOUTS if error.is_timeout else _CAUSES_ON_TAPE.get(entry.name, ())
+        if is_survived or explained.intersection(causes):  # the tape knows better than a list of usual causes
+            remedy = remedy._replace(advice="")
+        rank = SURPRISE if is_ending or (entry.level == "problem" and not error.is_timeout) else ROUTINE
+        sentence = f"The output of {clip(report.client)} has the error “{error.text}”."
+        subjects = (error.subject,) * bool(error.subject)
+        yield Finding("error", sentence, entry.means, 0, rank, subjects, (report.client,), remedy=remedy)
 
 
-def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:
-    """Yield the catalogue's entry and the text of each error, in the output's order."""
+def _find_errors(output: str) -> Iterator[tuple[Entry, str, str]]:
+    """Yield the catalogue's entry, the text and the line of each error, in the output's order."""
     lines = output.splitlines()
     del lines[MAX_LINES:-MAX_LINES]
     for line, calls in attach_calls(line[:1000] for line in lines):
@@ -70,7 +176,7 @@ def _find_errors(output: str) -> Iterator[tuple[Entry, str]]:
         for entry, start, end in narrow_by_calls(matches, calls):
             text = line[start:end]
             is_open = text.count("(") > text.count(")") and line.startswith(")", end)
-            yield entry, f"{text})" if is_open else text
+            yield entry, f"{text})" if is_open else text, line
 
 
 def _is_client_error(entry: Entry, line: str) -> bool:

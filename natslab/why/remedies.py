@@ -6,14 +6,16 @@ import tomllib
 from pathlib import Path
 from typing import NamedTuple
 
-from natslab.explain.catalogue import find_lesson
+from natslab.explain.catalogue import Entry, find_lesson
 from natslab.learning import lessons
+
+MAX_CAUSES = 2  # of an error
 
 
 class Remedy(NamedTuple):
     """`lesson` is the beginning of a lesson's file name, "#", and the heading of a section.
 
-    `view` is "" if no view shows the cause.
+    `view` is "" if no view shows the cause, and `advice` is "" if nothing needs to be done.
     """
 
     view: str
@@ -37,9 +39,17 @@ class Remedy(NamedTuple):
         return text.removesuffix(": ") if self.file else ""
 
 
+def build_remedy(entry: Entry) -> Remedy:
+    """Return the remedy for an error of the catalogue, with its usual causes. It has no view."""
+    causes = " ".join(f"{cause} {fix}" for cause, fix in entry.causes[:MAX_CAUSES])
+    return Remedy(
+        "", entry.lesson, f"Usual causes, not checked: {causes}" if causes else entry.general_advice
+    )
+
+
 #: By topic.
 REMEDIES = {
-    topic: Remedy(entry["view"], entry["lesson"], entry["advice"])
+    topic: Remedy(entry["view"], entry["lesson"], entry.get("advice", ""))
     for entry in tomllib.loads(Path(__file__).with_suffix(".toml").read_text(encoding="utf-8"))["remedy"]
     for topic in entry["topics"]
 }

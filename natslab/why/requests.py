@@ -5,24 +5,38 @@ from __future__ import annotations
 import itertools
 from collections.abc import Iterator
 
+from natslab._util.subjects import matches
 from natslab._util.text import format_interval, pluralize
 from natslab.tape.event import SHORTEST_TIMEOUT, End, Many, Pub, Recv, Store
 from natslab.tape.observations.observation import clip
+from natslab.tape.observations.texts import CAUSES
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
-from natslab.why.history import Finding, History
+from natslab.why.history import INBOXES, Finding, History
+from natslab.why.misses import explain_message
 from natslab.why.outcome import Outcome
+
+MAX_GROUPS = 20  # the latest pairs of a client and a subject whose requests are examined
 
 
 def find_all(history: History, outcomes: list[Outcome]) -> Iterator[Finding]:
-    """Yield the requests that were answered slowly, by a stream, or not at all."""
+    """Yield the requests that were answered slowly, by a stream, or not at all, or that nobody awaited."""
     requests = [event for event in history.list_new(Pub) if event.timeout < 0]
     ends = {event.id: event for event in history.list_new(End) if event.of == "request"}
     receipts = {event.id: event for event in history.list_new(Recv)}
     slow = [each for each in requests if each.id in ends and ends[each.id].took >= SHORTEST_TIMEOUT]
     if slow:
         yield from _explain_slow(slow, ends, receipts)
-    if ignored := [history.published[each.id] for each in outcomes if each.name == "unanswered"]:
-        yield _explain_ignored(history, ignored, receipts.get(ignored[-1].id))
+    groups: dict[tuple[str, str, str], list[Pub]] = {}
+    for each in outcomes:
+        if each.operation == "request" and each.name in ("unanswered", "nobody", "delivered"):
+            groups.setdefault((each.name, each.actor, each.target), []).append(history.published[each.id])
+    for (outcome, _, _), group in list(groups.items())[-MAX_GROUPS:]:
+        if outcome == "unanswered":
+            yield _explain_ignored(history, group, receipts.get(group[-1].id))
+        elif outcome == "nobody":
+            yield _explain_unreceived(history, group)
+        else:
+            yield from _find_unawaited(history, group)
     yield from _find_captured(history)
 
 
@@ -61,14 +75,16 @@ def _explain_slow(slow: list[Pub], ends: dict[str, End], receipts: dict[str, Rec
 
 
 def _format(seconds: float) -> str:
-    return format_interval(round(seconds, 1 if seconds > 0.1 else 2))
+    return format_interval(round(seconds, 1 if seconds > 1 else 2))
 
 
 def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv | None) -> Finding:
     last = ignored[-1]
     is_waiting = last.client not in history.context.absent
     amount = pluralize(len(ignored), "request")
-    sentence = f"{clip(last.client)} has no reply to {amount}{' yet' * is_waiting}."
+    sentence = (
+        f"{clip(last.client)} has no reply to {amount} on {clip(last.subject, 60)}{' yet' * is_waiting}."
+    )
     cause, n = "", receipt.n if receipt else last.n
     if replies := [e for e in history.list_new(Pub) if e.subject == last.reply and e.n > last.n]:
         cause = f"{clip(replies[0].client)} replied to the last one, but that reply was not seen to arrive."
@@ -79,6 +95,36 @@ def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv | None)
             "“no responders” error."
         )
     return _describe("timeout", sentence, cause, n, ROUTINE if is_waiting else SURPRISE, ignored)
+
+
+def _explain_unreceived(history: History, requests: list[Pub]) -> Finding:
+    """Describe requests that reached nobody, although their client got no “no responders”."""
+    last = requests[-1]
+    amount, client = pluralize(len(requests), "request"), clip(last.client)
+    sentence = f"No subscriber got {amount} from {client} on {clip(last.subject, 60)}."
+    topic, cause = explain_message(history, last) or ("no responders", CAUSES["no subscriber"])
+    own = (each for each in history.subscriptions if each.opened.client == last.client)
+    if not any(each.covers(last.reply, last.n) for each in own):
+        cause += (
+            " The server sends “no responders” only to the publisher’s own connection, which had not "
+            "subscribed to the reply subject."
+        )
+    return _describe(topic, sentence, cause, last.n, SURPRISE, requests)
+
+
+def _find_unawaited(history: History, requests: list[Pub]) -> Iterator[Finding]:
+    """Yield the delivered requests of a client on one subject, if nothing ever listened for their replies."""
+    patterns = {each.opened.subject for each in history.subscriptions}
+    patterns.update(s for each in history.context.streams.values() for s in each.config.get("subjects", ()))
+    last = requests[-1]
+    if last.reply.startswith("$") or any(matches(pattern, last.reply) for pattern in patterns):
+        return
+    subject, reply = clip(last.subject, 60), clip(last.reply, 60)
+    sentence = f"{clip(last.client)} published to {subject} with the reply subject {reply}."
+    cause = "natslab saw no subscription that could get a reply."
+    if is_named := not last.reply.startswith(INBOXES):
+        cause += f" A publish to “{subject} {reply}”, with a space in its subject, looks the same."
+    yield _describe("unawaited", sentence, cause, last.n, SURPRISE if is_named else NOTABLE, [last])
 
 
 def _find_captured(history: History) -> Iterator[Finding]:

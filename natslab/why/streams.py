@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import bisect
 from collections.abc import Iterable, Iterator
+from dataclasses import replace
 
 from natslab._util.subjects import matches
 from natslab._util.text import join_names, pluralize
-from natslab.tape.event import COPYING_CONSUMERS, Deliver, Drop, Recv
+from natslab.tape.event import COPYING_CONSUMERS, Deliver, Drop, Pub, Recv
 from natslab.tape.observations.observation import clip, format_seqs, merge_ranges
 from natslab.tape.observations.texts.kinds import NOTABLE, ROUTINE, SURPRISE
 from natslab.why.history import INTERNAL, Finding, History
@@ -93,9 +94,18 @@ class StreamFates:
             sentence = f"{clip(self.name)} delivered {{messages}} through {count} consumers."
             listed = join_names([*names[:4], "others"] if names[4:] else names)
             cause = f"Each consumer has its own position and its own acks ({listed})."
-            if any("deliver_group" in each.config for each in self.consumers.values()):
-                cause += " A deliver group shares messages only within one consumer."
-            yield self.describe("consumers", sentence, cause, NOTABLE, shared)
+            if group := self._find_common_group(shared.values()):
+                cause += f" The deliver group {clip(group)} shares messages only within one consumer."
+            yield self.describe("consumers", sentence, cause, SURPRISE if group else NOTABLE, shared)
+
+    def _find_common_group(self, readers: Iterable[Iterable[str]]) -> str:
+        """Return a deliver group that got one message from two of its `readers`; else ""."""
+        for names in dict.fromkeys(map(tuple, readers)):
+            configs = (self.history.configs.get((self.name, name), [(0, {})])[-1][1] for name in names)
+            groups = [str(config["deliver_group"]) for config in configs if config.get("deliver_group")]
+            if repeated := [group for group in groups if groups.count(group) > 1]:
+                return repeated[0]
+        return ""
 
     def _list_ended(self, *kinds: str) -> set[int]:
         """Return the kept messages that have newly ended in one of these ways, and have not come back."""
@@ -145,15 +155,27 @@ class StreamFates:
             who = f"The core subscription of {clip(sub.client)}"
             receipts = [e for e in self.history.list_all(Recv) if (e.client, e.sid) == (sub.client, sub.sid)]
             older = [seq for seq in seqs if self.stored[seq].n < sub.n > self.history.since]
+            copied = [seq for seq in seqs if self._is_silent_copy(seq) and self.stored[seq].n < each.closed]
+            sentence = f"{who} to {clip(sub.subject, 60)} does not get {{messages}} of {clip(self.name)}."
             if older and each.received == len(receipts) and each.received < len(seqs):
-                sentence = f"{who} does not get {{messages}} of {clip(self.name)}."
                 cause = "It gets only what is published while it exists. Stored messages need a consumer."
-                yield self.describe("core reader", sentence, cause, NOTABLE, older, sub.n)
+                rank = NOTABLE if each.received else SURPRISE
+                finding = self.describe("core reader", sentence, cause, rank, older, sub.n)
+                yield replace(finding, clients=(sub.client,))
+            elif copied and not each.received:
+                cause = "A copy from a source or a mirror is not published, unless the stream has republish."
+                yield self.describe("core reader", sentence, cause, SURPRISE, copied)
             elif receipts and receipts[-1].n > self.history.since:
                 sentence = f"{who} got its own copies of what {clip(self.name)} stores."
                 cause = "It is no consumer, so it cannot ack them, and they are never redelivered to it."
                 yield self.describe("core reader", sentence, cause, ROUTINE, seqs, receipts[-1].n)
             return
+
+    def _is_silent_copy(self, seq: int) -> bool:
+        """Return whether a new message was copied from another stream, and is not republished."""
+        event, config = self.stored[seq], self.stream.config
+        is_copy = "mirror" in config or "Nats-Stream-Source" in dict(event.headers)
+        return is_copy and "republish" not in config and event.n > self.history.since
 
     def _find_effects_of_settings(self) -> Iterator[Finding]:
         config, name, since = self.stream.config, clip(self.name), self.history.since
@@ -176,7 +198,9 @@ class StreamFates:
         if new and "no_ack" in config:
             sentence = f"{name} stored {{messages}} without a PubAck."
             cause = "It has no_ack, so a JetStream publish times out although its message is stored."
-            yield self.describe("no_ack", sentence, cause, NOTABLE, new)
+            awaited = {event.subject for event in self.history.list_new(Pub) if event.reply}
+            is_stalled = any(self.stored[seq].subject in awaited for seq in new)
+            yield self.describe("no_ack", sentence, cause, SURPRISE if is_stalled else NOTABLE, new)
         if new and (transform := config.get("subject_transform")):
             sentence = f"{name} stores messages under the subjects {clip(str(transform.get('dest')), 60)}."
             cause = "It has a subject transform, and a consumer’s filter applies to the new subjects."

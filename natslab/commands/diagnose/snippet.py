@@ -21,13 +21,13 @@ from natslab._util.varying import mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FILE, flag, switch
 from natslab.commands.common.registry import NATSLAB
+from natslab.commands.diagnose.run_reports import record_report
 from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
 from natslab.commands.learning.card import heading_html
 from natslab.errors import Cancelled, CommandError, NatslabError
 from natslab.lab import Lab
 from natslab.playback.view import ReplayView, View, omit_headline
 from natslab.snippets.launching import check
-from natslab.snippets.pitfalls import find_pitfalls
 from natslab.snippets.report import format_report
 from natslab.snippets.run import Snippet, Snippets, identify
 from natslab.snippets.source import LANGUAGES, Language, Source
@@ -35,7 +35,6 @@ from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.why.answers import Answers, ask
 from natslab.why.choice import FLOW, choose_view, shows_deleted
-from natslab.why.output import add_errors
 from natslab.why.remarks import drop_needless_advice, select_remarks
 
 UPDATE_PERIOD = 0.3  # seconds between updates of a snippet in the background
@@ -70,22 +69,16 @@ class SnippetCard(WhyCard):
         """Work out the remarks, and choose the view if there is none yet."""
         snippet, lab = self._snippet, self._snippet.lab
         lab.settle()
+        report = record_report(snippet)
         events = lab.tape.order.between(max(lab.tape.first, snippet.since), lab.tape.head)
-        has_failed = (self.exit_code or 0) > 0
-        found = add_errors(
-            ask(lab.tape, since=snippet.since),
-            snippet.output,
-            has_failed=has_failed,
-            language=snippet.source.language,
-        )
-        topics = {answer.topic for answer in found.items}
-        pitfalls = [a for a in find_pitfalls(snippet.source, snippet.output, events) if a.topic not in topics]
-        facts = sorted(found.items + pitfalls, key=lambda answer: -answer.rank)
-        remarks = select_remarks(facts, events, snippet.output)
+        found = ask(lab.tape, since=snippet.since)
+        facts, remarks = found.items, select_remarks(found.items)
+        is_unexplained = (self.exit_code or 0) > 0 and not report.errors
         self._omitted = [] if self._shows_all else [answer for answer in facts if answer not in remarks]
         if self.exit_code == 0:
             remarks = drop_needless_advice(remarks, events)
-        self.answers = Answers(facts if self._shows_all else remarks, found.caveats)
+        caveats = found.caveats + ["The output has no NATS error that natslab knows."] * is_unexplained
+        self.answers = Answers(facts if self._shows_all else remarks, caveats)
         self._has_connected = any(isinstance(e, Conn) and e.client == snippet.name for e in events)
         self._until = 0 if self.exit_code is None else lab.tape.head
         if self._in_cell is not None:
@@ -116,9 +109,8 @@ class SnippetCard(WhyCard):
         """Return the closing lines of `why`, and how to see the facts that are no remarks."""
         lines = super()._list_closing_lines()
         if self._omitted:
-            # `why` needs the lab, which ends with a terminal's command, and it knows only the tape.
-            can_ask = not frontend.streams_output() and all(answer.step for answer in self._omitted)
-            how = "run %natslab why --all" if can_ask else "add --all"
+            # `why` needs the lab, which ends with a terminal's command.
+            how = "add --all" if frontend.streams_output() else "run %natslab why --all"
             lines.append(f"For {pluralize(len(self._omitted), 'other fact')} about this run, {how}.")
         return lines
 
@@ -226,7 +218,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 @flag("--language", type=click.Choice(LANGUAGES), help="the code's language (default: recognised)")
 @flag("--python", type=FILE, help="Python interpreter to use, such as that of another environment")
 @flag("--report", type=FILE, help="write a reproduction to this Markdown file, for a bug tracker")
-@switch("--all", help="also remark on ordinary facts, not only on losses, repeats and refusals")
+@switch("--all", help="also remark on ordinary facts, not only on losses, repeats, refusals and stalls")
 def snippet(
     context: Context,
     words: tuple[str, ...],

@@ -15,6 +15,7 @@ from natslab._util.varying import is_storing_or_testing, mark_varying
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, JSON, switch
 from natslab.commands.common.registry import NATSLAB
+from natslab.commands.diagnose.run_reports import record_report
 from natslab.commands.learning.card import Card, heading_html
 from natslab.commands.learning.lessons import lesson_folder
 from natslab.commands.learning.search import link_to_section
@@ -23,6 +24,7 @@ from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.playback.recording import Recording
 from natslab.playback.view import ReplayView, View
+from natslab.snippets.run import Snippets
 from natslab.tape.order import Position
 from natslab.why.answers import Answer, Answers, ask
 from natslab.why.choice import choose_view
@@ -79,8 +81,8 @@ class WhyCard(Card):
         if self.answers.failure:
             return f"{self.answers.failure} The tape does not show why. Look it up with %natslab explain."
         return (
-            "natslab found no loss, repeat or refusal. It cannot see what happens inside a program, "
-            "such as when its handlers run."
+            "natslab found no loss, repeat, refusal or stall in what reached a server. It cannot see inside "
+            "a client, such as messages that never left its buffer, or when its handlers run."
         )
 
     def text(self) -> str:
@@ -160,13 +162,16 @@ def why(context: Context, name: str | None, sequence: int | None, all: bool) -> 
     """Explain why messages were dropped, repeated, rejected, removed or left waiting.
 
     It reads the tape of the lab or the opened recording. With a stream and a sequence, or with an id, it
-    follows that one message.
+    follows that one message. Only a loss, a repeat, a refusal or a stall gets a remedy.
     """
     source = context.session.view_source()
     if isinstance(source, Lab) and not source.tape.foreign:
         if not source.watched:
             raise CommandError("This lab records nothing.", "Start it again without --no-watch.")
         source.settle()
+        for snippet in list(context.session.state(Snippets).values()):
+            if snippet.lab is source and not snippet.is_removed:
+                record_report(snippet)  # one in the background has printed more since its cell ended
     answers = ask(source.tape, name or "", sequence or 0)
     card = WhyCard(source, answers, None if all or answers.are_steps else MAX_SHOWN)
     if answers.items:

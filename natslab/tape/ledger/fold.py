@@ -153,7 +153,9 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         return
     if _is_late(ledger, event):
         if event.how == "observed" and event.stream in ledger.streams and not event.removed:
-            ledger.entries.append(Entry(event.verb, event.stream, event.consumer, event.seq))
+            deleted_at = ledger._deleted_at.get(f"{event.stream}/{event.consumer}", event.t)
+            kind = "void" if event.verb == "ack" and event.t > deleted_at else event.verb
+            ledger.entries.append(Entry(kind, event.stream, event.consumer, event.seq))
         return
     consumer, verb = ensure_consumer(ledger, event.stream, event.consumer), event.verb
     consumer.changed = max(consumer.changed, event.t)

@@ -254,7 +254,8 @@ class Entry(msgspec.Struct, array_like=True, gc=False):
     Kinds for a stream: stored, removed (purged or deleted) and evicted (for another reason).
     For a consumer: created, recreated, reset, rolled back, deleted, and ended (with its stream).
     For a message: delivered, redelivered, attributed (to a client, later), shared (with another subscriber),
-    each `Ack.verb`, covered (by a later message's ack), and needless (an answer that changes nothing).
+    each `Ack.verb`, covered (by a later message's ack), needless (an answer that changes nothing), and void
+    (an ack that was sent after its consumer's deletion).
 
     Attributes
     ----------
@@ -286,6 +287,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     busy: dict[str, bool] = {}  # those that need a share of the capacity -> whether `of` covers them
     deleted: dict[str, str] = {}  # stream -> its most recently deleted consumer that `of` covers
     gone: list[str] = []  # the keys of recently deleted consumers
+    _deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
     _reach: Reach = msgspec.field(default_factory=Reach)
 
     @cached_property

@@ -58,7 +58,7 @@ def _on_stream_report(ledger: Ledger, event: Snap, report: StreamReport) -> None
     """
     name = report.name
     if report.gone:
-        _forget_stream(ledger, name)
+        _forget_stream(ledger, name, event.t)
         return
     stream, counters = ledger.ensure_stream(name), report.state
     stream.memory, stream.retention = report.config.storage == "memory", report.config.retention
@@ -74,10 +74,10 @@ def _on_stream_report(ledger: Ledger, event: Snap, report: StreamReport) -> None
     stream.says, stream.says_t = counters.messages, event.t
 
 
-def _forget_stream(ledger: Ledger, name: str) -> None:
+def _forget_stream(ledger: Ledger, name: str, t: float) -> None:
     """Remove a stream, all its consumers and its `deleted` entry from the ledger, if present."""
     for consumer in ledger.of_stream(name):
-        _forget_consumer(ledger, name, consumer.name, "ended")
+        _forget_consumer(ledger, name, consumer.name, t, "ended")
     ledger.streams.pop(name, None)
     ledger.deleted.pop(name, None)
 
@@ -91,7 +91,7 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if report.gone:
         old = ledger.consumers.get(f"{stream}/{name}")
         if old is None or old.changed <= event.t:  # otherwise it has been recreated since
-            _forget_consumer(ledger, stream, name)
+            _forget_consumer(ledger, stream, name, event.t)
         return
     consumer = ensure_consumer(ledger, stream, name)
     _set_leader(consumer, event.place)
@@ -477,7 +477,7 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
     if kind.endswith("stream_action") and report.action == "delete":
         existing = ledger.streams.get(stream)
         if existing is not None and max(existing.active, existing.says_t) <= event.t:
-            _forget_stream(ledger, stream)
+            _forget_stream(ledger, stream, event.t)
     elif kind.endswith("consumer_pause") and (consumer := ledger.consumers.get(f"{stream}/{name}")):
         consumer.paused = report.paused
     elif kind.endswith("consumer_action"):
@@ -485,7 +485,7 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
         if old is None or max(old.changed, old.says_t) > event.t:
             return
         if report.action == "delete":
-            _forget_consumer(ledger, stream, name)
+            _forget_consumer(ledger, stream, name, event.t)
         elif report.action == "create" and old.dseq and old.says_t >= old.changed and not old._reported_dseq:
             # Without that report it may be an update, which a cluster announces in the same way.
             since = ledger.streams[stream].last
@@ -494,11 +494,13 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
             ledger.entries.append(Entry("recreated", stream, name))
 
 
-def _forget_consumer(ledger: Ledger, stream: str, name: str, kind: str = "deleted") -> None:
-    """Remove a consumer from the ledger, if present, with an entry of this kind."""
+def _forget_consumer(ledger: Ledger, stream: str, name: str, t: float, kind: str = "deleted") -> None:
+    """Remove a consumer that was deleted by tape time `t`, if present, with an entry of this kind."""
     if old := ledger.consumers.pop(f"{stream}/{name}", None):
         if old._is_covered:
             ledger.deleted[stream] = name
         ledger.busy.pop(old.key, None)
         ledger.gone = [*ledger.gone[-MAX_GONE:], old.key]
+        times = ledger._deleted_at | {old.key: t}
+        ledger._deleted_at = {key: times[key] for key in ledger.gone if key in times}
         ledger.entries.append(Entry(kind, stream, name))

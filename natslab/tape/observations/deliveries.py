@@ -62,14 +62,21 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         consumer.pinned = event.client
         names = event.stream, event.consumer, credit(event.client)
         yield Observation("pinned", *names, detail=event.client, reason="only pinned")
-    fate = consumer.fates.pop(event.seq, "")
+    fate, stream = consumer.fates.pop(event.seq, ""), context.streams[event.stream]
+    deleted, acker = stream._void_acks.get(event.seq, ("", ""))
     if event.attempt > 1:
         observation.kind, observation.attempt = "redelivered", event.attempt
         cell = record.cells.get(event.seq)
         if cell and cell.attempts[1:] and (previous := cell.attempts[-2]).n == event.attempt - 1:
             observation.others = (cell._acked_by if previous.end == "acked" else previous.client,)
             observation.reason, observation.evidence = _explain_redelivery(consumer, record, cell, fate)
-    elif event.seq in (stream := context.streams[event.stream]).acked:
+        if observation.reason == "ack lost":
+            stream.acked.pop(event.seq, None)
+    elif deleted == event.consumer or (deleted and _is_same_client(acker, event.client)):
+        del stream._void_acks[event.seq]
+        observation.kind, observation.others = "redelivered", (acker,)
+        observation.reason, observation.evidence = "void ack", clip(deleted)
+    elif event.seq in stream.acked:
         observation.reason, observation.evidence = _explain_repeat(stream, consumer, record, event)
         observation.kind = "repeated" if observation.reason else "delivered"
         if observation.reason == "other consumer":
@@ -132,10 +139,15 @@ def _explain_repeat(
         return "", ""
     if "durable_name" not in consumer.config and "durable_name" not in earlier.config:
         return "ephemeral", ""
-    is_same_client = client.partition("#")[0] == event.client.partition("#")[0] not in ("", "you", "hold")
+    is_same_client = _is_same_client(client, event.client)
     if is_same_client and not earlier.exists:
         return "new consumer", ""
     return ("other consumer", clip(name)) if is_same_client else ("", "")
+
+
+def _is_same_client(a: str, b: str) -> bool:
+    """Return whether two labels belong to one application. The user's commands are none."""
+    return a.partition("#")[0] == b.partition("#")[0] not in ("", "you", "hold")
 
 
 def _format_delay(seconds: float) -> str:
@@ -151,11 +163,15 @@ def on_ack(context: Context, event: Ack) -> Iterator[Observation]:
     cell = record.cells.get(event.seq) or records.Cell(event.seq)
     attempts = cell.attempts or [records.Attempt(event.attempt, event.t, event.client, inferred=True)]
     observation, last = _describe("acked", event), attempts[-1]
-    if verb == "ack":
+    if entries[-1].kind == "void":
+        observation.kind, observation.reason = "void ack", "no consumer"
+        remember(context.streams[event.stream]._void_acks, event.seq, (event.consumer, event.client))
+    elif verb == "ack":
         _classify_ack(consumer, attempts, entries, event, observation)
         if not last.inferred and last.client == event.client != "":
             observation.held = event.t - last.t
-        remember(context.streams[event.stream].acked, event.seq, (event.consumer, event.client, event.n))
+        if record.ack != "none":  # otherwise the consumer ignores it
+            remember(context.streams[event.stream].acked, event.seq, (event.consumer, event.client, event.n))
     elif verb == "expired":
         if cell._acked:
             return

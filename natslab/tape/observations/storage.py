@@ -79,6 +79,8 @@ def on_store(context: Context, event: Store) -> Iterator[Observation]:
         if event.client:
             stream.writer = event.client if stream.writer in ("", event.client) else None
     if event.seq and event.subject.startswith("$KV."):
+        if headers.keys() & {"KV-Operation", "Nats-Marker-Reason"}:  # only a later report may have them
+            remember(stream.markers, event.subject, max(event.seq, stream.markers.get(event.subject, 0)))
         earlier = stream.revisions.get(event.subject, [])[-MAX_REVISIONS:]
         # A message is stamped before it is committed, so only a PubAck proves at once that it can be read.
         readable = event.t if event.client else event.t + LAG
@@ -205,7 +207,6 @@ def _classify(stream: Stream, observation: Observation, headers: dict[str, str],
     elif operation := headers.get("KV-Operation"):
         observation.kind, observation.detail = "key removed", "purged" if operation == "PURGE" else "deleted"
         observation.reason, observation.evidence = "stated", "That revision is a marker without a value"
-        remember(stream.markers, observation.subjects[0], stream.last)
     elif observation.stream.startswith("KV_"):
         observation.kind, observation.detail = "written", "conditionally" * (_EXPECTED[0] in headers)
     if not headers or observation.kind not in ("stored", "written"):

@@ -50,6 +50,7 @@ KINDS = {
     ),
     "late ack": Kind(SURPRISE, "{Who} acked {messages} after the ack wait[ of {detail}] had ended."),
     "acked again": Kind(DAMAGE, "{Messages} {were} handled more than once[ ({attempts})]."),
+    "void ack": Kind(NOTABLE, "{Who} sent an ack for {messages} after {asset} had been deleted."),
     "not an ack": Kind(SURPRISE, "{Who} replied to a delivery[ with {payloads}], which is not an ack."),
     "nak": Kind(
         NOTABLE, "{Who} sent a nak for {messages}[ ({payloads})][, {repeats}][, with a delay of {detail}]."
@@ -79,7 +80,7 @@ CAUSES = {
     "conflict": "{evidence}.",
     "key exists": "The write was a create, but the key already existed, at revision {evidence}.",
     "over marker": "A create must name the key’s delete marker, revision {evidence}.",
-    "unwanted": "No consumer’s filter matches {it}.",
+    "unwanted": "No consumer’s filter matched {it} at that time.",
     "no room": "{stream} had no room for {it} under {evidence}. Only a PubAck would say so.",
     "schedule": "It is a schedule for {evidence}.",
     "due": "The schedule on {evidence} was due.[ It writes only to the stream, not to subscriber {others}.]",
@@ -125,6 +126,8 @@ CAUSES = {
     "skipped": "No ack had come[ from {others}], and natslab skipped the ack wait.",
     "ack too late": "The ack wait[ of {evidence}] had ended before the ack[ from {others}] arrived.",
     "ack lost": "[{Others}|A client] had sent an ack, but it had not taken effect.",
+    "no consumer": "Without its consumer, an ack has no effect.",
+    "void ack": "The ack[ from {others}] had no effect, because consumer {evidence} had been deleted before.",
     "other consumer": "The earlier acks went to consumer {evidence}; each consumer has its own position.",
     "new consumer": "It is a new consumer, which knows nothing of an earlier one’s acks.",
     "ephemeral": "Without a durable name it is a new consumer, which knows nothing of earlier acks.",
