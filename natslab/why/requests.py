@@ -15,7 +15,7 @@ from natslab.why.history import INBOXES, Finding, History
 from natslab.why.misses import explain_message
 from natslab.why.outcome import Outcome
 
-MAX_GROUPS = 20  # the latest pairs of a client and a subject whose requests are examined
+MAX_GROUPS = 20  # the latest groups of similar requests that are examined
 
 
 def find_all(history: History, outcomes: list[Outcome]) -> Iterator[Finding]:
@@ -29,7 +29,8 @@ def find_all(history: History, outcomes: list[Outcome]) -> Iterator[Finding]:
     groups: dict[tuple[str, str, str], list[Pub]] = {}
     for each in outcomes:
         if each.operation == "request" and each.name in ("unanswered", "nobody", "delivered"):
-            groups.setdefault((each.name, each.actor, each.target), []).append(history.published[each.id])
+            key = each.name, each.actor, each.target * (each.name == "nobody")  # its cause depends on that
+            groups.setdefault(key, []).append(history.published[each.id])
     for (outcome, _, _), group in list(groups.items())[-MAX_GROUPS:]:
         if outcome == "unanswered":
             yield _explain_ignored(history, group, receipts.get(group[-1].id))
@@ -82,9 +83,9 @@ def _explain_ignored(history: History, ignored: list[Pub], receipt: Recv | None)
     last = ignored[-1]
     is_waiting = last.client not in history.context.absent
     amount = pluralize(len(ignored), "request")
-    sentence = (
-        f"{clip(last.client)} has no reply to {amount} on {clip(last.subject, 60)}{' yet' * is_waiting}."
-    )
+    others = " and other subjects" * any(each.subject != last.subject for each in ignored)
+    where = f"{clip(last.subject, 60)}{others}"
+    sentence = f"{clip(last.client)} has no reply{' yet' * is_waiting} to {amount} on {where}."
     cause, n = "", receipt.n if receipt else last.n
     if replies := [e for e in history.list_new(Pub) if e.subject == last.reply and e.n > last.n]:
         cause = f"{clip(replies[0].client)} replied to the last one, but that reply was not seen to arrive."
@@ -113,7 +114,7 @@ def _explain_unreceived(history: History, requests: list[Pub]) -> Finding:
 
 
 def _find_unawaited(history: History, requests: list[Pub]) -> Iterator[Finding]:
-    """Yield the delivered requests of a client on one subject, if nothing ever listened for their replies."""
+    """Yield the last of a client's delivered requests, if nothing ever listened for its reply."""
     patterns = {each.opened.subject for each in history.subscriptions}
     patterns.update(s for each in history.context.streams.values() for s in each.config.get("subjects", ()))
     last = requests[-1]

@@ -141,7 +141,10 @@ class StreamFates:
             yield self.describe("max_deliver", f"{sentence}.", cause, NOTABLE, stuck)
         is_new = any(event.n > self.history.since for event in self.stored.values())
         if retention == "workqueue" and self.kept and is_new and not self.ledger.of_stream(self.name):
-            cause = "A work queue keeps a message until a consumer’s client acks it, and it has no consumer."
+            cause = (
+                "A work queue keeps a message until a consumer takes an ack for it, and it has no consumer."
+            )
+            cause += " A consumer’s deletion can overtake an ack that was sent just before." * bool(done)
             yield self.describe("retention", f"{sentence}.", cause, ROUTINE, self.kept)
 
     def _find_core_readers(self) -> Iterator[Finding]:

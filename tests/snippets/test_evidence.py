@@ -1,16 +1,17 @@
 """A remark needs a problem, and a cause needs evidence."""
 
+import msgspec
 import pytest
 
 from natslab.explain.catalogue import load_group
-from natslab.tape.event import End, Hop, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import End, Hop, Pub, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, observe
 from natslab.tape.observations.story import apply_actor
-from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, ROUTINE, SURPRISE
+from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, SURPRISE
 from natslab.tape.tape import Tape
-from natslab.why.answers import Answer, Answers, ask
+from natslab.why.answers import Answer, ask
 from natslab.why.choice import shows_deleted
-from natslab.why.output import add_errors
+from natslab.why.output import REPORT, read_errors
 from natslab.why.remarks import drop_needless_advice, select_remarks
 from natslab.why.remedies import REMEDIES
 
@@ -26,6 +27,12 @@ def explain(*events):
         return ask(tape).items
     finally:
         tape.close()
+
+
+def report(output, code=0, language=""):
+    """Return the (type, fields) of the report on a run with this output and exit code."""
+    errors = msgspec.to_builtins(read_errors(output, language))
+    return Snap, {"what": REPORT, "data": {"client": "app", "code": code, "errors": errors}}
 
 
 def explain_miss(*between):
@@ -90,23 +97,20 @@ def test_only_a_probe_is_excused_by_a_later_create(error, creator, rank):
     ],
 )
 def test_errors_in_the_output(output, has_failed, count):
-    errors = add_errors(Answers([], []), output, has_failed=has_failed).items
-    assert len(select_remarks(errors, [], output)) == count
+    assert len(select_remarks(explain(report(output, int(has_failed))))) == count
 
 
 @pytest.mark.parametrize(
-    ("ranks", "output", "expected"),
+    ("ranks", "expected"),
     [
-        ({"new topic": SURPRISE, "other topic": NOTABLE}, "", ["new topic"]),
-        ({"removed": NOTABLE, "blocked": NOTABLE, "filter": NOTABLE}, "", ["removed", "blocked"]),
-        ({"removed": ROUTINE, "blocked": NOTABLE}, "", []),
-        ({"filter": NOTABLE}, "timed out", ["filter"]),
+        ({"new topic": SURPRISE, "other topic": NOTABLE}, ["new topic"]),
+        ({"removed": SURPRISE, "blocked": NOTABLE, "filter": NOTABLE}, ["removed", "blocked"]),
+        ({"removed": NOTABLE, "blocked": NOTABLE}, []),
     ],
 )
-def test_selection(ranks, output, expected):
+def test_selection(ranks, expected):
     answers = [Answer(topic, "", "", None, 0, rank) for topic, rank in ranks.items()]
-    receipt = Recv(t=0, source="clients", id="m", client="app", sid=1, subject="a")
-    assert [answer.topic for answer in select_remarks(answers, [receipt], output)] == expected
+    assert [answer.topic for answer in select_remarks(answers)] == expected
 
 
 @pytest.mark.parametrize(
@@ -115,10 +119,7 @@ def test_selection(ranks, output, expected):
         ("ended", End(of="request", id="m", outcome="no responders"), False),
         ("ended", End(of="trace", id="m", outcome="nobody"), True),
         ("conflict", Store(stream="S", error="xyz"), False),
-        ("late ack", Store(stream="S", error="xyz"), True),
-        ("unacked", Store(stream="S"), False),
         ("request failed", Snap(what="api error"), False),
-        ("blocked", Store(stream="S"), False),
     ],
 )
 def test_a_run_that_ended_well_keeps_the_advice_on_losses_and_repeats(topic, event, has_advice):
@@ -140,13 +141,19 @@ def test_no_errors_meaning_has_a_placeholder():
 
 @pytest.mark.parametrize(("language", "count"), [("go", 1), ("java", 0)])
 def test_an_event_of_the_java_client_is_no_error(language, count):
-    assert len(add_errors(Answers([], []), "nats: connection closed", language=language).items) == count
+    assert len(read_errors("nats: connection closed", language)) == count
 
 
-def test_the_tapes_cause_of_a_missing_key_replaces_the_usual_ones():
-    answers = Answers([Answer("key missing", "", "xyz", None, 1, ROUTINE)], [])
-    items = add_errors(answers, "nats.js.errors.KeyNotFoundError: nats: key not found").items
-    assert [answer.cause for answer in select_remarks(items, [], "")] == ["xyz"]
+@pytest.mark.parametrize(("code", "topics"), [(1, ["key missing"]), (0, [])])
+def test_the_tapes_cause_of_a_missing_key_replaces_the_usual_ones(code, topics):
+    read = {"stream": "KV_B", "client": "app", "subject": "$KV.B.k", "revision": 0}
+    answers = explain(
+        (Snap, {"what": "stream", "data": {"name": "KV_B", "config": {}, "state": {"last_seq": 0}}}),
+        (Snap, {"what": "kv read", "data": read}),
+        report("nats.js.errors.KeyNotFoundError: nats: key not found", code),
+    )
+    assert [answer.topic for answer in answers] == ["key missing"]
+    assert [answer.topic for answer in select_remarks(answers)] == topics
 
 
 @pytest.mark.parametrize(("age", "kinds"), [(0.3, ["deleted", "actor"]), (0.001, ["actor"])])
@@ -158,15 +165,16 @@ def test_an_audit_stands_in_for_a_deletions_advisory_unless_the_stream_is_newer(
     assert [each.kind for each in observe(context, Snap(t=1 + age, what="advisory", data=audit))] == kinds
 
 
-@pytest.mark.parametrize(("topic", "has_advice"), [("no responders", False), ("removed", True)])
-def test_a_missing_stream_gets_the_usual_causes_only_if_the_tape_has_none(topic, has_advice):
-    answers = Answers([Answer(topic, "", "xyz", None, 1, SURPRISE)], [])
-    error = add_errors(answers, "panic: nats: no response from stream", has_failed=True).items[0]
-    assert bool(error.remedy.advice) == has_advice
+@pytest.mark.parametrize(("outcome", "has_advice"), [("no responders", False), ("answered", True)])
+def test_a_missing_stream_gets_the_usual_causes_only_if_the_tape_has_none(outcome, has_advice):
+    answers = explain(
+        (Pub, {"id": "m", "client": "app", "subject": "a", "timeout": -1}),
+        (End, {"of": "request", "id": "m", "outcome": outcome}),
+        report("panic: nats: no response from stream", 1),
+    )
+    assert [bool(answer.remedy.advice) for answer in answers if answer.topic == "error"] == [has_advice]
 
 
 def test_a_quoted_error_keeps_its_closing_bracket():
-    (error,) = add_errors(
-        Answers([], []), "jetstream error: stream not found (code 404, error code 10059)"
-    ).items
-    assert "10059)”" in error.sentence
+    (error,) = read_errors("jetstream error: stream not found (code 404, error code 10059)")
+    assert error.text.endswith("10059)")

@@ -39,7 +39,7 @@ CASES = {
         "Consumer c",
     ),
     f"{STREAM} --max-msgs-per-subject 1 --discard new; pub s.a x -J --count 2": (
-        ["per subject", "max_msgs_per_subject"],
+        ["max_msgs_per_subject", "per subject"],
         "discard_new_per_subject",
     ),
     f"{STREAM}; pub s.a x -J; stream purge S -f; pub s.a y -J": (["purged", "deleted"], "sequence 2"),

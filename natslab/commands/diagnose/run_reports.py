@@ -38,7 +38,7 @@ def record_report(snippet: Snippet) -> RunReport:
 
 
 def _find_silence(snippet: Snippet, events: list[Event]) -> Iterator[Pitfall]:
-    """Yield a finding if code that publishes has connected and ended well, without a publish or a subscription."""
+    """Yield a finding if code that publishes has ended well, but sent no publish and no subscription."""
     name = snippet.name
     own = [e for e in events if isinstance(e, Conn | Pub | Many | Sub) and e.client.partition("+")[0] == name]
     is_silent = own and all(

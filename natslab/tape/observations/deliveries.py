@@ -63,7 +63,6 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
         names = event.stream, event.consumer, credit(event.client)
         yield Observation("pinned", *names, detail=event.client, reason="only pinned")
     fate, stream = consumer.fates.pop(event.seq, ""), context.streams[event.stream]
-    deleted, acker = stream._void_acks.get(event.seq, ("", ""))
     if event.attempt > 1:
         observation.kind, observation.attempt = "redelivered", event.attempt
         cell = record.cells.get(event.seq)
@@ -72,10 +71,9 @@ def on_deliver(context: Context, event: Deliver) -> Iterator[Observation]:
             observation.reason, observation.evidence = _explain_redelivery(consumer, record, cell, fate)
         if observation.reason == "ack lost":
             stream.acked.pop(event.seq, None)
-    elif deleted == event.consumer or (deleted and _is_same_client(acker, event.client)):
-        del stream._void_acks[event.seq]
-        observation.kind, observation.others = "redelivered", (acker,)
-        observation.reason, observation.evidence = "void ack", clip(deleted)
+    elif void := _take_void_ack(stream, record, event):
+        observation.kind, observation.others = "redelivered", (void[1],)
+        observation.reason, observation.evidence = "void ack", clip(void[0])
     elif event.seq in stream.acked:
         observation.reason, observation.evidence = _explain_repeat(stream, consumer, record, event)
         observation.kind = "repeated" if observation.reason else "delivered"
@@ -125,6 +123,20 @@ def _explain_nak(record: records.Consumer, previous: records.Attempt, t: float) 
     if extra > 0 and t - previous.ended >= previous.delay + 0.9 * extra:
         return "nak with backoff", f"{delay}, to which the backoff added {_format_delay(extra)}"
     return "nak", delay
+
+
+def _take_void_ack(stream: Stream, record: records.Consumer, event: Deliver) -> tuple[str, str] | None:
+    """Return the deleted consumer and the client of an ack without effect that a first delivery follows."""
+    if stream.config.get("retention") == "workqueue" and event.seq in stream.acked:
+        # It would have removed the message, so a deletion has overtaken an ack that was sent in time.
+        name, client, n = stream.acked[event.seq]
+        if record._life[0] in ("created", "recreated") and record._life[1] > n:
+            del stream.acked[event.seq]
+            return name, client
+    name, client = stream._void_acks.get(event.seq, ("", ""))
+    if name == event.consumer or _is_same_client(client, event.client):
+        return stream._void_acks.pop(event.seq, None)
+    return None
 
 
 def _explain_repeat(
