@@ -130,8 +130,8 @@ def add_reports(history: History, findings: list[Finding]) -> list[Finding]:
         for each in report.pitfalls:
             if each.topic not in {finding.topic for finding in own}:
                 remedy = remedy._replace(view="") if (remedy := REMEDIES.get(each.topic)) else None
-                finding = Finding(*msgspec.structs.astuple(each), clients=(report.client,), remedy=remedy)
-                added[finding] = None
+                fields = each.topic, each.sentence, each.cause, each.n, each.rank
+                added[Finding(*fields, clients=(report.client,), remedy=remedy)] = None
     return [*added, *findings]
 
 

@@ -28,7 +28,7 @@ _WITHHOLDING = ("filter", "deliver policy", "unwanted", "position kept", "pull t
 #: They stop a consumer that has a backlog.
 _STOPS = ("paused", "max_ack_pending", "at limit")
 #: They explain a timeout, and nothing else.
-_DELAYS = (*_WITHHOLDING, *RISKS, "core reader", "all held", "pinned", "bucket ttl")
+_DELAYS = (*RISKS, "core reader", "all held", "pinned", "bucket ttl")
 
 
 class Verdicts:
@@ -40,12 +40,15 @@ class Verdicts:
         self._served = {(e.stream, e.consumer): e.n for e in history.list_all(Deliver)}
         #: For each consumer, where the run of its latest reader began.
         self._waits: dict[tuple[str, str], float] = {}
+        self._failed: set[tuple[str, str]] = set()  # the consumers from which a pull has failed
         for event in sorted(
             history.list_snaps("pulls") + history.list_snaps("empty fetch"), key=lambda e: e.n
         ):
             key = str(event.data.get("stream")), str(event.data.get("consumer"))
             start, _ = history.find_run(str(event.data.get("client")), event.n)
             self._waits[key] = max(start, history.since)
+            if event.data.get("end") in ("refused", "interrupted"):
+                self._failed.add(key)
         subscribers = {s.opened.subject: s.opened for s in history.subscriptions if s.closed > history.since}
         for key, configs in history.configs.items():
             if sub := subscribers.get(configs[-1][1].get("deliver_subject", "")):
@@ -61,19 +64,22 @@ class Verdicts:
         return replace(finding, rank=SURPRISE) if is_raised else finding
 
     def _is_problem(self, finding: Finding) -> bool:
-        topic, is_notable = finding.topic, finding.rank >= NOTABLE
+        topic = finding.topic
         if topic in _PROBLEMS:
             return True
         if finding.reason in _EVICTIONS and not finding.stream.startswith(BUCKETS):
             return not self._were_delivered(finding)
         if topic in _STOPS:
             return self._is_stopped(finding)
-        if topic in _WITHHOLDING and is_notable and any(map(self._is_starved, self._list_consumers(finding))):
+        if topic == "inactive" and (finding.stream, finding.consumer) in self._failed:
+            return True
+        if topic in _WITHHOLDING and any(map(self._is_starved, self._list_consumers(finding))):
             return True
         reports = [each for each in self._reports if self._is_about(each, finding)]
         if topic == "slow reply":  # only the program knows its timeout
             return any(each.has_timeout for each in reports)
-        return topic in _DELAYS and is_notable and any(each.has_timed_out for each in reports)
+        is_delay = topic in _WITHHOLDING or (topic in _DELAYS and finding.rank >= NOTABLE)
+        return is_delay and any(each.has_timed_out for each in reports)
 
     def _is_teardown(self, finding: Finding) -> bool:
         """Return whether a fetch was cut short because its own program deleted the consumer or the stream."""

@@ -96,6 +96,18 @@ def test_a_deliver_policy_is_a_stall_only_if_someone_waits_in_vain(has_reader, i
     assert ("deliver policy" in list_problems(*events, report("nats: timeout", code))) == is_stall
 
 
+@pytest.mark.parametrize(("code", "problems"), [(0, []), (1, ["error", "filter"])])
+def test_a_filter_that_lets_some_messages_through_explains_a_fatal_timeout(code, problems):
+    events = stream("S"), consumer(filter_subject="s"), store("S", 1), store("S", 2, "t"), deliver(), ack()
+    assert list_problems(*events, report("nats: timeout", code)) == problems
+
+
+@pytest.mark.parametrize(("end", "is_problem"), [("filled", False), ("refused", True)])
+def test_an_expired_consumer_matters_only_to_a_later_fetch(end, is_problem):
+    events = stream("S"), consumer(inactive_threshold=10**8), deletion()[0], pull(end=end, status="503")
+    assert ("inactive" in list_problems(*events)) == is_problem
+
+
 @pytest.mark.parametrize(("is_acked", "problems"), [(False, ["at limit"]), (True, [])])
 def test_max_ack_pending_is_a_stall_only_if_it_lasts(is_acked, problems):
     events = stream("S"), consumer(max_ack_pending=1), store("S", 1), store("S", 2), deliver(pending=1)
