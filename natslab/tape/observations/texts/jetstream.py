@@ -127,7 +127,7 @@ CAUSES = {
     "ack too late": "The ack wait[ of {evidence}] had ended before the ack[ from {others}] arrived.",
     "ack lost": "[{Others}|A client] had sent an ack, but it had not taken effect.",
     "no consumer": "Without its consumer, an ack has no effect.",
-    "void ack": "The ack[ from {others}] had no effect: consumer {evidence} was deleted before it took it.",
+    "void ack": "The ack[ from {others}] had no effect: consumer {evidence} was deleted before taking it.",
     "other consumer": "The earlier acks went to consumer {evidence}; each consumer has its own position.",
     "new consumer": "It is a new consumer, which knows nothing of an earlier one’s acks.",
     "ephemeral": "Without a durable name it is a new consumer, which knows nothing of earlier acks.",
