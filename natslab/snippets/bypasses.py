@@ -15,13 +15,14 @@ from natslab.snippets.source import Source
 
 
 class _Syntax(NamedTuple):
-    """Patterns for opening a `socket`, for a call that gives the `client` an address, and for a `child`."""
+    """Patterns for a `socket`, a call that gives the `client` an address, a `child` and a `websocket`."""
 
     name: str
     address: str  # the expression that reads NATS_URL
     socket: str
     client: str
     child: str
+    websocket: str
     may_use_port: bool = False  # whether a plain socket gets localhost:4222
 
 
@@ -33,6 +34,7 @@ _SYNTAX = {
         r"(?s)\A(?!.*CustomDialer).*\.Dial\w*\(",
         r"\bnats\.Connect",
         r'"os/exec"|\.(?:StartProcess|ForkExec)\(|\b(?:syscall|unix)\.Exec\(',
+        r"\b(?:websocket|ws)\.(?:Dial|DefaultDialer)",
         may_use_port=True,
     ),
     "java": _Syntax(
@@ -41,6 +43,7 @@ _SYNTAX = {
         r"\bnew\s+(?:java\.net\.)?Socket\(|SocketChannel\.open\(|\.createSocket\(",
         r"\bNats\.connect\w*|\.servers?",
         r"\bProcessBuilder\b|\.exec\(",
+        r"\.newWebSocket(?:Builder)?\(|WebSocketClient\b",
     ),
     "rust": _Syntax(
         "Rust",
@@ -48,6 +51,7 @@ _SYNTAX = {
         r"\bTcpStream::connect|\bTcpSocket::",
         r"\basync_nats::connect\w*",
         r"(?s)\bprocess\b.*\bCommand::new",
+        r"\b(?:connect|client)_async\w*\(|\btungstenite::(?:\{[^}]*)?\b(?:connect|client)\b",
     ),
     "csharp": _Syntax(
         "C#",
@@ -55,18 +59,26 @@ _SYNTAX = {
         r"\b(?:TcpClient|Socket)\b",
         r"\bnew NatsClient",
         r"\bProcess(?:\.Start|StartInfo)\b|\bnew Process\b",
+        r"\bnew ClientWebSocket\b|\bClientWebSocket \w+ = new\b",
     ),
 }
 COMPILED_LANGUAGES = tuple(_SYNTAX)
+_PROTOCOL = re.compile(r'(?:"|\\n)(?:CONNECT (?:\{|%s|")|H?PUB |SUB )')
 
 
 def check_sockets(source: Source, arguments: Sequence[str]) -> None:
     """Raise CommandError if the code's own socket could reach a NATS other than the lab."""
     hosts, syntax = _list_dialled_hosts(source, arguments), _SYNTAX[source.language]
+    bare = blank_literals(source.text, source.language)
+    if re.search(syntax.websocket, bare):
+        raise _refuse("natslab cannot redirect its WebSocket, which may lead to another NATS", syntax)
     if foreign := hosts - {"", "localhost", "127.0.0.1"}:
         raise _refuse(f"natslab cannot redirect its socket to {min(foreign)[:80]}", syntax)
     if hosts and not syntax.may_use_port:
         raise _refuse(f"it names port {DEFAULT_PORT}, and opens a socket itself", syntax)
+    code = _restore_strings(bare, source)
+    if not hosts and re.search(syntax.socket, bare) and _PROTOCOL.search(code) and "NATS_URL" not in code:
+        raise _refuse("it speaks NATS on a socket of its own, which natslab cannot redirect", syntax)
 
 
 def add_bypasses(plan: Plan, source: Source, arguments: Sequence[str]) -> None:

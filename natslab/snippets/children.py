@@ -220,7 +220,7 @@ def _launch(argv: list[str]) -> None:
 def main(argv: list[str]) -> None:
     """Become the command in `argv`, or serve a hook.
 
-    For bash, `--restore [NOTE]` announces the note and prints the variables as an `export`. For Node.js,
+    `--restore [NOTE]` announces the note, and prints the variables as an `export` for bash. For Node.js,
     `--prepare` reads a child and its folder as JSON, and prints the child to start.
     """
     if not LAB:

@@ -47,7 +47,7 @@ def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], pytho
 
     Raises CommandError if the code does not compile, or needs a port that is in use.
     """
-    env = redirection.install(lab, folder, source.language)
+    env = redirection.install(lab, folder, source, arguments)
     if source.language == "python":
         result = _plan_python(source, env, folder, arguments, python)
     elif source.language == "shell":

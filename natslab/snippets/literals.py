@@ -107,6 +107,16 @@ def blank_literals(code: str, language: str) -> str:
     return re.sub(_TOKENS[language], blank, code, flags=re.DOTALL)
 
 
+def list_literals(code: str, language: str) -> list[Span]:
+    """Return the places of the strings, numbers and comments in some code, and of all words in a script."""
+    if language == "shell":
+        script = Script(code)
+        texts = [*script.passages, *(word for words in script.commands for word in words)]
+        return sorted((text.spans[0][0], text.spans[-1][1]) for text in texts if text.spans)
+    tokens = re.finditer(_TOKENS[language.replace("typescript", "javascript")], code, re.DOTALL)
+    return [token.span() for token in tokens if token[0][0].isdigit() or not (token["name"] or token["mark"])]
+
+
 def _decode_string(match: re.Match[str], language: str) -> Text:
     quoted = match[0].lstrip("rbuftRBUFT#$@")
     prefix, width = match[0].removesuffix(quoted).lower(), 3 if quoted[:3] in ('"""', "'''") else 1

@@ -33,6 +33,8 @@ _SIGNATURES = {
 _CONVERSION = re.compile(
     r"str|string|bytes?|bytearray|from|field|\w*(?:en|de)code\w*|atob|btoa|quote\w*|dedent"
 )
+#: Methods that return their argument if their receiver is empty.
+_FALLBACK = re.compile(r"unwrapor(?:else)?|orelse(?:get)?|or|getorelse")
 #: Functions whose first string names what they fetch.
 _LOOKUP = re.compile(r"^(?:get|read|load|fetch|lookup|pop|ask|prompt|config|option|setdefault|delete)|env")
 _OUTPUT = re.compile(r"print|^(?:log|debug|info|warn|error|fatal|publish|request|subscribe|replace|join)")
@@ -52,6 +54,17 @@ def _read_key(tokens: list[Token]) -> str:
     """Return the name in a single string such as "NATS_TOKEN" or "-p, --password <text>"; otherwise ""."""
     match = len(tokens) == 1 and re.fullmatch(r"(?:-\w, )?([\w./-]+)(?: [<\[].*)?", tokens[0].text.value)
     return match[1] if match else ""
+
+
+def _list_keys(tokens: list[Token]) -> list[str]:
+    """Return the names in the strings of an expression such as `Optional.of(getenv("TOKEN"))`."""
+    return [key for token in tokens for key in (_read_key([token]), *_list_keys(token.tokens)) if key]
+
+
+def _read_constant(tokens: list[Token]) -> str:
+    """Return the name of a constant such as `Options.PROP_PASSWORD`; otherwise ""."""
+    is_name = all(token.kind == "name" or token.word in (".", ":") for token in tokens)
+    return tokens[-1].word if is_name and tokens[-1].word.isupper() else ""
 
 
 def _find_text(tokens: list[Token]) -> str:
@@ -191,7 +204,12 @@ class Owners:
     def _read_item(self, tokens: list[Token], owners: Names, default_owners: Names = NOBODY) -> None:
         """Read `name = value`, `name: value` or a value. `default_owners` own one named `default`."""
         *targets, value = _split(tokens, _ASSIGNMENTS)
-        if not targets and tokens[2:] and tokens[1].word == ":" and tokens[0].word not in _KEYWORDS:
+        if (
+            not targets
+            and tokens[2:]
+            and tokens[1].word == ":" != tokens[2].word
+            and tokens[0].word not in _KEYWORDS
+        ):
             targets, value = [tokens[:1]], tokens[2:]
         if targets:
             owners = frozenset(map(self._find_target, targets))
@@ -265,6 +283,8 @@ class Owners:
             elif token.word == "(" and (fields := self._find_fields(tokens[max(0, index - 3) : index])):
                 for position, argument in enumerate(filter(None, _split(token.tokens, (",",)))):
                     self._read_item(argument, frozenset(fields[position : position + 1]))
+            elif token.word == "(" and dot == "." and _FALLBACK.fullmatch(previous.lower().replace("_", "")):
+                self._read_expression(token.tokens, owners.union(_list_keys(tokens[:index]), [receiver]))
             elif token.word == "(" and is_applied:
                 self._read_call(receiver if dot == "." else "", previous, token.tokens, owners)
             elif token.kind == "group":
@@ -289,6 +309,8 @@ class Owners:
         if name == "sprintf":
             parameters = ["", *_list_format_fields(_find_text(tokens))]
         keys = ["" if _OUTPUT.search(name) else _read_key(argument) for argument in arguments]
+        if len(arguments) == 2 and re.match("set|put|add|get", name):
+            keys[0] = keys[0] or _read_constant(arguments[0])
         # As in getenv("TOKEN", "…") and flag.StringVar(&token, "t", "…", "usage").
         key_index = next((index for index, key in enumerate(keys[:2]) if key), None)
         named = frozenset(key for index, key in enumerate(keys) if index == key_index or key.startswith("--"))

@@ -3,6 +3,8 @@
 
 const { ChildProcess, execFileSync } = require('node:child_process');
 const dns = require('node:dns');
+const http = require('node:http');
+const https = require('node:https');
 const Module = require('node:module');
 const net = require('node:net');
 const threads = require('node:worker_threads');
@@ -13,9 +15,33 @@ const lab = new URL(settings.url);
 const LOGIN_OPTIONS = ['user', 'pass', 'token', 'authenticator'];
 const told = new Set();
 const connect = net.Socket.prototype.connect;
+const [python, ...launcher] = settings.launcher;
+const refused = new Set();
 
-function isCalledByClient() {
-  return /[\\/]node_modules[\\/](@nats-io|nats)[\\/]/.test(new Error().stack);
+// A snippet may have changed how errors record their stack.
+function readStack() {
+  const { stackTraceLimit, prepareStackTrace } = Error;
+  Object.assign(Error, { stackTraceLimit: 30, prepareStackTrace: undefined });
+  const { stack } = new Error();
+  Object.assign(Error, { stackTraceLimit, prepareStackTrace });
+  return stack.replaceAll('\\', '/');
+}
+
+// Return the name of the package that is opening a socket; '' for an HTTP request or the snippet's own code.
+function findOpener() {
+  const frames = readStack().split('\n').slice(1);
+  const frame = frames.find(each => !/redirect\.cjs|[( ]node:(net|_tls_wrap|internal\/tls)|<anonymous>\)/.test(each));
+  return frame?.match(/.*\/node_modules\/((@[^/]+\/)?[^/]+)\//)?.[1] ?? '';
+}
+
+const isOfficial = name => /^(@nats-io\/|nats$)/.test(name);
+
+// Return the error for a connection that must not be made. It is announced too, because a client may hide it.
+function refuse(what) {
+  const text = `${what} was refused, because natslab cannot redirect it to the lab. Use connect() from "@nats-io/transport-node".`;
+  if (!refused.has(text)) execFileSync(python, [...launcher, '--restore', text], { env: ownEnv });
+  refused.add(text);
+  return new Error(`natslab: ${text}`);
 }
 
 function announce(addresses, dropped = []) {
@@ -48,7 +74,10 @@ Module._load = function (request, ...args) {
   if (client && !patched.has(client)) {
     patched.add(client);
     const open = client.connect;
-    client.connect = options => open.call(client, redirectOptions(options ?? {}));
+    client.connect = options =>
+      /\bwsconnect\b|\/nats\.ws\//.test(readStack())
+        ? Promise.reject(refuse('the WebSocket connection of wsconnect()'))
+        : open.call(client, redirectOptions(options ?? {}));
   }
   return exports;
 };
@@ -58,41 +87,77 @@ Module._load = function (request, ...args) {
 const lookup = dns.lookup;
 let lookedUp;
 dns.lookup = function (host, ...args) {
-  if (!isCalledByClient() || net.isIP(host)) {
+  if (!isOfficial(findOpener()) || net.isIP(host)) {
     return lookup.call(this, host, ...args);
   }
   lookedUp = host;
   return lookup.call(this, lab.hostname, ...args);
 };
 
+// End a connection whose first bytes in either direction turn out to be NATS or WebSocket.
+function watchGreetings(socket, peer) {
+  const greetings = { write: /^(CONNECT +\{|(H?PUB|SUB) \S+ .*\d\r\n)/, push: /^INFO +\{/ };
+  for (const [method, greeting] of Object.entries(greetings)) {
+    const original = socket[method];
+    let isChecked = false;
+    socket[method] = function (data, ...args) {
+      const start = isChecked || !data ? '' : Buffer.from(data.slice?.(0, 2048) ?? '').toString('latin1');
+      isChecked = true;
+      const isWebSocket = /^(GET|HTTP\/1.1 101) .*\nupgrade: *websocket/is.test(start);
+      if (!isWebSocket && !greeting.test(start)) return original.call(this, data, ...args);
+      this.destroy(refuse(`the ${isWebSocket ? 'WebSocket' : 'NATS'} connection to ${peer}`));
+      return false;
+    };
+  }
+}
+
 net.Socket.prototype.connect = function (...args) {
   const [first, ...rest] = Array.isArray(args[0]) ? args[0] : args; // net.connect passes an array
   const options = typeof first === 'object' ? first : { port: first, host: rest.find(each => typeof each === 'string') };
   const port = Number(options.port);
-  if (port !== 4222 && !(port && isCalledByClient())) {
+  if (!port) {
     return connect.apply(this, args);
   }
-  if (port !== Number(lab.port)) announce(`${lookedUp ?? options.host ?? 'localhost'}:${port}`);
-  const callback = rest.find(each => typeof each === 'function');
-  return connect.call(this, { ...options, host: lab.hostname, port: Number(lab.port) }, callback);
+  const peer = `${options.host ?? 'localhost'}:${port}`;
+  const address = peer.toLowerCase().replace(/^(localhost|::1):/, '127.0.0.1:');
+  const opener = findOpener();
+  const scheme = settings.addresses[address];
+  const isLab = [lab.port, ...settings.ports].some(each => address === `127.0.0.1:${each}`);
+  if (isOfficial(opener) || port === 4222 || (scheme === 'nats' && !isLab)) {
+    if (port !== Number(lab.port)) announce(lookedUp && isOfficial(opener) ? `${lookedUp}:${port}` : peer);
+    const callback = rest.find(each => typeof each === 'function');
+    return connect.call(this, { ...options, host: lab.hostname, port: Number(lab.port) }, callback);
+  }
+  if (!isLab && (scheme || opener.includes('nats'))) {
+    throw refuse(scheme?.startsWith('ws') ? `the WebSocket connection to ${peer}` : `the connection of ${opener || 'the code'} to ${peer}`);
+  }
+  if (!isLab) watchGreetings(this, peer);
+  return connect.apply(this, args);
 };
 
-if ('WebSocket' in globalThis) {
-  globalThis.WebSocket = new Proxy(globalThis.WebSocket, {
-    construct(...args) {
-      if (isCalledByClient()) {
-        throw new Error('natslab cannot redirect a WebSocket. Use connect() from "@nats-io/transport-node".');
-      }
-      return Reflect.construct(...args);
-    },
-  });
+// Nothing tells a WebSocket to NATS from any other before it is open, so all are refused.
+for (const library of [http, https]) {
+  for (const name of ['request', 'get']) {
+    const send = library[name];
+    library[name] = function (...args) {
+      const headers = args.flatMap(each => Object.entries(each?.headers ?? {}));
+      if (headers.some(header => /^upgrade,websocket$/i.test(header))) throw refuse('a WebSocket connection');
+      return send.apply(this, args);
+    };
+  }
 }
 
+// Also where Node.js has none, so that a client which relies on it fails with the reason.
+globalThis.WebSocket = new Proxy(globalThis.WebSocket ?? class WebSocket {}, {
+  construct() {
+    throw refuse('a WebSocket connection');
+  },
+});
+
 // Return the file, arguments and environment to start a child with, as children.py decides.
-const [python, ...request] = [...settings.launcher, '--prepare'];
 function prepareChild(file, args, env, cwd) {
   const input = JSON.stringify([file, args.map(String), env, String(cwd ?? '')]);
-  return JSON.parse(execFileSync(python, request, { input, env: ownEnv, maxBuffer: Infinity }));
+  return JSON.parse(execFileSync(python, [...launcher, '--prepare'], { input, env: ownEnv, maxBuffer: Infinity }));
 }
 
 // Every function of child_process ends in one of these two, with its shell and environment resolved.

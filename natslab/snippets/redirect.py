@@ -19,8 +19,9 @@ import socket
 import sys
 import traceback
 import types
+import weakref
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NoReturn
 from urllib.parse import unquote, urlparse, urlsplit
 
 if TYPE_CHECKING or __name__ != "sitecustomize":
@@ -32,6 +33,8 @@ DEFAULT_PORT = 4222
 UNSENT = "the program ended with messages in its client's buffer."
 
 _LOOPBACK = ("localhost", "127.0.0.1", "::1")
+#: These open sockets only for their callers.
+_SOCKET_MODULES = ("sitecustomize", "socket", "ssl", "asyncio", "anyio", "trio", "gevent", "eventlet")
 _TLS_OPTIONS = ("tls", "tls_hostname", "tls_handshake_first")
 _LOGIN_OPTIONS = (
     "user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str", "signature_cb",
@@ -49,6 +52,10 @@ LAB = children.LAB
 _URL = LAB.get("url", "")
 _told: set[str] = set()
 _clients: list[Any] = []
+#: The peers of the sockets that have yet to send (True) or receive (False) their first bytes.
+_unchecked: dict[bool, weakref.WeakKeyDictionary[socket.socket, str]] = {
+    is_sent: weakref.WeakKeyDictionary() for is_sent in (True, False)
+}
 
 
 def _tell(text: str) -> None:
@@ -126,6 +133,19 @@ def _patch_proactor(module: Any) -> None:
     module.IocpProactor.connect = lambda self, sock, address: original(self, sock, _aim_socket(sock, address))
 
 
+def _patch_aiohttp(module: Any) -> None:
+    """Refuse its WebSockets, whose sockets it opens like those of any request."""
+    original = module.ClientSession.ws_connect
+
+    def ws_connect(self: Any, url: Any, *args: Any, **options: Any) -> Any:
+        address = urlsplit(str(url))
+        if address.hostname and not _is_lab(address.hostname, address.port):
+            _refuse(f"the WebSocket connection to {address.netloc.rpartition('@')[2]}")
+        return original(self, url, *args, **options)
+
+    module.ClientSession.ws_connect = ws_connect
+
+
 def _prepare_child(file: Any, argv: Any, env: Any, cwd: Any = None) -> children.Child:
     """Call `prepare_child` with what `os` and `subprocess` accept: paths, bytes, and None to inherit."""
     variables = {os.fsdecode(k): os.fsdecode(v) for k, v in (os.environ if env is None else env).items()}
@@ -189,20 +209,23 @@ _PATCHES = {
     "multiprocessing.spawn": _patch_multiprocessing,
     "nats.aio.client": _patch_nats_py,
     "nats.client": _patch_nats_core,
+    "aiohttp.client": _patch_aiohttp,
     "asyncio.windows_events": _patch_proactor,
 }
 
 
 class _PatchOnImport:
-    """A finder that patches a module as soon as it has run."""
+    """A finder that patches a module as soon as it has run, and refuses a compiled client."""
 
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None, target: types.ModuleType | None = None) -> Any:
-        if name not in _PATCHES:
+        if name not in _PATCHES and "nats" not in name.partition(".")[0].replace("natslab", ""):
             return None
         finders = (each for each in sys.meta_path if not isinstance(each, _PatchOnImport))
         spec: Any = next(filter(None, (each.find_spec(name, path, target) for each in finders)), None)
-        if spec is not None and spec.loader is not None:
+        if spec is not None and isinstance(spec.loader, importlib.machinery.ExtensionFileLoader):
+            _refuse(f"the compiled NATS client {name}")  # Python never sees its sockets
+        if name in _PATCHES and spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
             def execute_and_patch(module: types.ModuleType) -> None:
@@ -214,12 +237,45 @@ class _PatchOnImport:
         return spec
 
 
+def _refuse(what: str) -> NoReturn:
+    """Announce and raise an error. It is no OSError, after which a client would try again."""
+    text = f"{what} was refused, because natslab cannot redirect it to the lab. Use connect() from nats-py."
+    children.announce(text)
+    raise RuntimeError(f"natslab: {text}")
+
+
+def _is_lab(host: object, port: object) -> bool:
+    ports = (*LAB["ports"], *LAB["websocket_ports"], urlsplit(_URL).port)
+    return str(host).replace("::ffff:", "") in _LOOPBACK and str(port) in map(str, ports)
+
+
+def _find_opener() -> str:
+    """Return the name of the module that is opening a socket; "" if it is not an installed package."""
+    for frame, _ in traceback.walk_stack(sys._getframe()):
+        name = str(frame.f_globals.get("__name__"))
+        if name.partition(".")[0] not in _SOCKET_MODULES:
+            return name if re.search("(?:site|dist)-packages", frame.f_code.co_filename) else ""
+    return ""
+
+
 def _translate(address: Any) -> Any:
-    """Return the lab's address in place of one with NATS's default port, and any other as it is."""
-    if not (isinstance(address, tuple) and address[1:] and str(address[1]) == str(DEFAULT_PORT)):
+    """Return the lab's address in place of another NATS's, and any other as it is.
+
+    Raises RuntimeError for a connection that may lead to NATS, but cannot be redirected.
+    """
+    if not (isinstance(address, tuple) and address[1:] and address[1]) or _is_lab(*address[:2]):
         return address
-    _tell(f"the connection to {address[0]}:{DEFAULT_PORT} goes to the lab.")
-    return "127.0.0.1", urlsplit(_URL).port
+    host, port = address[0].decode() if isinstance(address[0], bytes) else str(address[0]), address[1]
+    scheme = LAB["addresses"].get(f"{'127.0.0.1' if host in _LOOPBACK else host.lower()}:{port}")
+    opener = _find_opener()
+    if scheme in ("ws", "wss") or re.search("websocket|wsproto|ws4py", opener):
+        _refuse(f"the WebSocket connection to {host}:{port}")
+    if scheme == "nats" or str(port) == str(DEFAULT_PORT):
+        _tell(f"the connection to {host}:{port} goes to the lab.")
+        return "127.0.0.1", urlsplit(_URL).port
+    if scheme or "nats" in opener.partition(".")[0].replace("natslab", ""):
+        _refuse(f"the connection of {opener.partition('.')[0] or 'the code'} to {host}:{port}")
+    return address
 
 
 def _aim_socket(sock: socket.socket, address: Any) -> Any:
@@ -232,18 +288,67 @@ def _aim_socket(sock: socket.socket, address: Any) -> Any:
     return f"::ffff:{target[0]}", target[1], 0, 0
 
 
+def _check_greeting(sock: socket.socket, is_sent: bool, data: Any) -> None:
+    """Refuse a connection whose first bytes in this direction turn out to be NATS or WebSocket."""
+    peer = _unchecked[is_sent].pop(sock)
+    start = bytes(memoryview(data).cast("B")[:2048])
+    is_websocket = re.match(rb"(?is)(?:GET|HTTP/1.1 101) .*\nupgrade: *websocket", start)
+    if is_websocket or re.match(
+        rb"CONNECT +\{|(?:H?PUB|SUB) \S+ .*\d\r\n" if is_sent else rb"INFO +\{", start
+    ):
+        with contextlib.suppress(OSError):
+            sock.shutdown(socket.SHUT_RDWR)
+        _refuse(f"the {'WebSocket' if is_websocket else 'NATS'} connection to {peer}")
+
+
+def _watch_greetings(owner: Any) -> None:
+    """Let a class of sockets check the first bytes that it sends and receives."""
+
+    def wrap_send(send: Any) -> Any:
+        def checked(self: socket.socket, data: Any, *args: Any, **options: Any) -> Any:
+            if self in _unchecked[True]:
+                _check_greeting(self, True, data)
+            return send(self, data, *args, **options)
+
+        return checked
+
+    def wrap_receive(receive: Any) -> Any:
+        def checked(self: socket.socket, *args: Any, **options: Any) -> Any:
+            result = receive(self, *args, **options)
+            if self in _unchecked[False]:
+                _check_greeting(self, False, result if isinstance(result, bytes) else (*args, b"")[0])
+            return result
+
+        return checked
+
+    owner.send, owner.sendall = wrap_send(owner.send), wrap_send(owner.sendall)
+    owner.recv, owner.recv_into = wrap_receive(owner.recv), wrap_receive(owner.recv_into)
+
+
 def _patch_sockets() -> None:
-    """Redirect NATS's default port, for raw sockets and other client libraries."""
+    """Redirect or refuse the connections of raw sockets and other client libraries."""
 
     def wrap(connect: Any) -> Any:
-        return lambda self, address: connect(self, _aim_socket(self, address))
+        def redirected(self: socket.socket, address: Any) -> Any:
+            if self.type != socket.SOCK_STREAM:
+                return connect(self, address)
+            target = _aim_socket(self, address)
+            if isinstance(target, tuple) and target[1:] and not _is_lab(*target[:2]):
+                _unchecked[True][self] = _unchecked[False][self] = f"{target[0]}:{target[1]}"
+            return connect(self, target)
+
+        return redirected
 
     resolve = socket.getaddrinfo
-    socket.getaddrinfo = lambda host, port, *args, **options: resolve(
-        *_translate((host, port)), *args, **options
-    )
+
+    def getaddrinfo(host: Any, port: Any, *args: Any, **options: Any) -> Any:
+        is_listener = options.get("flags", (*args, 0, 0, 0, 0)[3]) & socket.AI_PASSIVE
+        return resolve(*((host, port) if is_listener else _translate((host, port))), *args, **options)
+
+    socket.getaddrinfo = getaddrinfo
     for name in "connect", "connect_ex":
         setattr(socket.socket, name, wrap(getattr(socket.socket, name)))
+    _watch_greetings(socket.socket)
 
 
 def _warn_of_unsent() -> None:

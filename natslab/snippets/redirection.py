@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import contextlib
 import os
+import re
 import shlex
 import shutil
 import site
 import sys
+from collections.abc import Iterable, Sequence
 from importlib import resources
 from pathlib import Path
 
@@ -18,16 +20,26 @@ from natslab.servers.process import disk
 from natslab.servers.programs.launch import URL_VARIABLE, login_variables, search_path
 from natslab.snippets import children
 from natslab.snippets.bypasses import COMPILED_LANGUAGES
-from natslab.snippets.source import Language
+from natslab.snippets.source import Source
 
 #: Runs natslab's own `nats`. With -P, a file such as nats.py in the working directory hides no package.
 RUNNER = (sys.executable, "-P", "-m", "natslab.cli.nats_script")
 #: A compiled program has no hook for its children, so it finds stand-ins for these on PATH.
 _INTERPRETERS = ("python", "python3", "node", "bash", "sh", "env")
+_ADDRESS = re.compile(r"\b(nats|tls|wss?)://(?:[^\s/@]*+@)?([\w.-]++):(?!(?:80|443)\b)(\d{1,5})\b")
 
 
-def install(lab: Lab, folder: Path, language: Language) -> dict[str, str]:
+def _find_addresses(texts: Iterable[str]) -> dict[str, str]:
+    """Return the scheme of each "host:port" that the texts name in a URL which a NATS client accepts."""
+    found = (match for text in texts for match in _ADDRESS.findall(text))
+    return {
+        f"{host.lower().replace('localhost', '127.0.0.1')}:{port}": scheme for scheme, host, port in found
+    }
+
+
+def install(lab: Lab, folder: Path, source: Source, arguments: Sequence[str]) -> dict[str, str]:
     """Write the redirection into a snippet's folder, and return the variables that activate it."""
+    language, configs = source.language, [server.config for server in lab.fleet.servers.values()]
     launcher = [Path(sys.executable).as_posix(), "-I", "-S", str(folder / f"{children.MODULE}.py")]
     commands = ["nats", "nats-server"] if language == "shell" else ["nats"]
     _write_hooks(folder, launcher)
@@ -51,7 +63,9 @@ def install(lab: Lab, folder: Path, language: Language) -> dict[str, str]:
     settings = {
         "url": "$NATS_URL",
         "users": list(lab.users),
-        "ports": [server.config.port for server in lab.fleet.servers.values()],
+        "ports": [config.port for config in configs],
+        "websocket_ports": [config.endpoints.websocket for config in configs if config.endpoints.websocket],
+        "addresses": _find_addresses([source.text, *arguments, *os.environ.values()]),
         "login": [*login_variables(lab.fleet, "app")],
         "folder": str(folder),
         "launcher": launcher,

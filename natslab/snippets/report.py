@@ -6,12 +6,14 @@ import importlib.metadata
 import json
 import platform
 import re
+from collections import defaultdict
 from collections.abc import Iterator
 
 from natslab._util.escaping import escape_controls
 from natslab._util.redaction import mask_spans, redact
 from natslab._util.secret_detection import find_spans
 from natslab._util.text import pluralize
+from natslab.snippets.literals import list_literals
 from natslab.snippets.masking import mask_code
 from natslab.snippets.run import Snippet
 from natslab.tape.event import Ack, Deliver, Drop, End, Event, Pub, Recv, Server, Store, Sub
@@ -34,6 +36,7 @@ def format_report(snippet: Snippet, answers: Answers) -> str:
         "## Code",
         _fence(code, source.language),
         _describe_masking(masked),
+        *_list_kept_literals(code, source.language),
         "## Versions",
         f"- nats-server {' and '.join(sorted(set(servers.values())))}: {pluralize(len(servers), 'server')} "
         f"on one machine, with JetStream\n- {platform.system()} {platform.machine()}\n"
@@ -57,6 +60,26 @@ def _describe_masking(count: int) -> str:
     if not count:
         return "natslab recognised no secret in the code. It can miss some."
     return f"Asterisks replace {pluralize(count, 'value')} that natslab took for secret. It can miss others."
+
+
+def _list_kept_literals(masked_code: str, language: str) -> list[str]:
+    """Return the paragraphs that list each literal which is more than asterisks, at its first line."""
+    seen, lines = set[str](), defaultdict[int, list[str]](list)
+    number, position = 1, 0
+    for start, end in list_literals(masked_code, language):
+        number, position = number + masked_code.count("\n", position, start), start
+        literal = " ".join(masked_code[start:end].split())
+        if literal not in seen and re.search(r"""[^\s"'`*|]""", literal):
+            seen.add(literal)
+            lines[number].append(literal)
+    if not lines:
+        return []
+    rows = "\n".join(f"{number:3}: {'  '.join(literals)}" for number, literals in lines.items())
+    return [
+        "These literals were kept, each listed once by its line above. Check that none is a secret before "
+        "you publish this report.",
+        _fence(rows, "text"),
+    ]
 
 
 def _mask(snippet: Snippet, text: str) -> str:

@@ -32,6 +32,7 @@ class Snippet:
     since: the tape's position before it started.
     started_at: the tape's time then, in seconds.
     notes: remarks about how it is run.
+    has_warning: whether its output has a warning from natslab, such as that a client is not redirected.
     """
 
     def __init__(
@@ -44,6 +45,7 @@ class Snippet:
         try:
             prepared = plan(source, lab, self._folder, arguments, python)
             self.notes, self._file = prepared.notes, prepared.file
+            self.has_warning = bool(prepared.warning)
             if prepared.warning:
                 self.output = f"natslab: {prepared.warning}\n"
                 print(self.output, end="", flush=True)
@@ -75,7 +77,9 @@ class Snippet:
             return self._copy.output.take(whole_lines=self.exit_code is None)
 
         text = run(take()).replace(str(self._file), str(self.source.path or "cell"))
-        text += self.lab.fleet.secrets.mask(take_announcements(self._folder))
+        announcements = take_announcements(self._folder)
+        self.has_warning |= bool(announcements)
+        text += self.lab.fleet.secrets.mask(announcements)
         self.is_cut |= len(self.output) + len(text) > MAX_OUTPUT
         self.output += text[: MAX_OUTPUT - len(self.output)]
         return text

@@ -30,6 +30,7 @@ _BY_SUFFIX: dict[str, Language] = {
     **dict.fromkeys((".js", ".mjs", ".cjs"), "javascript"),
     **dict.fromkeys((".ts", ".mts", ".cts"), "typescript"),
 }  # fmt: skip
+_PAGE_SUFFIXES = (".md", ".markdown", ".mdx")
 _OTHER_SUFFIXES = (".c", ".cpp", ".rb", ".php", ".kt", ".swift", ".ex", ".exs")
 _POLICIES = (
     "none",
@@ -87,13 +88,15 @@ class Source:
         pasted = re.sub(r"\r\n?", "\n", pasted.lstrip("\ufeff\u200b"))
         _check(pasted, str(path or "The cell"))
         first = 1 if path else 2
+        is_page = path is not None and path.suffix.lower() in _PAGE_SUFFIXES
         programs = functools.cache(lambda: list_programs(search_path()))
         try:
-            code = extract_code(pasted, language, lambda name: name in programs())
+            code = extract_code(pasted, language, lambda name: name in programs(), is_page)
         except PasteError as e:
             place = f"line {e.index + first} of {path or 'the cell'}"
             raise CommandError(f"Nothing was run, because {place} {e.reason}.", e.hint) from None
         text, notes = "\n".join(code.lines), (_describe_skipped(code, first),) if code.skipped else ()
+        notes += (_describe_unused(code, first),) if code.unused else ()
         return cls(text, code.language, path.absolute() if path else None, notes, text == pasted)
 
     @property
@@ -124,6 +127,14 @@ def _describe_skipped(code: Code, first: int) -> str:
     if more := sum(map(len, runs[MAX_RANGES:])):
         names.append(f"{more} more")
     return f"Lines {join_names(names)} were taken for output or text, and were not run."
+
+
+def _describe_unused(code: Code, first: int) -> str:
+    """Return a sentence that names the shell blocks of a page that were left out, counting from `first`."""
+    names = join_names([f"{index + first}" + f" ({name})" * bool(name) for index, name in code.unused])
+    if code.unused[1:]:
+        return f"The blocks at lines {names} were not run, because they run no nats command themselves."
+    return f"The block at line {names} was not run, because it runs no nats command itself."
 
 
 def find_named_settings(source: Source) -> dict[str, float | str]:

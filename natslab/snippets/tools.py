@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import re
 import time
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -22,6 +23,10 @@ from natslab.servers.process.uninterrupted import uninterrupted
 
 TIMEOUT = 1800  # seconds; a first build also compiles the client's dependencies
 MAX_LINES, MAX_LENGTH = 8, 400  # of a tool's output in an error
+#: As the system words it, but not in a string that a compiler quotes.
+_NO_SPACE = re.compile(
+    r'(?i)(?:no space left on device|disk quota exceeded|not enough space on the disk)[^"]*$'
+)
 
 
 class ToolError(CommandError):
@@ -74,10 +79,17 @@ def run_tool(
 ) -> ToolResult:
     """Run a program, given by its full path, and show the `activity`, such as "compiling", if it takes long.
 
-    It ends with an interrupt, and with this process. Raises CommandError after TIMEOUT.
+    It ends with an interrupt, and with this process. Raises CommandError after TIMEOUT, or if a disk is full.
     """
     progress = Progress(activity)
-    return progress.run(_run([*map(str, command)], cwd, {**os.environ, **(env or {})}, progress.update))
+    result = progress.run(_run([*map(str, command)], cwd, {**os.environ, **(env or {})}, progress.update))
+    if result.exit_code and (
+        lines := [line for line in result.output.splitlines() if _NO_SPACE.search(line)]
+    ):
+        raise ToolError(
+            f"A disk became full while {activity}.", "Free some space there, and run it again.", lines
+        )
+    return result
 
 
 async def _run(argv: list[str], cwd: Path, env: dict[str, str], report: Callable[[str], None]) -> ToolResult:

@@ -274,9 +274,8 @@ def snippet(
     result.exits(code if code >= 0 else _SIGNALLED - code)
     result.notes += [*source.notes, *running.notes]
     if is_first:
-        result.notes.append(
-            "Its NATS connections go to the lab. This is not a sandbox: it runs with your rights."
-        )
+        claim = "Its NATS connections go to the lab. " * (result._has_connected and not running.has_warning)
+        result.notes.append(f"{claim}This is not a sandbox: it runs with your rights.")
     if running.is_cut and not is_terminal:
         result.notes.append(command("Its output was cut off. For the end, run: %natslab log", running.name))
     if is_terminal and running.exit_code is None and not signalled:

@@ -12,16 +12,23 @@ PASTE_CODE = (
     "Paste Python, JavaScript, TypeScript, Go, Java, Rust, C# or nats commands. "
     "If it is one of those, name it with --language."
 )
+RUN_WITHOUT_PAGE = (
+    "Remove that line. If you do want it to run, paste only the code, without the page's fences and text."
+)
 SPLIT_LANGUAGES = "Run each language as a snippet of its own."
 
 
 @dataclass
 class Code:
-    """Code with as many `lines` as its text. `skipped` has the indexes of lines whose words are no code."""
+    """Code with as many `lines` as its text. `skipped` has the indexes of lines whose words are no code.
+
+    `unused` has the index and the program of the first command in each shell block that does not run.
+    """
 
     lines: list[str]
     language: Language
     skipped: list[int] = field(default_factory=list)
+    unused: list[tuple[int, str]] = field(default_factory=list)
 
 
 class PasteError(Exception):

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from dataclasses import replace
 
 from natslab.snippets.pasting import programs
 from natslab.snippets.pasting.code import PASTE_CODE, SPLIT_LANGUAGES, Code, Language, NoCodeError, PasteError
+from natslab.snippets.pasting.effects import check_effects, sets_variables, uses_nats
 from natslab.snippets.pasting.languages import (
     BY_LABEL,
     Finding,
@@ -16,8 +18,17 @@ from natslab.snippets.pasting.languages import (
     parse_python,
     remove_literals,
 )
-from natslab.snippets.pasting.markdown import Block, convert_markup, is_markup, remove_margin, split_blocks
-from natslab.snippets.pasting.terminal import Transcript, is_invocation
+from natslab.snippets.pasting.markdown import (
+    Block,
+    convert_markup,
+    dedent,
+    is_markup,
+    remove_margin,
+    split_blocks,
+    split_indented_blocks,
+)
+from natslab.snippets.pasting.shell_commands import list_commands
+from natslab.snippets.pasting.terminal import PROMPT, Transcript, is_invocation
 
 MAX_BLOCKS = 500
 RUNNABLE: dict[str, Language] = {
@@ -41,13 +52,16 @@ _HINTS = {
 }
 
 
-def extract_code(text: str, language: Language | None, is_program: Callable[[str], bool]) -> Code:
+def extract_code(
+    text: str, language: Language | None, is_program: Callable[[str], bool], is_page: bool = False
+) -> Code:
     """Return the code in some text, without fences, prompts, output and common indentation.
 
     Its language is recognised unless `language` is given. `is_program` says whether a name is installed.
-    Raises PasteError if the text cannot be placed, or is in a language that cannot run.
+    Text with code blocks is a page, and with `is_page` any text is. Raises PasteError if the text cannot be
+    placed, is in a language that cannot run, or is a page whose code may delete or overwrite something.
     """
-    return _Extractor(language, is_program).read(text.split("\n"))
+    return _Extractor(language, is_program).read(text.split("\n"), is_page)
 
 
 def refuse_language(finding: Finding) -> PasteError:
@@ -61,8 +75,8 @@ class _Extractor:
     def __init__(self, language: Language | None, is_program: Callable[[str], bool]) -> None:
         self._language, self._is_program = language, is_program
 
-    def read(self, lines: list[str]) -> Code:
-        lines = remove_margin(lines)
+    def read(self, pasted: list[str], is_page: bool) -> Code:
+        lines = remove_margin(pasted)
         converted = convert_markup(lines)
         if converted != lines and (
             "{code}" in lines or not parse_python("\n".join(lines))
@@ -71,13 +85,23 @@ class _Extractor:
         is_comment = all(re.match(r"\s*+(?:#(?! nats [a-z-])|$)", line) for line in lines)
         if is_comment and _list_filled(lines):
             return Code(lines, self._language or "python")
-        if not self._is_markdown(lines):
+        if self._is_markdown(lines):
+            code = self._read_page(*split_blocks(lines))
+        elif self._is_indented_page(pasted):
+            code = self._read_page(*split_indented_blocks(pasted))
+        elif is_page:
+            code = self._read_block(lines)
+        else:
             return self._read_block(lines)
-        blocks, outside = split_blocks(lines)
+        check_effects(code)
+        return code
+
+    def _read_page(self, blocks: list[Block], outside: list[str]) -> Code:
+        """Return the program's blocks as one; without a program, those that use NATS or set variables."""
         if blocks[MAX_BLOCKS:]:
             reason = f"is past the limit of {MAX_BLOCKS} code blocks"
             raise PasteError(blocks[MAX_BLOCKS].start, reason, "Paste only those that should run.")
-        found, skipped, errors = list[tuple[int, Code]](), list[int](), []
+        found, skipped, errors = list[tuple[int, Code]](), list[int](), list[NoCodeError]()
         for block in blocks:
             try:
                 if found and _is_output(block, outside):
@@ -89,21 +113,31 @@ class _Extractor:
                     raise
                 skipped += _list_filled(block.lines, block.start)
                 errors.append(error)
-        if any(code.language != "shell" for _, code in found):
-            # The commands that install or start a program are not a part of it.
-            for start, code in list(found):
-                if code.language == "shell" and not _has_nats_command(code.lines):
-                    found.remove((start, code))
-                    skipped += [*_list_filled(code.lines, start), *(start + n for n in code.skipped)]
         if not found:  # only the output is fenced, or the opening fence was not copied
             try:
-                found.append((0, self._read_block(outside)))
+                code = self._read_block(outside)
             except NoCodeError as error:
                 raise (errors[0] if skipped else error) from None
-        else:
-            self._check_prose(outside)
-            skipped += _list_filled(outside)
-        return _join(found, len(lines), skipped)
+            return _join([(0, code)], len(outside), skipped)
+        self._check_prose(outside)
+        chosen, unused = _choose_blocks(found)
+        return replace(_join(chosen, len(outside), skipped + _list_filled(outside)), unused=unused)
+
+    def _is_indented_page(self, lines: list[str]) -> bool:
+        """Return whether all nats commands are in indented blocks below a heading or other text."""
+        blocks, outside = split_indented_blocks(lines)
+        if not blocks or self._language not in (None, "shell") or _read_shebang(lines):
+            return False
+        if not _list_filled(outside) or find_languages(lines) or parse_python("\n".join(lines)):
+            return False
+        entries = Transcript(outside, self._is_program, False).entries
+        is_script = any(e.calls_nats or not e.is_complete or "<<" in e.unquoted for e in entries)
+        above = _list_filled(outside[: blocks[0].start])[-1:]
+        is_script |= any(entry.unquoted and [entry.start] == above for entry in entries)
+        return not is_script and any(self._calls_nats(dedent(block.lines)) for block in blocks)
+
+    def _calls_nats(self, lines: list[str]) -> bool:
+        return any(entry.calls_nats for entry in Transcript(lines, self._is_program, False).entries)
 
     def _is_markdown(self, lines: list[str]) -> bool:
         """Return whether there is a fence, other than inside a string, a comment or a here-document."""
@@ -123,6 +157,21 @@ class _Extractor:
 
     def _read_fenced(self, block: Block, is_alone: bool) -> Code:
         lines, label = remove_margin(block.lines), BY_LABEL.get(block.label, "")
+        try:
+            return self._read_labelled(lines, label, is_alone)
+        except PasteError as error:
+            is_code = label not in ("", "shell") or find_languages(lines) or self._calls_nats(lines)
+            if is_code or is_alone or isinstance(error, NoCodeError):
+                raise
+            code = Code(
+                [PROMPT.sub("", line, count=1) if PROMPT.match(line) else line for line in lines], "shell"
+            )
+            commands = list_commands(code.lines)
+            if uses_nats(commands) or sets_variables(commands):
+                raise
+            return code  # which will not run, so its placeholders and missing programs do not matter
+
+    def _read_labelled(self, lines: list[str], label: str, is_alone: bool) -> Code:
         if self._language is None or is_alone:
             return self._read_block(lines, label)
         try:  # the given language selects among the blocks
@@ -166,6 +215,31 @@ class _Extractor:
                 raise _refuse_text(lines)
             return code
         return _read_program(lines, None, label)
+
+
+def _choose_blocks(blocks: list[tuple[int, Code]]) -> tuple[list[tuple[int, Code]], list[tuple[int, str]]]:
+    """Return the blocks that should run, each with its index; and the `Code.unused` ones.
+
+    Raises PasteError if none is a program or uses NATS.
+    """
+    has_program = is_useful = any(code.language != "shell" for _, code in blocks)
+    chosen, unused = list[tuple[int, Code]](), list[tuple[int, str]]()
+    for start, code in blocks:
+        commands = list_commands(code.lines) if code.language == "shell" else []
+        is_useful |= uses_nats(commands)
+        if code.language != "shell" or uses_nats(commands) or (sets_variables(commands) and not has_program):
+            chosen.append((start, code))
+        elif commands:
+            name = re.match(r"[\w./+-]*", "".join(commands[0].words[:1]))
+            unused.append((start + commands[0].index, name[0][:30] if name else ""))
+    if not is_useful:
+        start, code = blocks[0]
+        raise PasteError(
+            start + next(iter(_list_filled(code.lines)), 0),
+            "begins shell commands without nats, and no block of the page has a program or a nats command",
+            "To run them anyway, paste only the commands, and add --language shell.",
+        )
+    return chosen, unused
 
 
 def _is_diff(lines: list[str]) -> bool:

@@ -13,6 +13,7 @@ _FENCE = re.compile(r"\s*+(?:(?:[-*]|\d+\.) +|[A-Z][^`]*: *(?=`))?(`{3,}+|~{3,}+
 #: A line that is one span of inline code, perhaps as an item of a list.
 _INLINE = re.compile(r"\s*+(?:(?:[-*]|\d+\.) +)?(`++)([^`]+)\1\s*")
 _OPTIONS = re.compile(r" *(?:\w+=|[}:\[]|\{\S)")  # of a fence, after its label
+_RULE = re.compile(r"[a-z][\w./-]*:(?: |$)")  # of a Makefile
 _QUOTE = re.compile(r">(?: |$)")
 _LINE_NUMBER = re.compile(r" *(\d{1,6})(?: ?[|│:.])?(?:[ \t]|$)")
 
@@ -95,4 +96,20 @@ def split_blocks(lines: list[str]) -> tuple[list[Block], list[str]]:
             blocks.append(Block(index, [match[2]]))
         else:
             outside[index] = line
+    return blocks, outside
+
+
+def split_indented_blocks(lines: list[str]) -> tuple[list[Block], list[str]]:
+    """Return Markdown's indented blocks or a Makefile's recipes, and the lines with those blanked."""
+    blocks, outside, above, is_inside, is_recipe = list[Block](), list(lines), "", False, False
+    for index, line in enumerate(lines):
+        is_indented = line.startswith(("    ", "\t")) and bool(line.strip())
+        if is_indented and not is_inside and (not above.strip() or above.endswith(":") or _RULE.match(above)):
+            blocks.append(Block(index, []))
+            is_inside, is_recipe = True, bool(_RULE.match(above))
+        is_inside &= is_indented or not line.strip()
+        if is_inside:
+            blocks[-1].lines.append(re.sub(r"^(\s+)(?:-?@-?|-(?=nats ))", r"\1", line) if is_recipe else line)
+            outside[index] = ""
+        above = line
     return blocks, outside

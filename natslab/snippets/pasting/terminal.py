@@ -43,8 +43,8 @@ _UNCERTAIN_PROMPT = re.compile(
     r"\s*+([$>]|[\w.~/:@-]+[>$#%]|(?:[\w.-]+@\S+ |~|/)[^>$#'\"]*[>$#%]|[^'\"❯➜»λ]*[❯➜»λ]|\[[^\]]*\] ?[>$#%])"
     rf" *(?={_NATS})"
 )
-#: A notebook's magic, or the mark of an item in a list.
-_BEFORE_NATS = re.compile(r"^\s*+(?:[!%]|(?:[-*•]|\d+[.)]) +)(?=nats(?:-server)? )")
+#: A notebook's magic, a Makefile's @, or the mark of an item in a list.
+_BEFORE_NATS = re.compile(r"^\s*+(?:[!%@]|(?:[-*•]|\d+[.)]) +)(?=nats(?:-server)? )")
 _SECOND_PROMPT = re.compile(
     r"(?:>>?|∙|(?:(?:d?quote|heredoc|pipe|cmd\w+|for|while|if|then) ?)+>|More\?)(?: |$)"
 )

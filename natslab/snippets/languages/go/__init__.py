@@ -29,6 +29,7 @@ _GUARD = f'package main\n\nimport natslab_ "{CLIENT}"\n\nvar natslabLinger = nat
 _ERROR = re.compile(rf"(?m)^.*\b{re.escape(FILE)}:(\d+)(?::\d+)?: (.*(?:\n\t.*)*)")
 #: Advice that natslab gives itself, and a shortened string, in which a secret would not be recognised.
 _NOISE = re.compile(r'(?s); to add it.*| "(?:[^"\\]|\\.)*\.\.\.(?=\)| of type)')
+_OFFICIAL = (CLIENT, "github.com/nats-io/nats-server")
 _OTHER_CLIENT = re.compile(r'"github\.com/nats-io/(?:go-nats|nats|nats\.go/v\d+)"')
 
 
@@ -61,10 +62,26 @@ def _find_project(source: Source) -> _Project:
 def check(source: Source) -> None:
     """Raise CommandError if Go or nats.go is missing, or the code imports another client."""
     if other := _OTHER_CLIENT.search(source.text):
-        raise CommandError(
-            f"The snippet was not run, because natslab cannot redirect {other[0]}.", f'Import "{CLIENT}".'
-        )
+        raise _refuse_client(other[0])
     _find_project(source)
+
+
+def _refuse_client(name: str) -> CommandError:
+    return CommandError(
+        f"The snippet was not run, because natslab cannot redirect {name}.", f'Import "{CLIENT}".'
+    )
+
+
+def _check_dependencies(project: _Project, file: Path) -> None:
+    """Raise CommandError if a program depends on a NATS package that dials without nats.go."""
+    template = "{{if .Module}}{{if not .Module.Main}}{{.ImportPath}} {{.Dir}}{{end}}{{end}}"
+    for line in project.run("list", "-deps", "-f", template, file).output.splitlines():
+        package, _, folder = line.partition(" ")
+        if "nats" in package and not package.startswith(_OFFICIAL):
+            sources = (path for path in Path(folder).glob("*.go") if not path.name.endswith("_test.go"))
+            code = b"".join(path.read_bytes() for path in sources)
+            if re.search(rb"\.Dial\w*\(", code) and f'"{CLIENT}"'.encode() not in code:
+                raise _refuse_client(package)
 
 
 def plan(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
@@ -102,6 +119,8 @@ def _build(code: str, project: _Project) -> Path:
         if errors := [(int(line), _NOISE.sub("", text)) for line, text in _ERROR.findall(result.output)]:
             raise CompileError("Go", errors, _advise(result.output))
         result.check("The Go code does not compile", _advise(result.output))
+        if not project.is_pinned:
+            _check_dependencies(project, folder / FILE)
 
     inputs = code, project, read_stamp(require("go").path), _HOOK.read_bytes()
     return cache.build("go", inputs, make, always=not project.is_pinned)

@@ -36,12 +36,7 @@ _NAMESPACE = re.compile(
 
 
 def check(source: Source) -> None:
-    """Raise CommandError if Node.js is missing, or cannot run or redirect the code."""
-    if re.search(r"""\bwsconnect\b|["'`]wss?://""", source.text):
-        raise CommandError(
-            "The snippet was not run, because natslab cannot redirect a WebSocket connection of Node.js.",
-            'Use connect() from "@nats-io/transport-node" instead.',
-        )
+    """Raise CommandError if Node.js is missing, or cannot run the code."""
     node = require("node")
     if source.language != "typescript" or find_download("node") or _has_own_loader(source):
         return

@@ -12,7 +12,7 @@ from natslab._system.files import EXECUTABLE_SUFFIX
 from natslab.peers.catalogue import find_project
 from natslab.servers.programs.launch import prepare
 from natslab.snippets import cache
-from natslab.snippets.languages.rust.fragments import complete
+from natslab.snippets.languages.rust.fragments import complete, find_import
 from natslab.snippets.languages.rust.patching import read_patch, refuse_client
 from natslab.snippets.languages.rust.projects import CLIENT, PACKAGE, Package, Project, get_target_folder
 from natslab.snippets.literals import blank_literals
@@ -104,10 +104,14 @@ def _build(code: str, package: Package, file: Path, last_line: int) -> Path:
 def _explain(output: str, project: Project, file: Path, last_line: int) -> ToolError:
     """Return the error for a failed build. Lines after `last_line` are natslab's."""
     output = output.replace(": not found in this scope", "")  # it repeats the message
-    if crate := _MISSING_CRATE.search(output):
+    crate = _MISSING_CRATE.search(output)
+    if crate and (path := find_import(crate[1])):
+        hint = f"Add this line: use {path};"
+    elif crate:
         start = f"cargo init --name app && cargo add {CLIENT} futures tokio -F tokio/full && "
         hint = (
-            f"If {crate[1]} is a crate, run: {start * project.is_pinned}cargo add {crate[1]} && cargo fetch"
+            f"If {crate[1]} is a module, add its `use` line. If it is a crate, run: "
+            f"{start * project.is_pinned}cargo add {crate[1]} && cargo fetch"
         )
     elif names := dict.fromkeys(_MISSING_NAME.findall(output)):
         hint = f"Add the code that defines or imports {', '.join(names)}."

@@ -45,6 +45,14 @@ _ITEMS = re.compile(
 )
 
 
+def find_import(name: str) -> str | None:
+    """Return the path by which a module of async-nats or of the standard library is usually imported."""
+    paths = (f"{parent}::{each}" for parent, names in _IMPORTS.items() for each in names.split())
+    if name in ("fs", "io", "process", "str", "thread", "fmt", "net", "mem"):
+        return f"std::{name}"
+    return next((path for path in (*paths, "async_nats::service") if path.endswith(f"::{name}")), None)
+
+
 def complete(code: str, crates: Collection[str]) -> tuple[str, list[str]]:
     """Return a whole program that may use the `crates`, and notes on what it adds.
 
