@@ -2,6 +2,7 @@
 'use strict';
 
 const { ChildProcess, execFileSync } = require('node:child_process');
+const channels = require('node:diagnostics_channel');
 const dns = require('node:dns');
 const http = require('node:http');
 const https = require('node:https');
@@ -35,6 +36,7 @@ function findOpener() {
 }
 
 const isOfficial = name => /^(@nats-io\/|nats$)/.test(name);
+const spellAddress = peer => peer.toLowerCase().replace(/^(localhost|::1):/, '127.0.0.1:');
 
 // Return the error for a connection that must not be made. It is announced too, because a client may hide it.
 function refuse(what) {
@@ -119,7 +121,7 @@ net.Socket.prototype.connect = function (...args) {
     return connect.apply(this, args);
   }
   const peer = `${options.host ?? 'localhost'}:${port}`;
-  const address = peer.toLowerCase().replace(/^(localhost|::1):/, '127.0.0.1:');
+  const address = spellAddress(peer);
   const opener = findOpener();
   const scheme = settings.addresses[address];
   const isLab = [lab.port, ...settings.ports].some(each => address === `127.0.0.1:${each}`);
@@ -146,6 +148,13 @@ for (const library of [http, https]) {
     };
   }
 }
+
+// undici has its own HTTP client, which reports a request before it connects.
+channels.subscribe('undici:request:create', ({ request: { upgrade, origin } }) => {
+  if (upgrade !== 'websocket') return;
+  const { hostname, port, protocol } = new URL(origin);
+  settings.addresses[spellAddress(`${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`)] = 'ws';
+});
 
 // Also where Node.js has none, so that a client which relies on it fails with the reason.
 globalThis.WebSocket = new Proxy(globalThis.WebSocket ?? class WebSocket {}, {

@@ -250,11 +250,11 @@ def _is_lab(host: object, port: object) -> bool:
 
 
 def _find_opener() -> str:
-    """Return the name of the module that is opening a socket; "" if it is not an installed package."""
+    """Return the name of the module that is opening a socket; "" for the snippet itself."""
     for frame, _ in traceback.walk_stack(sys._getframe()):
         name = str(frame.f_globals.get("__name__"))
         if name.partition(".")[0] not in _SOCKET_MODULES:
-            return name if re.search("(?:site|dist)-packages", frame.f_code.co_filename) else ""
+            return "" if name == "__main__" else name
     return ""
 
 

@@ -51,3 +51,26 @@ def test_starting_a_program_gets_a_warning_but_a_comment_does_not(language):
     for prefix in "", "/* ":
         add_bypasses(plan := Plan(None, Path()), Source(prefix + CHILDREN[language], language), [])
         assert bool(plan.warning) != bool(prefix)
+
+
+@pytest.mark.parametrize(
+    ("language", "code"),
+    [
+        ("go", "websocket.DefaultDialer.Dial(address, nil)"),
+        ("java", "client.newWebSocketBuilder().buildAsync(address, listener);"),
+        ("rust", "let (socket, _) = connect_async(address).await?;"),
+        ("csharp", "var socket = new ClientWebSocket();"),
+    ],
+)
+def test_a_websocket_is_refused_but_not_in_a_comment(language, code):
+    check_sockets(Source(f"// {code}", language), [])
+    with pytest.raises(CommandError, match="WebSocket"):
+        check_sockets(Source(code, language), [])
+
+
+@pytest.mark.parametrize("language", SOCKETS)
+def test_a_socket_that_speaks_nats_needs_the_labs_address(language):
+    code = SOCKETS[language][0] + '\nsend("PUB a 0");'
+    check_sockets(Source(code.format('read("NATS_URL")'), language), [])
+    with pytest.raises(CommandError, match="socket"):
+        check_sockets(Source(code.format("address"), language), [])

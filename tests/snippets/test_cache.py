@@ -60,3 +60,13 @@ def test_a_tool_that_is_given_up_does_not_remain(tmp_path, monkeypatch):
     with pytest.raises(CommandError):
         tools.run_tool("", [sys.executable, "-c", "import time; time.sleep(30)", tmp_path], tmp_path)
     assert not any(str(tmp_path) in (each.info["cmdline"] or ()) for each in psutil.process_iter(["cmdline"]))
+
+
+@pytest.mark.slow
+def test_a_full_disk_is_not_blamed_on_the_code(tmp_path):
+    def compile_with(line):
+        return tools.run_tool("compiling", [sys.executable, "-c", f"exit({line!r})"], tmp_path)
+
+    with pytest.raises(CommandError, match="disk"):
+        compile_with("write /cache/a: no space left on device")
+    assert compile_with('a.go:3: "no space left on device" is not used').exit_code == 1

@@ -109,6 +109,23 @@ def test_a_compilers_error_has_the_cells_line_and_no_secret(run):
 
 
 @pytest.mark.slow
+def test_a_dependency_that_is_another_client_is_refused(run, decoy, tmp_path):
+    project = shutil.copytree(PINNED / "go", tmp_path / "shop")
+    with (project / "go.mod").open("a") as manifest:
+        manifest.write("\nrequire example.com/tinynats v1.0.0\nreplace example.com/tinynats => ../tiny\n")
+    (library := tmp_path / "tiny").mkdir()
+    (library / "go.mod").write_text("module example.com/tinynats")
+    (library / "a.go").write_text(
+        'package tinynats\nimport "net"\nfunc Open(a string) { net.Dial("tcp", a) }'
+    )
+    (file := project / "main.txt").write_text(
+        f'package main\nimport "example.com/tinynats"\nfunc main() {{ tinynats.Open("{decoy}") }}'
+    )
+    with pytest.raises(CommandError, match=r"redirect example\.com/tinynats"):
+        run(None, f"--wait 60s '{file}'")
+
+
+@pytest.mark.slow
 def test_a_learners_project_is_used_afresh_and_stays_as_it_is(lab, run, decoy, tmp_path):
     project = shutil.copytree(PINNED / "go", tmp_path / "my shop")
     (project / "cmd").mkdir()

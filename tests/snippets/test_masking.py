@@ -8,6 +8,7 @@ import re
 import pytest
 
 from natslab import Lab
+from natslab.snippets.literals import list_literals
 from natslab.snippets.masking import find_secrets, mask_code
 from natslab.snippets.source import Source
 
@@ -65,11 +66,17 @@ new Options.Builder().server("nats://ann:«»@host").userInfo("ann", "«»").con
 String password = "«»"; char quote = '"'; builder.token("«»".toCharArray());
 void open(String token) throws Exception {}⏎open("«»");
 private static final String NATS_TOKEN = "«»"; String token = System.getenv("SHOP");
+p.setProperty(Options.PROP_PASSWORD, "«»"); p.put(PROP_TOKEN, "«»"); p.put(PROP_USERNAME, "ann");
+String a = Optional.ofNullable(System.getenv("TOKEN")).orElse("«»"), b = find("HOST").orElse("host");
+String password = read().orElseGet(() -> "«»"); String a = env.getOrDefault(NATS_TOKEN, "«»");
 """,
     "rust": r"""
 ConnectOptions::with_user_and_password("ann".into(), "«»".into()).name("shop");
 let password: &'static str = r#"«a"b»"#; let mut token = String::from("«»");
 ConnectOptions::with_token("«»".to_string()); let token = env::var("SHOP");
+ConnectOptions::with_token(String::from("«»")); connect(String::from("host"));
+let a = env::var("TOKEN").unwrap_or_else(|_| "«»".to_string()); let b = var("HOST").unwrap_or("host");
+let password = env::var("SHOP").ok()⏎  .unwrap_or(String::from("«»"));
 """,
     "csharp": r"""
 var opts = new NatsAuthOpts { Username = "ann", Password = @"«»", Token = "«»" };
@@ -111,6 +118,13 @@ def test_a_secret_has_the_value_that_the_program_would_print(literal):
     assert ast.literal_eval(literal) in find_secrets(Source(f"token = {literal}", "python"))
 
 
+@pytest.mark.parametrize(("language", "sample"), CASES)
+def test_every_literal_is_found_for_the_list(language, sample):
+    code = fill(sample)
+    literals = " ".join(code[start:end] for start, end in list_literals(code, language))
+    assert set(re.findall(r"sesame\w", code)) <= set(re.findall(r"sesame\w", literals))
+
+
 def test_any_text_is_accepted_and_valid_python_stays_valid():
     chance = random.Random(3)
     for _ in range(400):
@@ -131,3 +145,11 @@ def test_a_secret_is_masked_in_the_output_and_the_traceback(tmp_path, capsys):
     report, output = (tmp_path / "r.md").read_text(), capsys.readouterr().out
     assert "sesame" not in report + output and "b'****' **** b\n" in output
     assert code.replace("sesame\\x41", "****") in report
+
+
+@pytest.mark.slow
+def test_a_report_lists_the_literals_that_it_kept(lab, tmp_path):
+    code = 'token = "sesamea"\nunknown = max("sesameb", "sesameb")  # sesamec\npin = 8271'
+    lab.run(f"natslab snippet --wait 60s --report {tmp_path}/r.md", code)
+    listed = re.findall(r"(?s)```\w+\n(.*?)```", (tmp_path / "r.md").read_text())[1]
+    assert listed.split() == ["2:", '"sesameb"', "#", "sesamec", "3:", "8271"]

@@ -167,7 +167,7 @@ def test_code_that_cannot_be_redirected_is_not_run(own, decoy):
     for code in (
         'c, _ := net.Dial("tcp", "nats.example.invalid:4222")',
         'package main\nimport "github.com/nats-io/go-nats"',
-        f'const nc = await wsconnect("ws://{decoy}")',
+        f'c, _, _ := websocket.DefaultDialer.Dial("ws://{decoy}", nil)',
     ):
         with pytest.raises(CommandError, match="redirect"):
             own.run("natslab snippet", code)

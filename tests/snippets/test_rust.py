@@ -96,7 +96,12 @@ while client.statistics().connects.load(std::sync::atomic::Ordering::SeqCst) < 2
         assert run(code).exit_code == 0
 
     @pytest.mark.parametrize(
-        ("code", "word"), [("orders.info().await?;", "orders"), ("uuid::Uuid::nil();", "cargo add uuid")]
+        ("code", "word"),
+        [
+            ("orders.info().await?;", "orders"),
+            ("uuid::Uuid::nil();", "cargo add uuid"),
+            ("fs::read(1);", "use std::fs;"),
+        ],
     )
     def test_what_is_missing_is_named(self, run, code, word):
         with pytest.raises(CompileError) as caught:

@@ -49,7 +49,7 @@ _LOADER_VARIABLE = re.compile(
 NATS_VALUED_FLAGS = (
     "-s --server --user --password --token --creds --nkey --jwt --seed --tlscert --tlskey --tlsca --timeout "
     "--socks-proxy --context --connection-name --js-api-prefix --js-event-prefix --js-domain --inbox-prefix "
-    "--colors".split()
+    "--colors --domain --on --as".split()
 )
 _NATS_OUTPUT = re.compile(r"(?:--(?:output|outfile|dump|dot|save|csv)(?:=|$)|-[a-z]?[oO])(.*)")
 _FORCE = ("-f", "--force")
@@ -74,7 +74,8 @@ _LIBRARY_CALLS = {
     r"|(?:\bos\.|\bfrom os import [\w, (]*?\b)"
     r"(?:remove|unlink|rmdir|rename|replace|f?truncate|open|system|popen|exec|spawn|posix_spawn)\w*"
     r"|\.(?:unlink|rmdir|rmtree|rename|write_text|write_bytes)\b|\bPath\([^()]*\)\.replace\b"
-    r"|(?<!def )\bopen\((?:(?:[^()]|\([^()]*\))*, *)?(?:mode *= *)?[\"'](?:[bt]?[wa][bt+]*|r[bt]?\+b?)[\"']",
+    r"|(?:\.open\(|\bopen\((?:[^()]|\([^()]*\))*?,\s*)(?:mode *= *)?"
+    r"[\"'](?:[bt]?[wa][bt+]*|r[bt]?\+b?)[\"']",
     "javascript": _NODE_CALLS,
     "typescript": _NODE_CALLS,
     "go": r"\b(?:os|ioutil|syscall)\.(?:Remove|Rename|Truncate|Create\b|OpenFile|WriteFile"

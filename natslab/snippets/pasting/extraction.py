@@ -161,7 +161,9 @@ class _Extractor:
             return self._read_labelled(lines, label, is_alone)
         except PasteError as error:
             is_code = label not in ("", "shell") or find_languages(lines) or self._calls_nats(lines)
-            if is_code or is_alone or isinstance(error, NoCodeError):
+            first = Transcript(lines, self._is_program, False).entries[:1]
+            is_text = isinstance(error, NoCodeError) and not (first and first[0].unquoted)
+            if is_code or is_text or is_alone:
                 raise
             code = Code(
                 [PROMPT.sub("", line, count=1) if PROMPT.match(line) else line for line in lines], "shell"

@@ -1,0 +1,208 @@
+"""A page runs its program, or its blocks that use NATS or set variables, and harms no file."""
+
+import random
+import re
+import subprocess
+from pathlib import Path
+
+import click
+import pytest
+
+from natslab.commands.common.flags import File
+from natslab.commands.common.registry import NATS
+from natslab.errors import CommandError
+from natslab.snippets.pasting.code import Code, PasteError
+from natslab.snippets.pasting.effects import NATS_VALUED_FLAGS, check_effects
+from natslab.snippets.pasting.extraction import extract_code
+from natslab.snippets.source import Source
+from tests.kit.systems import posix_only
+
+PROGRAMS = "cat docker make rm sudo timeout".split()
+HARMLESS = [
+    "nats sub 'a.>' --count 1 > /dev/null 2>&1 &",
+    'for n in $(seq 3); do nats pub "a.$n" "$((n * 2)) ${USER:-me} $(date +%s)"; done',
+    "for ((n = 0; n < 3; n++)); do nats pub a 'rm mine > mine'; done # rm mine",
+    "nats kv get A k --raw | jq . | sort -n | tee new.json",
+    "cat > new.json <<'E'\n$(rm mine)\nE\nnats stream add --config new.json",
+    "nats pub a <<E\nrm mine $HOME\nE",
+    "nats stream ls -n | xargs -n 1 nats stream info",
+    'send() { nats -s "$URL" pub "$1" < mine; }\nsend a',
+    "export PATH=$PATH:/opt/bin\ntimeout 5 env A=1 nats rtt",
+    "nats stream rm backup -f && nats context add a --select",
+    "nats reply a --command 'echo {{1}}'",
+    "nats object get A mine",
+    "nats sub a --dump=-",
+]
+HARMFUL = [
+    "rm mine",
+    "nats rtt && rm mine",
+    "nats rtt > mine",
+    "nats rtt 2>>mine",
+    "nats rtt &> mine",
+    "nats rtt >| mine",
+    "nats rtt | tee mine",
+    "nats rtt > $FILE",
+    "nats rtt > ~/new",
+    "cd sub; nats rtt > new",
+    "nats rtt | sort -o mine",
+    "nats rtt | sed -i s/a/b/ mine",
+    "nats rtt | awk '{print > \"mine\"}'",
+    "nats rtt | xargs rm",
+    "nats rtt | xargs -I {} {} mine",
+    "nats rtt | sh",
+    'nats pub a "$(rm mine)"',
+    "nats pub a `rm mine`",
+    "nats pub a ${A:-$(rm mine)}",
+    "nats pub a $(( $(rm mine) ))",
+    "nats pub a < <(rm mine)",
+    "nats pub a <<E\n$(rm mine)\nE",
+    "A=$(mv mine other)",
+    "for f in *; do rm $f; done",
+    "if true; then (rm mine); fi",
+    "clean() { rm mine; }",
+    "$CLEAN mine",
+    "sudo nats rtt",
+    "docker volume prune",
+    "timeout 5 ./clean.sh",
+    "PATH=. nats rtt",
+    "nats stream add A --output mine",
+    "nats object get A b -O mine",
+    "nats -s demo obj get A mine -f",
+    "nats --context a str backup A folder",
+    "nats auth account add A",
+    "nats $COMMAND",
+    "FLAGS='--output mine'",
+    "nats reply a --command 'rm mine'",
+]
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    Path("mine").write_text("kept")
+
+
+def fence(*blocks):
+    return "# Title\n" + "".join(f"\nThen do this:\n\n```sh\n{block}\n```\n" for block in blocks)
+
+
+def extract(text):
+    code = extract_code(text, None, PROGRAMS.__contains__)
+    return "\n".join(filter(str.strip, code.lines)), code.unused
+
+
+def is_accepted(script):
+    try:
+        check_effects(Code(script.split("\n"), "shell"))
+    except PasteError:
+        return False
+    return True
+
+
+@pytest.mark.parametrize("script", HARMLESS)
+def test_a_harmless_block_runs(script):
+    assert extract(fence(script)) == (script, [])
+
+
+@pytest.mark.parametrize("line", HARMFUL)
+def test_a_line_that_may_harm_is_refused_in_a_page_but_not_in_a_script(line):
+    script = f"nats rtt\n{line}"
+    with pytest.raises(PasteError) as caught:
+        extract(fence(script))
+    assert caught.value.index == 6 + ("<<" in line)
+    assert extract(script) == (script, [])
+
+
+def test_other_blocks_are_named_and_left_out():
+    page = fence("$ brew install <name>", "export A=1", "nats pub a $A", "# reset\nrm -r mine", "A=2 make")
+    assert extract(page) == ("export A=1\nnats pub a $A", [(5, "brew"), (24, "rm"), (30, "make")])
+    assert re.search(r"\b26 \(rm\)", " ".join(Source.from_cell(page).notes))
+
+
+def test_a_page_without_nats_is_refused():
+    with pytest.raises(CommandError, match="line 7 "):
+        Source.from_cell(fence("export A=1", "rm mine"))
+
+
+@pytest.mark.parametrize(
+    "page",
+    [
+        "# Try it\n\n    nats rtt\n\n# Start over\n\n    rm mine",
+        "Try it:\n\n    $ nats rtt\n\nTo start over:\n\n    $ rm mine",
+        "check: build\n\t@nats rtt\nclean:\n\t@rm mine",
+    ],
+)
+def test_indented_blocks_and_recipes_are_blocks(page):
+    code, unused = extract(page)
+    assert (code, unused) == ("nats rtt", [(page.count("\n"), "rm")])
+
+
+@pytest.mark.parametrize(
+    "script", ["set -e\n\n    nats rtt\nrm mine", "# a\nf() {\n\n    nats rtt\n}\nrm mine"]
+)
+def test_an_indented_line_does_not_make_a_script_a_page(script):
+    assert extract(script)[0].endswith("\nrm mine")
+
+
+def test_a_markdown_file_is_a_page_even_without_blocks():
+    Path("a.md").write_text("nats rtt\nrm mine")
+    with pytest.raises(CommandError, match="line 2 "):
+        Source.from_file(Path("a.md"))
+
+
+@pytest.mark.parametrize(
+    ("language", "harmless", "harmful"),
+    [
+        ("python", 'await kv.delete(open("a", "rb").read())  # os.remove', 'shutil.rmtree("mine")'),
+        ("python", 'os.getenv("A").replace("a", "w")', 'open(os.path.join("a", "b"), mode="w")'),
+        ("python", "from os import getenv", "from os import getenv, remove"),
+        ("typescript", "const a = /a/.exec(b); await kv.remove(a);", 'await fs.rm("mine");'),
+        ("go", 'os.ReadFile("os.Remove")', 'os.RemoveAll("mine")'),
+        ("java", 'kv.delete("a");', "Files.deleteIfExists(path);"),
+        ("rust", 'fs::read("a")?;', 'std::fs::write("mine", "")?;'),
+        ("csharp", 'File.ReadAllText("a");', 'Directory.Delete("mine", true);'),
+    ],
+)
+def test_a_programs_block_may_not_change_files(language, harmless, harmful):
+    assert Source.from_cell(f"```{language}\n{harmless}\n```", language).language == language
+    assert Source.from_cell(harmful, language).text == harmful
+    with pytest.raises(CommandError, match="line 4 "):
+        Source.from_cell(f"```{language}\n{harmless}\n{harmful}\n```", language)
+
+
+def test_each_nats_command_with_a_path_is_known_to_read_it_or_is_refused():
+    read = re.compile(
+        r".* (?:archive|config|credential|payload|load|source|files|keyfile)|(?:object put|.*restore\b.*) \w+"
+    )
+    for path, verb in NATS.walk():
+        for param in verb.params:
+            if isinstance(param.type, File) and param.name not in verb.common:
+                name = param.opts[0].lstrip("-")
+                flags = param.opts if isinstance(param, click.Option) else [""]
+                for value in ("mine", "other"):
+                    Path("other.raw").touch()
+                    lines = [" ".join(["nats", *path, flag, value]) for flag in flags]
+                    if not any(map(is_accepted, lines)):
+                        break
+                else:
+                    assert read.fullmatch(" ".join([*path, name])), (path, name)
+    valued = {flag for p in NATS.params if not p.is_flag for flag in p.opts}
+    assert valued == set(NATS_VALUED_FLAGS)
+
+
+@pytest.mark.slow
+@posix_only
+def test_bash_changes_no_file_in_a_damaged_script_that_is_accepted():
+    chance, accepted = random.Random(5), []
+    while len(accepted) < 150:
+        characters = [
+            *chance.choice([each for each in HARMLESS + HARMFUL if re.search("rm m|> ?mine", each)])
+        ]
+        for _ in range(chance.randrange(1, 4)):
+            characters.insert(chance.randrange(len(characters)), chance.choice("\"'`\\{}()$#<>&;\n "))
+        if is_accepted(script := "".join(characters)):
+            accepted.append(script)
+    for script in accepted:
+        command = ["bash", "-c", f"nats() {{ :; }}\n{script}"]
+        subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=30)
+        assert Path("mine").read_text() == "kept", script
