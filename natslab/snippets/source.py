@@ -14,6 +14,7 @@ from natslab._util.files import LimitError, decode_text, read_bytes
 from natslab._util.text import join_names
 from natslab.errors import CommandError
 from natslab.servers.programs.launch import search_path
+from natslab.snippets.file_calls import check_file_calls
 from natslab.snippets.pasting.code import LANGUAGES as LANGUAGES
 from natslab.snippets.pasting.code import Code, PasteError
 from natslab.snippets.pasting.code import Language as Language
@@ -92,6 +93,8 @@ class Source:
         programs = functools.cache(lambda: list_programs(search_path()))
         try:
             code = extract_code(pasted, language, lambda name: name in programs(), is_page)
+            if code.is_page and code.language != "shell":
+                check_file_calls(code)
         except PasteError as e:
             place = f"line {e.index + first} of {path or 'the cell'}"
             raise CommandError(f"Nothing was run, because {place} {e.reason}.", e.hint) from None

@@ -11,8 +11,8 @@ import pytest
 from natslab.commands.common.flags import File
 from natslab.commands.common.registry import NATS
 from natslab.errors import CommandError
-from natslab.snippets.pasting.code import Code, PasteError
-from natslab.snippets.pasting.effects import NATS_VALUED_FLAGS, check_effects
+from natslab.snippets.pasting.code import PasteError
+from natslab.snippets.pasting.effects import NATS_VALUED_FLAGS, check_script
 from natslab.snippets.pasting.extraction import extract_code
 from natslab.snippets.source import Source
 from tests.kit.systems import posix_only
@@ -93,7 +93,7 @@ def extract(text):
 
 def is_accepted(script):
     try:
-        check_effects(Code(script.split("\n"), "shell"))
+        check_script(script.split("\n"))
     except PasteError:
         return False
     return True

@@ -29,6 +29,7 @@ class Code:
     language: Language
     skipped: list[int] = field(default_factory=list)
     unused: list[tuple[int, str]] = field(default_factory=list)
+    is_page: bool = False
 
 
 class PasteError(Exception):

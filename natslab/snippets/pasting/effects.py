@@ -1,4 +1,4 @@
-"""Refuse the code of a page unless it leaves the user's files alone.
+"""Refuse the shell commands of a page unless they leave the user's files alone.
 
 Whoever pastes a page has chosen none of its lines. A shell command therefore runs only if it is known to be
 harmless. What nats commands store or delete is in the lab, and so are their contexts.
@@ -10,9 +10,8 @@ import os
 import re
 from collections.abc import Iterator
 
-from natslab.snippets.literals import HOLE, blank_literals
-from natslab.snippets.pasting.code import RUN_WITHOUT_PAGE, Code, PasteError
-from natslab.snippets.pasting.shell_commands import SimpleCommand, list_commands
+from natslab.snippets.pasting.code import RUN_WITHOUT_PAGE, PasteError
+from natslab.snippets.pasting.shell_commands import HOLE, SimpleCommand, list_commands
 
 #: Programs that remove and replace nothing, with a pattern for each of their arguments.
 _HARMLESS = {
@@ -61,35 +60,6 @@ _NATS_WRITERS = re.compile(
     rf"|(?:server|srv|sys|system) (?:generate |gen |req\w* profile |(?:req\w* )?\S*{HOLE})"
 )
 
-#: In each language, the ways in which its standard library changes a file or starts a program.
-_NODE_CALLS = (
-    r"\b(?:(?:rm|rmdir|unlink|rename|truncate|cp|copyFile|writeFile|appendFile|exec|execFile|spawn)Sync"
-    r"|rmdir|unlink|copyFile|writeFile|writeTextFile|appendFile|createWriteStream|execFile|spawn)\b"
-    r"|(?:(?<![.\w])|\b(?:fs\w*|promises|cp|child_?[pP]rocess|Deno)\.|\"\)\.)"
-    r"(?:rm|remove(?:Sync)?|rename|truncate|cp|exec|fork|Command)\(|\bopen(?:Sync)?\([^()]*, *\"[wa]"
-)
-_LIBRARY_CALLS = {
-    "python": r"\b(?:shutil|subprocess|pty)\.(?!which|PIPE)\w+|\bfrom (?:shutil|subprocess) import\b"
-    r"|\bimport (?:os|shutil|subprocess) as\b|\bcreate_subprocess_\w+"
-    r"|(?:\bos\.|\bfrom os import [\w, (]*?\b)"
-    r"(?:remove|unlink|rmdir|rename|replace|f?truncate|open|system|popen|exec|spawn|posix_spawn)\w*"
-    r"|\.(?:unlink|rmdir|rmtree|rename|write_text|write_bytes)\b|\bPath\([^()]*\)\.replace\b"
-    r"|(?:\.open\(|\bopen\((?:[^()]|\([^()]*\))*?,\s*)(?:mode *= *)?"
-    r"[\"'](?:[bt]?[wa][bt+]*|r[bt]?\+b?)[\"']",
-    "javascript": _NODE_CALLS,
-    "typescript": _NODE_CALLS,
-    "go": r"\b(?:os|ioutil|syscall)\.(?:Remove|Rename|Truncate|Create\b|OpenFile|WriteFile"
-    r"|StartProcess|Unlink|Rmdir|Exec\b)\w*|\bexec\.Command\w*",
-    "java": r"\bFiles(?:\.|::)(?:delete|write|move|copy|newOutputStream|newBufferedWriter)\w*"
-    r"|\bFile::delete\b|\.(?:delete\(\)|deleteOnExit|renameTo|exec\()|\bFileUtils\.\w+"
-    r"|\bnew (?:[\w.]+\.)?(?:FileOutputStream|FileWriter|RandomAccessFile|ProcessBuilder|PrintWriter\(\")",
-    "rust": r"\b(?:remove_file|remove_dir\w*|OpenOptions|File::(?:create|options)|Command::new)\b"
-    r"|\bfs::(?:\{[^}]*)?(?:write|rename|copy)\b",
-    "csharp": r"\b(?:File|Directory)\.(?:Delete|Move|Copy|Replace|Write|Append|Create(?!Dir))\w*"
-    r"|\bFile\.Open(?:Write)?\b|\.Delete\((?:true)?\)"
-    r"|\bnew (?:StreamWriter|FileStream|Process)\b|\bProcess\.Start\b",
-}
-
 
 def uses_nats(commands: list[SimpleCommand]) -> bool:
     """Return whether any of the commands is the nats CLI."""
@@ -101,22 +71,8 @@ def sets_variables(commands: list[SimpleCommand]) -> bool:
     return any(each.words[0] in _DECLARATIONS if each.words else each.assignments for each in commands)
 
 
-def check_effects(code: Code) -> None:
+def check_script(lines: list[str]) -> None:
     """Raise PasteError for the first line that deletes or overwrites something, or may do so."""
-    if code.language == "shell":
-        _check_script(code.lines)
-        return
-    text, language = "\n".join(code.lines), code.language.replace("typescript", "javascript")
-    bare = blank_literals(text, language)
-    # A short string stays, because it may be the mode in which a file is opened.
-    bare = re.sub(r'" {1,3}"', lambda string: f'"{text[string.start() + 1 : string.end() - 1]}"', bare)
-    if call := re.search(_LIBRARY_CALLS[code.language], bare):
-        name = re.sub(r"(?s)\(.*", "", call[0].lstrip('").'))
-        reason = f"uses {name}, which can delete or overwrite files"
-        raise PasteError(bare.count("\n", 0, call.start()), reason, RUN_WITHOUT_PAGE)
-
-
-def _check_script(lines: list[str]) -> None:
     commands, functions = list_commands(lines), set[str]()
     changes_folder = any(command.words[:1] == ["cd"] for command in commands)
     for command in commands:

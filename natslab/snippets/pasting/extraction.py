@@ -8,7 +8,7 @@ from dataclasses import replace
 
 from natslab.snippets.pasting import programs
 from natslab.snippets.pasting.code import PASTE_CODE, SPLIT_LANGUAGES, Code, Language, NoCodeError, PasteError
-from natslab.snippets.pasting.effects import check_effects, sets_variables, uses_nats
+from natslab.snippets.pasting.effects import check_script, sets_variables, uses_nats
 from natslab.snippets.pasting.languages import (
     BY_LABEL,
     Finding,
@@ -59,7 +59,7 @@ def extract_code(
 
     Its language is recognised unless `language` is given. `is_program` says whether a name is installed.
     Text with code blocks is a page, and with `is_page` any text is. Raises PasteError if the text cannot be
-    placed, is in a language that cannot run, or is a page whose code may delete or overwrite something.
+    placed, is in a language that cannot run, or is a page whose commands may delete or overwrite something.
     """
     return _Extractor(language, is_program).read(text.split("\n"), is_page)
 
@@ -93,8 +93,9 @@ class _Extractor:
             code = self._read_block(lines)
         else:
             return self._read_block(lines)
-        check_effects(code)
-        return code
+        if code.language == "shell":
+            check_script(code.lines)
+        return replace(code, is_page=True)
 
     def _read_page(self, blocks: list[Block], outside: list[str]) -> Code:
         """Return the program's blocks as one; without a program, those that use NATS or set variables."""

@@ -8,7 +8,9 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
-from natslab.snippets.literals import HOLE, MAX_DEPTH
+#: Stands in a word for a part that is computed, such as `$NAME`.
+HOLE = "\0"
+MAX_DEPTH = 40  # of substitutions and subshells
 
 _KEYWORDS = ("if", "then", "elif", "else", "fi", "while", "until", "do", "done", "!", "{", "}", "time")
 _ASSIGNMENT = re.compile(r"[A-Za-z_]\w*\+?=")
