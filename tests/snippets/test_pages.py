@@ -150,6 +150,16 @@ def test_a_markdown_file_is_a_page_even_without_blocks():
         Source.from_file(Path("a.md"))
 
 
+def test_headings_make_a_transcript_a_page():
+    assert extract("# a comment\n$ nats rtt\n$ rm mine")[0].endswith("rm mine")
+    with pytest.raises(PasteError):
+        extract("## Try it\n$ nats rtt\n## Start over\n$ rm mine")
+
+
+def test_a_recipe_loses_the_marks_that_are_for_make():
+    assert extract("send:\n\t@echo $$HOME\n\t-nats rtt")[0] == "echo $HOME\nnats rtt"
+
+
 @pytest.mark.parametrize(
     ("language", "harmless", "harmful"),
     [

@@ -89,7 +89,7 @@ class _Extractor:
             code = self._read_page(*split_blocks(lines))
         elif self._is_indented_page(pasted):
             code = self._read_page(*split_indented_blocks(pasted))
-        elif is_page:
+        elif is_page or _has_headings_and_prompts(lines):
             code = self._read_block(lines)
         else:
             return self._read_block(lines)
@@ -163,7 +163,7 @@ class _Extractor:
         except PasteError as error:
             is_code = label not in ("", "shell") or find_languages(lines) or self._calls_nats(lines)
             first = Transcript(lines, self._is_program, False).entries[:1]
-            is_text = isinstance(error, NoCodeError) and not (first and first[0].unquoted)
+            is_text = isinstance(error, NoCodeError) and not (first and first[0].unquoted[:1].isalpha())
             if is_code or is_text or is_alone:
                 raise
             code = Code(
@@ -243,6 +243,12 @@ def _choose_blocks(blocks: list[tuple[int, Code]]) -> tuple[list[tuple[int, Code
             "To run them anyway, paste only the commands, and add --language shell.",
         )
     return chosen, unused
+
+
+def _has_headings_and_prompts(lines: list[str]) -> bool:
+    """Return whether the lines are a page that marks its commands only with prompts."""
+    has_prompt = any(line.startswith("$ nats ") for line in lines)
+    return has_prompt and any(re.match(r"#{2,6} \w", line) for line in lines)
 
 
 def _is_diff(lines: list[str]) -> bool:

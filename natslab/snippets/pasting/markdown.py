@@ -109,7 +109,12 @@ def split_indented_blocks(lines: list[str]) -> tuple[list[Block], list[str]]:
             is_inside, is_recipe = True, bool(_RULE.match(above))
         is_inside &= is_indented or not line.strip()
         if is_inside:
-            blocks[-1].lines.append(re.sub(r"^(\s+)(?:-?@-?|-(?=nats ))", r"\1", line) if is_recipe else line)
+            blocks[-1].lines.append(_read_recipe(line) if is_recipe else line)
             outside[index] = ""
         above = line
     return blocks, outside
+
+
+def _read_recipe(line: str) -> str:
+    """Return a line of a Makefile's recipe as the shell would get it, except for make's variables."""
+    return re.sub(r"^(\s+)(?:-?@-?|-(?=nats ))", r"\1", line).replace("$$", "$")
