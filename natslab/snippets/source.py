@@ -98,7 +98,8 @@ class Source:
         except PasteError as e:
             place = f"line {e.index + first} of {path or 'the cell'}"
             raise CommandError(f"Nothing was run, because {place} {e.reason}.", e.hint) from None
-        text, notes = "\n".join(code.lines), (_describe_skipped(code, first),) if code.skipped else ()
+        text = "\n".join(code.lines)
+        notes: tuple[str, ...] = (_describe_skipped(code, first),) if code.skipped else ()
         notes += (_describe_unused(code, first),) if code.unused else ()
         return cls(text, code.language, path.absolute() if path else None, notes, text == pasted)
 
