@@ -24,8 +24,14 @@ def handout(folder: Path, destination: Path, include: tuple[str, ...]) -> None:
     """Write a clean copy of a folder of lessons, to give to learners.
 
     It has new copies of FOLDER's lessons, its plan and challenges, and the files that your lessons link to.
-    Your progress, edits, outputs and keys stay behind. Run it again to update DESTINATION, which may be a git
-    repository: files that natslab did not write there are never replaced or removed.
+    Your progress and your rehearsal's edits and outputs stay behind. A lesson that you added is also included
+    as you added it, with its solutions and stored outputs.
+
+    No file with a private key is handed out. Files that may contain a password or token are listed for you to
+    read before you share the handout.
+
+    Run it again to update DESTINATION, which may be a git repository: files that natslab did not write there
+    are never replaced or removed.
     """
     from natslab._util.text import pluralize
     from natslab.learning.clean_folder import write_handout
@@ -38,6 +44,7 @@ def handout(folder: Path, destination: Path, include: tuple[str, ...]) -> None:
         "Left out (to add a file of your own, use --include PATH):": report.omitted,
         "Removed, because they are no longer in the course:": report.removed,
         f"Also in {destination}, but not from natslab:": report.others,
+        "Check these for secrets before you share the handout:": report.doubtful,
     }
     for heading, names in lists.items():
         for line in [heading, *(f"  {name}" for name in names)] if names else []:

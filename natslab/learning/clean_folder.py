@@ -26,6 +26,7 @@ from natslab._util.missing_packages import UPGRADE_HINT
 from natslab._util.text import command
 from natslab.errors import CommandError
 from natslab.learning import course, lessons, notebook_file, outline, progress, work_files, written_files
+from natslab.learning.handout_secrets import describe_doubt, has_private_key
 
 RECORD = ".natslab-handout.json"
 FORMAT = 1
@@ -38,8 +39,6 @@ _GIT_FILES = {
     ".gitattributes": b"*.ipynb merge=binary\n",
 }
 _LINK = re.compile(r"""(?:\]\(|\bsrc=["'])(?![\w+.-]+:|/)([^\s)"'#?]+)""")
-#: A private key, anywhere in a file: in PEM format, or as an nkey seed.
-_KEY = re.compile(rb"-----BEGIN [A-Z ]*PRIVATE KEY-|\bS[OAUNCX][A-Z2-7]{56}\b")
 
 
 class _Record(msgspec.Struct):
@@ -56,7 +55,8 @@ class Report:
 
     written: list[str] = field(default_factory=list)
     removed: list[str] = field(default_factory=list)
-    included: list[str] = field(default_factory=list)  # the teacher's files, other than lessons
+    included: list[str] = field(default_factory=list)  # the teacher's files, other than copies of lessons
+    doubtful: list[str] = field(default_factory=list)  # in the handout, and perhaps with a secret
     omitted: list[str] = field(default_factory=list)
     others: list[str] = field(default_factory=list)  # in the handout, but not from natslab
     problems: list[str] = field(default_factory=list)
@@ -66,7 +66,8 @@ def write_handout(source: Path, target: Path, include: Sequence[str] = ()) -> Re
     """Write or update the handout `target` for the folder of lessons `source`, which is not changed.
 
     `include` names further files and folders in `source`; the handout remembers them. Raises CommandError,
-    with no file changed, if that would replace or remove anything that natslab did not write.
+    with no file changed, if that would replace or remove anything that natslab did not write, or if a
+    lesson contains a private key.
     """
     _check_folders(source, target)
     report, record = Report(), _read_record(target)
@@ -76,6 +77,7 @@ def write_handout(source: Path, target: Path, include: Sequence[str] = ()) -> Re
         files = _copy_course(source)
         extras = _collect_files(source, files, named, report)
         files = _GIT_FILES | files | {name: read_bytes(source / name) for name in extras}
+        _check_contents(source, files, report)
         executable = {name for name in extras if (source / name).stat().st_mode & stat.S_IXUSR}
         _update(target, files, executable, _Record(FORMAT, record.files, named), report)
     except OSError as e:
@@ -204,15 +206,36 @@ def _collect_files(source: Path, files: dict[str, bytes], named: list[str], repo
         for lesson, path in links
         if path in missing
     ]
-    return report.included
+    return [*report.included]
 
 
 def _explain_refusal(path: Path) -> str:
     """Return why a file's content must not be handed out, or ""."""
     try:
-        return "contains a private key" if _KEY.search(read_bytes(path)) else ""
+        return "contains a private key" if has_private_key(read_bytes(path)) else ""
     except LimitError as e:
         return str(e)
+
+
+def _check_contents(source: Path, files: dict[str, bytes], report: Report) -> None:
+    """Report the teacher's lessons and the files that may have a secret. Raises CommandError for a key."""
+    for name, content in sorted(files.items()):
+        lesson = name.removeprefix(f"{course.ADDED_FOLDER}/")
+        is_added = f"{course.ADDED_FOLDER}/{lesson}" in files
+        if has_private_key(content):
+            raise CommandError(
+                f"No handout was written, because {source / name} contains a private key.",
+                "Remove the key from your notebook's cells and outputs, and add the notebook again: "
+                + command("natslab lessons", source, flags="--add NOTEBOOK")
+                if is_added
+                else "Remove the key from that file.",
+            )
+        if lesson != name:
+            report.included.append(f"{name} (your lesson, with its solutions and stored outputs)")
+        # The passwords in natslab's own lessons are published examples, and its indexes have only digests.
+        is_own = (course.LESSON_NAME.fullmatch(name) and not is_added) or work_files.is_generated(name)
+        if (name in report.included or not is_own) and (doubt := describe_doubt(name, content)):
+            report.doubtful.append(f"{name} ({doubt})")
 
 
 def _digest(content: bytes) -> str:

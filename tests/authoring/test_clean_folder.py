@@ -12,7 +12,7 @@ import nbformat
 import pytest
 
 from natslab.learning import course, lessons, progress
-from natslab.learning.clean_folder import RECORD
+from natslab.learning.clean_folder import RECORD, write_handout
 from natslab.learning.editions import GAP
 from tests.authoring.conftest import Typed
 from tests.kit.systems import posix_only
@@ -69,6 +69,51 @@ def test_own_lessons_come_with_their_files_but_no_keys(typed: Typed) -> None:
     assert "site.key" in typed("natslab handout w h --include data/site.key", 1)
     Path("w", needed[0]).unlink()
     assert needed[0] in typed("natslab handout w other", 1)
+
+
+def add_lesson_with_output(typed: Typed, text: str) -> None:
+    cell = nbformat.v4.new_code_cell("!cat login", outputs=[nbformat.v4.new_output("stream", text=text)])
+    nbformat.write(
+        nbformat.v4.new_notebook(cells=[nbformat.v4.new_markdown_cell("# Mine"), cell]), "80-mine.ipynb"
+    )
+    typed("natslab lessons w --add 80-mine.ipynb")
+
+
+@pytest.mark.parametrize("key", [SEED, f"seed:\t{SEED}", f"\x1b[1m{SEED}", "-----BEGIN EC PRIVATE KEY-----"])
+def test_a_key_in_a_lessons_output_stops_the_handout(typed: Typed, key: str) -> None:
+    add_lesson_with_output(typed, key)
+    output = typed("natslab handout w h", 1)
+    assert "80-mine.ipynb" in output and SEED not in output and not Path("h").exists()
+    add_lesson_with_output(typed, "nothing")
+    assert f"{course.ADDED_FOLDER}/80-mine.ipynb" in typed("natslab handout w h")
+
+
+def test_files_that_may_have_a_password_are_listed_without_it(typed: Typed) -> None:
+    add_lesson_with_output(typed, '{"password": "hunter2"}')
+    doubtful = {
+        "app/prod.env": "PORT=1\nNATS_PASSWORD=hunter2",
+        "app/context.json": '{"user": "ann", "password": "hunter2"}',
+        "app/server.conf": "authorization { token: hunter2 }",
+        "app/run.sh": "nats -s nats://ann:hunter2@example.com rtt",
+        "app/old.zip": "PK\0",
+    }
+    plain = {"app/main.py": "password = os.getenv('P')", "app/a.png": "\0", "app/b.conf": "password: $PASS"}
+    write_files("w", doubtful | plain)
+    Path("w/app/windows.txt").write_text("TOKEN=hunter2", encoding="utf-16")
+    Path("w/app/seed.txt").write_text(SEED, encoding="utf-16")
+    report = write_handout(Path("w"), Path("h"), ["app"])
+    places = dict(entry.split(" ", 1) for entry in report.doubtful)
+    lesson = f"{course.ADDED_FOLDER}/80-mine.ipynb"
+    assert places.keys() == {*doubtful, "app/windows.txt", lesson} and not Path("h/app/seed.txt").exists()
+    assert "line 2" in places["app/prod.env"] and "cell 2" in places[lesson]
+    output = typed("natslab handout w h")
+    assert all(entry in output for entry in report.doubtful) and "hunter2" not in output
+
+
+@pytest.mark.slow
+def test_the_whole_course_has_no_key_and_raises_no_doubt(typed: Typed) -> None:
+    typed("natslab lessons all")
+    assert write_handout(Path("all"), Path("h")).doubtful == []
 
 
 def test_an_update_changes_only_what_natslab_wrote(typed: Typed) -> None:

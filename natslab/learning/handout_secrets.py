@@ -1,0 +1,78 @@
+"""The check for secrets that every file of a handout gets."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import mimetypes
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from natslab._util.files import MB
+from natslab._util.secret_detection import find_spans
+from natslab._util.text import join_names
+
+#: In PEM format, or as an nkey seed. A seed need not begin a word: JSON has `\n` before it.
+_KEY = re.compile(r"-----BEGIN [A-Z ]*PRIVATE KEY|(?<![A-Z2-7])S[OAUNCX][A-Z2-7]{56}(?![A-Z2-7])")
+_COLOUR = re.compile(r"\x1b\[[\d;]*m")
+#: After a label such as `password`, these are code or a placeholder.
+_NOT_A_VALUE = re.compile(r"[a-z_.]+[(\[]|\{|\$(?:\{\w+\}|[A-Z_]+)$|(?:str|None|True|False|lambda)\b|…")
+_MAX_SEARCHED = 4 * MB  # characters, which take some seconds
+_MAX_PLACES = 5
+
+
+def has_private_key(content: bytes) -> bool:
+    """Return whether a file contains a private key."""
+    return bool(_KEY.search(content.replace(b"\0", b"").decode("latin-1")))  # UTF-16 has those zeros
+
+
+def describe_doubt(name: str, content: bytes) -> str:
+    """Return where a file may have a password or token, or why it was not searched; otherwise "".
+
+    The result quotes nothing from the file. Only its author can tell a real password from an example.
+    """
+    try:
+        text = content.decode("utf-16" if content[:2] in (b"\xff\xfe", b"\xfe\xff") else "utf-8")
+    except UnicodeError:
+        text = content.decode("latin-1")
+    if "\0" in text:
+        is_image = (mimetypes.guess_type(name)[0] or "").startswith("image/")
+        return "" if is_image else "not text, so it was not searched"
+    parts = _split(name, text)
+    if sum(len(part) for _, part in parts) > _MAX_SEARCHED:
+        return "too large to be searched"
+    places = [place for place, part in parts if _may_have_secret(part)]
+    if places[_MAX_PLACES + 1 :]:
+        places[_MAX_PLACES:] = [f"{len(places) - _MAX_PLACES} more"]
+    return f"perhaps a password or token in {join_names(places)}" if places else ""
+
+
+def _may_have_secret(text: str) -> bool:
+    """Return whether a text has a secret's format, or a value after a label such as `password`."""
+    labelled = (text[start:end] for start, end in find_spans(text, is_log=True))
+    return any(not _NOT_A_VALUE.match(value) for value in labelled) or any(find_spans(text))
+
+
+def _split(name: str, text: str) -> list[tuple[str, str]]:
+    """Return a notebook's cells with their outputs, or any other file's lines, each after its place."""
+    if name.endswith(".ipynb"):
+        with contextlib.suppress(ValueError, LookupError, TypeError, AttributeError, RecursionError):
+            book = json.loads(text)
+            parts = {f"cell {number}": cell for number, cell in enumerate(book.pop("cells"), 1)}
+            parts["its metadata"] = book
+            return [(place, _COLOUR.sub("", "\n".join(_list_texts(part)))) for place, part in parts.items()]
+    return [(f"line {number}", line) for number, line in enumerate(text.split("\n"), 1)]
+
+
+def _list_texts(value: Any) -> Iterator[str]:
+    """Yield the strings in a part of a notebook, except its images."""
+    if isinstance(value, str):
+        yield value
+    elif isinstance(value, list):
+        for item in value:
+            yield from _list_texts(item)
+    elif isinstance(value, dict):
+        for key, item in value.items():
+            if not key.startswith("image/"):
+                yield from [f"{key}: {item}"] if isinstance(item, str) else _list_texts(item)
