@@ -34,6 +34,7 @@ def list_files():
     [
         ("--subject '*.america'", [4, 5, 6], 1),
         ("--last-per-subject 1 --exclude-payload-match 3", [2, 5], 1),
+        ("--last-per-subject 1 --exclude-payload-match '[^[:^digit:]0-24-9]'", [2, 5], 1),
         ("--first-seq 5 --after 1h --renumber", [1, 2], 0),
         ("--header Customer:acme", [], 1),
     ],

@@ -39,6 +39,7 @@ EDITS = (
     "ORDERS --subject 'orders.eu.*' --subject 'orders.*.new' --exclude-subject '*.*.paid' --last-seq 16",
     "ORDERS --after {time} --header region:eu --header Missing --renumber",
     "ORDERS --before {time}",
+    "ORDERS --exclude-payload-match '^[[:alpha:]]+e'",
     "ORDERS --payload-match '^gr..e' --exclude-payload-match 3 --exclude-header nats-msg-id",
     "ORDERS --last-per-subject 2 --first-seq 13",
     "ORDERS --subject nothing",

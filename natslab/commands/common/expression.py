@@ -10,6 +10,7 @@ import re
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from natslab._util.go_regex import compile_go_regex
 from natslab.errors import CommandError
 
 Scope = Mapping[str, Any]
@@ -36,7 +37,7 @@ _MAX_DEPTH = 50  # levels of brackets, calls and prefix operators
 _MAX_WORK = 1_000_000  # steps of one evaluation: numbers of ranges, and tokens of a predicate for each item
 _ITEM_COST = 4  # steps that each item costs beside its predicate
 _STRING_OPERATORS: dict[str, Callable[[str, str], bool]] = {
-    "matches": lambda a, b: re.search(b, a) is not None,
+    "matches": lambda a, b: compile_go_regex(b).search(a) is not None,
     "contains": lambda a, b: b in a,
     "startsWith": str.startswith,
     "endsWith": str.endswith,
@@ -94,7 +95,7 @@ def compile_condition(text: str, names: tuple[str, ...]) -> Callable[[Scope], bo
                 "Simplify the condition. For example, a single `x in [...]` test can replace many "
                 "comparisons.",
             ) from None
-        except (TypeError, ValueError, ArithmeticError, re.error) as e:
+        except (TypeError, ValueError, ArithmeticError) as e:
             raise CommandError(
                 f"The condition {text[:60]!r} cannot be evaluated: {e}.",
                 "Use --json to see the values of the fields.",

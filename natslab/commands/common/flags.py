@@ -9,6 +9,8 @@ from typing import Any, TypeVar
 
 import click
 
+from natslab._util.escaping import one_line
+from natslab._util.go_regex import compile_go_regex
 from natslab._util.times import parse_duration
 from natslab.commands.common.locations import scheme_of
 from natslab.errors import CommandError
@@ -195,13 +197,13 @@ def require_force(force: bool, message: str, remedy: str) -> None:
         )
 
 
-def compile_regex(text: str, flag: str) -> re.Pattern[str]:
-    """Compile a regular expression. Raises CommandError, which names `flag`, if it is invalid."""
+def compile_regex(text: str, flag: str, *, ignore_case: bool = False) -> re.Pattern[str]:
+    """Compile a regular expression as the CLI reads it. Raises CommandError, which names `flag`."""
     try:
-        return re.compile(text)
-    except (re.error, OverflowError, RecursionError) as e:
+        return compile_go_regex(text, ignore_case=ignore_case)
+    except ValueError as e:
         raise CommandError(
-            f"{flag} is not a valid regular expression: {e}.",
+            f"{flag} {one_line(text, 60)!r} cannot be used as a regular expression: {one_line(str(e), 200)}.",
             "Fix the expression, or use plain text without special characters.",
         ) from None
 

@@ -16,7 +16,7 @@ from natslab.clients.reports import Asset, ClusterInfo, decode
 from natslab.clients.reports import ConsumerInfo as ConsumerReport
 from natslab.commands.common.context import Context
 from natslab.commands.common.expression import compile_condition
-from natslab.commands.common.flags import DURATION, JSON, NUMBER, combine_flags, flag, switch
+from natslab.commands.common.flags import DURATION, JSON, NUMBER, combine_flags, compile_regex, flag, switch
 from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.registry import refuse
 from natslab.commands.common.results import Result
@@ -238,13 +238,7 @@ async def find_consumers(
     """
     if flags["pull"] and flags["push"]:
         raise CommandError("--pull and --push cannot be used together.", "Use only one of them.")
-    try:
-        leader = re.compile(flags["leader"] or "")
-    except (re.error, OverflowError, RecursionError) as e:
-        raise CommandError(
-            f"The --leader value is not a valid regular expression: {e}.",
-            "To match a single server, use its name, for example: --leader n1",
-        ) from None
+    leader = compile_regex(flags["leader"] or "", "--leader")
     stream = await pick_stream(api, stream, all)
     filters = {"api_level": None, **flags}
     online = [c for c in await fetch_consumers(api, stream) if c["num_pending"] is not None]

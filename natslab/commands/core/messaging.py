@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import functools
-import re
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Any
@@ -28,6 +27,7 @@ from natslab.commands.common.flags import (
     FILE,
     NUMBER,
     Number,
+    compile_regex,
     flag,
     multi_flag,
     split_commas,
@@ -667,13 +667,7 @@ async def events(context: Context, wait: float | None, **flags: Any) -> Events:
         raise CommandError(
             "--since applies only to events stored in a stream.", "Specify the stream with --stream NAME."
         )
-    try:
-        pattern = re.compile(flags["filter"], re.IGNORECASE)
-    except (re.error, OverflowError, RecursionError) as e:
-        raise CommandError(
-            f"The --filter value {one_line(flags['filter'], 60)!r} is not a valid regular expression: {e}.",
-            "",
-        ) from None
+    pattern = compile_regex(flags["filter"], "--filter", ignore_case=True)
     for subject in flags["subjects"]:
         check_subject(subject, wildcards=True)
     handle = Events(context, flags, pattern)

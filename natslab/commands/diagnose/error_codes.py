@@ -8,7 +8,7 @@ import re
 import click
 
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import switch
+from natslab.commands.common.flags import compile_regex, switch
 from natslab.commands.common.registry import NATS
 from natslab.commands.jetstream.info import Info, Listing, Pairs
 from natslab.errors import CommandError
@@ -36,13 +36,7 @@ class Meaning(Info):
 @switch("--reverse", "-R", help="reverse the sort order")
 def ls(context: Context, match: str | None, sort: str, reverse: bool) -> Listing:
     """List the known error codes, or those that match a regular expression."""
-    try:
-        pattern = re.compile(match or "", re.IGNORECASE)
-    except re.error as e:
-        raise CommandError(
-            f"{match!r} is not a valid regular expression: {e}.",
-            "You can also search for a plain word, for example: %nats errors ls consumer",
-        ) from None
+    pattern = compile_regex(match or "", "The pattern", ignore_case=True)
     entries = [(entry.code, entry.means, entry.do) for entry in filter(None, map(find_code, list_codes()))]
     entries = [row for row in entries if pattern.search(" ".join(map(str, row)))]
     entries.sort(key=lambda row: row[sort == "means"], reverse=reverse)

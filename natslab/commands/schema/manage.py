@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import sys
 from pathlib import Path
 from typing import Any
@@ -13,7 +12,7 @@ import click
 from natslab._util.escaping import one_line
 from natslab._util.files import LimitError, decode_text, load_json, read_bytes, read_stream
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import flag, switch
+from natslab.commands.common.flags import compile_regex, flag, switch
 from natslab.commands.common.results import Text
 from natslab.commands.jetstream.info import Names
 from natslab.commands.schema import SCHEMA
@@ -40,14 +39,8 @@ class Facts(Text):
 @click.argument("pattern", default=".")
 def search(context: Context, pattern: str) -> Names:
     """List the message types that match a regular expression."""
-    try:
-        names = [name for name in MESSAGES if re.search(pattern, name, re.IGNORECASE)]
-    except re.error as e:
-        raise CommandError(
-            f"{one_line(pattern, 60)!r} is not a valid regular expression: {e}.",
-            "You can also search with plain text. For example, to find the types whose name contains "
-            '"stream", run: %nats schema search stream',
-        ) from None
+    regex = compile_regex(pattern, "The pattern", ignore_case=True)
+    names = [name for name in MESSAGES if regex.search(name)]
     return Names(names, "No message type matches.")
 
 

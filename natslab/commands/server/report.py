@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections import Counter
 from collections.abc import Sequence
 from typing import Any, NamedTuple
@@ -15,7 +14,7 @@ from natslab._util.varying import mark_varying
 from natslab.clients.reports import Connection, Connections, Healthz, Load, decode
 from natslab.commands.common.context import Context
 from natslab.commands.common.expression import compile_condition
-from natslab.commands.common.flags import JSON, NUMBER, flag, switch
+from natslab.commands.common.flags import JSON, NUMBER, compile_regex, flag, switch
 from natslab.commands.common.report import (
     Column,
     Report,
@@ -277,13 +276,7 @@ async def fetch_connections(
     replies = await servers.request("CONNZ", {k: v for k, v in body.items() if v})
     conns = [_Connection(a, c) for a in replies for c in a.read(Connections).connections]
     if reason is not None:
-        try:
-            pattern = re.compile(reason, re.IGNORECASE)
-        except (re.error, OverflowError, RecursionError) as e:
-            raise CommandError(
-                f"The value of --closed-reason is not a valid regular expression: {e}.",
-                "For example: --closed-reason kicked",
-            ) from None
+        pattern = compile_regex(reason, "--closed-reason", ignore_case=True)
         conns = [c for c in conns if pattern.search(c.details.reason)]
     if servers.context.is_external and not (servers.filter or servers.expect):
         return replies, conns, [one_line(note) for note in describe_silent_links([a.json() for a in replies])]

@@ -15,13 +15,12 @@ from natslab._util.escaping import one_line
 from natslab._util.text import format_size
 from natslab.clients.barrier import sync
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, NUMBER, flag, switch
+from natslab.commands.common.flags import DURATION, NUMBER, compile_regex, flag, switch
 from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.results import Rows
 from natslab.commands.jobs.watching import Watching
 from natslab.commands.server.listing import SERVER
 from natslab.commands.server.polling import Servers, expected_replies, explain_poll, request_all
-from natslab.errors import CommandError
 
 _INTERVAL = 1.0  # seconds
 _MAX_TIMESTAMPS = 10_000  # arrival times kept per kind of request
@@ -298,11 +297,5 @@ _THREE_TOKEN_TYPES = ("MSG", "DURABLE", "LEADER", "PEER")
 @switch("--reverse", "-R", help="reverse the sort order")
 async def watch_requests(context: Context, account: str | None, **flags: Any) -> _ApiRequestWatch:
     """Monitor the requests that the JetStream API receives."""
-    try:
-        pattern = re.compile(account or "")
-    except re.error as e:
-        raise CommandError(
-            f"The value of --account is not a valid regular expression: {e}.",
-            "To match one account, use its name, for example: --account A",
-        ) from None
+    pattern = compile_regex(account or "", "--account")
     return await _ApiRequestWatch(context, flags, pattern).listen()

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-import re
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 from typing import Any
 
 import click
@@ -11,11 +10,10 @@ import click
 from natslab._util.escaping import one_line
 from natslab._util.text import command, pluralize
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import JSON, flag
+from natslab.commands.common.flags import JSON, compile_regex, flag
 from natslab.commands.common.results import Rows, format_table
 from natslab.commands.jetstream.info import Facts
 from natslab.commands.service import SERVICE, discovery
-from natslab.errors import CommandError
 
 _NAME = click.argument("service")
 _ID = click.argument("id", required=False)
@@ -83,7 +81,7 @@ async def list_services(context: Context, service: str | None) -> Report:
 @JSON
 async def info(context: Context, service: str, id: str | None, endpoint: str | None) -> Facts:
     """Show a service's details, endpoints and statistics."""
-    name_matches = _compile_search(endpoint)
+    name_matches = compile_regex(endpoint or "", "--endpoint").search
     instances = _without_rtt(await discovery.discover(context, "INFO", service, id or ""))
     first = instances[0]
     (stats,) = _without_rtt(
@@ -209,17 +207,6 @@ async def ping(context: Context, service: str | None) -> Report:
         (["Name", "ID", "Round Trip"], full),
         instances,
     )
-
-
-def _compile_search(pattern: str | None) -> Callable[[str], object]:
-    """Return the `search` method of the compiled regex; None matches everything. Raises CommandError."""
-    try:
-        return re.compile(pattern or "").search
-    except re.error as e:
-        raise CommandError(
-            f"{one_line(pattern or '', 60)!r} is not a valid regular expression: {e}.",
-            "For example: --endpoint 'add|sub'",
-        ) from None
 
 
 def _format_ms(ns: int) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import base64
 import contextlib
 import datetime
-import re
 from collections.abc import AsyncGenerator, Iterator
 from typing import Any
 
@@ -18,7 +17,7 @@ from natslab.clients.header_block import strip_trace
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import COUNT, DURATION, JSON, NUMBER, flag, switch
+from natslab.commands.common.flags import COUNT, DURATION, JSON, NUMBER, compile_regex, flag, switch
 from natslab.commands.common.protocol_lines import api_request_lines
 from natslab.commands.common.results import Message, Result
 from natslab.commands.jetstream.names import pick_stream
@@ -226,13 +225,7 @@ async def _iter_matching(
 
     Reads in batches if the stream allows that. Raises CommandError for an invalid pattern.
     """
-    try:
-        regex = re.compile(pattern, re.IGNORECASE)
-    except (re.error, OverflowError, RecursionError) as e:
-        raise CommandError(
-            f"The value of --match is not a valid regular expression: {e}.",
-            "Fix the expression, or search for a plain word.",
-        ) from None
+    regex = compile_regex(pattern, "--match", ignore_case=True)
     info = await api.call(f"STREAM.INFO.{stream}")
     start = {k: v for k, v in body.items() if k != "next_by_subj"}
     async for candidate in StreamReader(api, info["config"]).iter_messages(body["next_by_subj"], first=start):
