@@ -1,5 +1,7 @@
 """The first magic that needs a server starts one, which a later `%natslab up` may replace."""
 
+import contextlib
+
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.capture import capture_output
@@ -115,3 +117,27 @@ def test_replicas_that_it_cannot_hold_lead_to_a_cluster(run):
 def test_a_server_that_is_down_is_replaced_too(run):
     run("%nats pub a b\n%natslab kill n1\n%natslab leaf hub edge")
     assert list(natslab.current().servers) == ["hub", "edge"]
+
+
+def test_a_word_that_would_be_taken_for_a_name_costs_no_work(run, tmp_path):
+    with pytest.raises(NatslabError, match="--servers 3"):
+        run("%natslab up --cluster 3")
+    run("%js stream add ORDERS --subjects o --defaults")
+    first, file = natslab.current(), tmp_path / "a.conf"
+    file.touch()
+    slips = {
+        "up --cluster 3": "--servers 3",
+        "up 3 --tls": "--servers 3",
+        "up --nodes 3": "--servers",
+        "up --cluster three": "--cluster",
+        "up --http 8222": "--http",
+        "up --tls false": "--tls",
+        "up a.conf --tls": "--from",
+        "leaf hub edge --tls no": "--tls",
+    }
+    for slip, named in slips.items():
+        with contextlib.chdir(tmp_path), pytest.raises(NatslabError, match=named):
+            run(f"%natslab {slip}")
+        assert first.running and natslab.current() is first
+    run("%natslab up demo --http")
+    assert natslab.current().name == "demo"

@@ -800,6 +800,8 @@ def _offending_arg(error: click.BadParameter, param: click.Parameter | None, arg
 def _suggest_flag(command: click.Command, option: str) -> list[str]:
     """Return, in a list, the flag most similar to the unknown `option`, or []. Own flags are preferred."""
     own_params = [p for p in command.params if not isinstance(command, Verb) or p.name not in command.common]
+    if option in _SERVER_COUNT_GUESSES and any("--servers" in p.opts for p in own_params):
+        return ["--servers"]
     for params, cutoff in ((own_params, 0.7), (command.params, 0.8)):
         flags = [o for p in params for o in (*p.opts, *p.secondary_opts)]
         if not option.startswith("--"):
@@ -809,6 +811,17 @@ def _suggest_flag(command: click.Command, option: str) -> list[str]:
     return []
 
 
+#: What newcomers type for --servers, although it is spelled quite differently.
+_SERVER_COUNT_GUESSES = (
+    "--nodes",
+    "--node",
+    "--size",
+    "--cluster-size",
+    "--replicas",
+    "--count",
+    "--peers",
+    "-n",
+)
 #: The nats CLI's flags that choose the server and the credentials.
 _CONNECTION_FLAGS = ("--server", "-s", "--context", "--creds", "--user", "--password", "--token", "--nkey")
 

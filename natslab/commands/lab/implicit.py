@@ -8,7 +8,7 @@ from natslab._util.escaping import one_line
 from natslab._util.text import join_names, pluralize
 from natslab.commands.common.context import Context
 from natslab.commands.lab import own_context
-from natslab.errors import LabError, NatslabError
+from natslab.errors import CommandError, LabError, NatslabError
 from natslab.lab import Lab
 from natslab.session import Session
 
@@ -33,8 +33,11 @@ def start_first_lab(session: Session, path: str) -> bool:
     return True
 
 
-def start_replacing(context: Context, start: Callable[[], Lab]) -> Lab:
-    """Return the lab from `start`. An implicit lab with other options is then stopped, with a warning."""
+def start_replacing(context: Context, start: Callable[[], Lab], doubt: CommandError | None = None) -> Lab:
+    """Return the lab from `start`. An implicit lab with other options is then stopped, with a warning.
+
+    `doubt` says how the command may be a slip. It is raised, with nothing changed, if work would be lost.
+    """
     session, implicit = context.session, context.session.lab
     has_options = context.path != "natslab up" or context.explicit - {"name", "quiet"}
     try:
@@ -43,6 +46,8 @@ def start_replacing(context: Context, start: Callable[[], Lab]) -> Lab:
         if error._reason != "another lab" or not (session.is_lab_implicit and has_options):
             raise
     assert implicit is not None
+    if doubt and _list_contents(implicit):
+        raise CommandError(f"{doubt.what} The running lab was kept.", doubt.hint)
     session.lab = None  # it keeps running, in case the new one does not start
     try:
         lab = start()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import itertools
 import os
 import re
 from pathlib import Path
@@ -130,18 +131,21 @@ def up(
     options = _lab_options(**flags)
     previous = context.session.lab
     options |= {"name": _lab_name(name, previous), "clustered": cluster, "files": files or None}
-    lab = start_replacing(context, lambda: Lab.up(servers, **options))
-    result = _report_started(context, lab, previous)
+    doubt = None
     if name and not files and os.path.isfile(name):
-        result.notes.append(
-            f"{name} is only the lab's name. To start a lab from that file, run: %natslab down, then "
-            + command("%natslab up --from", name)
+        meant = command("%natslab up --from", name)
+        doubt = CommandError(
+            f"{name} is only the lab's name.", f"To start a lab from that file, run: {meant}"
         )
-    elif name and name.isdecimal() and name != str(len(lab.servers)):
-        result.notes.append(
-            f"{name} is only the lab's name. For that many servers, run: %natslab down, then "
-            f"%natslab up --servers {name}"
-        )
+    elif name and name.isdecimal() and name != str(servers):
+        meant = f"%natslab up --servers {name}"
+        doubt = CommandError(f"{name} is only the lab's name.", f"For that many servers, run: {meant}")
+        if cluster and "servers" not in context.explicit:
+            raise CommandError("--cluster takes no number of servers.", doubt.hint)
+    lab = start_replacing(context, lambda: Lab.up(servers, **options), _doubt_names(context, name) or doubt)
+    result = _report_started(context, lab, previous)
+    if doubt:
+        result.notes.append(f"{doubt.what} {doubt.hint.replace('run: ', 'run: %natslab down, then ', 1)}")
     return _report_changes(result, lab) if files and lab is not previous else result
 
 
@@ -192,7 +196,8 @@ def leaf(
     options = _lab_options(**flags)
     previous = context.session.lab
     options |= {"servers": servers, "name": _lab_name(name, previous)}
-    lab = start_replacing(context, lambda: Lab.leafnodes(hub, edges, **options))
+    doubt = _doubt_names(context, hub, *edges)
+    lab = start_replacing(context, lambda: Lab.leafnodes(hub, edges, **options), doubt)
     return _report_started(context, lab, previous)
 
 
@@ -264,6 +269,22 @@ def _lab_name(name: str | None, previous: Lab | None) -> str:
             "Use at most 60 printable characters, for example: %natslab up demo",
         )
     return name or (previous.name if previous else "lab")
+
+
+def _doubt_names(context: Context, *names: str | None) -> CommandError | None:
+    """Return the error for a name that was perhaps meant as the value of the switch before it."""
+    verb = NATSLAB.find(context.path.split()[-1])
+    options = [param for param in (verb.params if verb else []) if isinstance(param, click.Option)]
+    switches = {
+        word for option in options if option.is_flag for word in (*option.opts, *option.secondary_opts)
+    }
+    for before, word in itertools.pairwise(context.text.split()):
+        if word.strip("'\"") in names and before in switches - {"-q", "--quiet", "--json"}:
+            return CommandError(
+                f"{before} takes no value, so {word} would be a name.",
+                "Leave it out or, if it is a name, put it before the flags.",
+            )
+    return None
 
 
 def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
