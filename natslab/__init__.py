@@ -9,10 +9,12 @@ In a notebook: `%load_ext natslab`, then `%natslab up`. In Python:
 from __future__ import annotations
 
 import importlib
+import sys
 from typing import TYPE_CHECKING, Any
 
 from natslab._compat import moved_modules
 from natslab._patches import lazy_aiohttp, pytest_internals
+from natslab._util.shadowing import ESSENTIAL, reject_shadowing
 from natslab.errors import (
     Cancelled,
     ClientError,
@@ -95,6 +97,8 @@ def __getattr__(name: str) -> Any:
     if name not in _LAZY:
         raise AttributeError(f"module 'natslab' has no attribute {name!r}")
     module_name, attribute = _LAZY[name]
+    if module_name not in sys.modules:
+        reject_shadowing(ESSENTIAL)
     module = importlib.import_module(module_name)
     if name in ("Lab", "attach", "current", "open"):  # their views have buttons, even without the magics
         from natslab import frontend
@@ -118,6 +122,7 @@ def load_ipython_extension(ip: Any) -> None:
 
     It also installs the notebook frontend, editor support and hooks.
     """
+    reject_shadowing(ESSENTIAL)
     lazy_aiohttp.install()
     from natslab.magics import register
 

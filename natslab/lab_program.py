@@ -25,7 +25,10 @@ STOP_GRACE = 5.0  # seconds between SIGTERM and SIGKILL
 
 # Runs a cell's code as a script in which `await` may be used at the top level, as in a notebook.
 _RUN_SOURCE = """\
-import ast, asyncio, sys, types
+import ast, asyncio, os, sys, types
+# As in a kernel, a file in the working folder can be imported, but hides none of Python's modules, or nats.
+packages = [i for i, p in enumerate(sys.path) if p.endswith("-packages") and not os.path.isfile("nats.py")]
+sys.path.insert(min(packages, default=len(sys.path)), "")
 path = sys.argv[0] = sys.argv.pop(1)
 with open(path, encoding="utf-8") as file:
     code = compile(file.read(), path, "exec", ast.PyCF_ALLOW_TOP_LEVEL_AWAIT)
@@ -247,7 +250,7 @@ def _source_command(source: str, folder: Path) -> list[str]:
         ) from None
     path = folder / f"program-{secrets.token_hex(4)}.py"
     disk.write(path, source)
-    return [sys.executable, "-c", _RUN_SOURCE, str(path)]
+    return [sys.executable, "-P", "-c", _RUN_SOURCE, str(path)]
 
 
 def add_program(

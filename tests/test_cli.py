@@ -313,7 +313,10 @@ def runtime_dir() -> Iterator[Path]:
 
 @pytest.fixture
 def jupyterlab(tmp_path: Path, runtime_dir: Path, env: dict[str, str]) -> Iterator[subprocess.Popen[str]]:
-    (tmp_path / "work").mkdir()
+    (tmp_path / "work" / "natslab-lessons").mkdir(parents=True)
+    (tmp_path / "work" / "natslab-lessons" / "queue.py").write_text(
+        "raise SystemExit('a learner wrote this')"
+    )
     env["JUPYTER_RUNTIME_DIR"] = str(runtime_dir)
     env |= {"PATH": os.defpath, "VIRTUAL_ENV": "/another", "HOME": str(tmp_path), "SHELL": "/bin/bash"}
     (tmp_path / ".bash_profile").write_text(

@@ -174,7 +174,7 @@ def _run_parallel(runs: list[list[str]], jobs: int, folder: str) -> list[int]:
     def run(arguments: list[str]) -> int:
         """Run pytest once and return its exit code; with several jobs, print its output when it ends."""
         encoding = getattr(sys.stdout, "encoding", None) if jobs == 1 else None
-        command = [sys.executable, "-c", _PYTEST, encoding or "utf-8", *arguments]
+        command = [sys.executable, "-P", "-c", _PYTEST, encoding or "utf-8", *arguments]
         if jobs == 1:
             return subprocess.run(command, cwd=folder).returncode
         process = subprocess.run(

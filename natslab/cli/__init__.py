@@ -152,7 +152,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
         click.echo(escape_line(line))
     for problem in problems:
         click.echo(escape_line(problem), err=True)
-    command = [sys.executable, "-m", "natslab.cli.jupyterlab", f"--ServerApp.root_dir={folder}",
+    # Without -P, a learner's queue.py in that folder would replace Python's own module.
+    command = [sys.executable, "-P", "-m", "natslab.cli.jupyterlab", f"--ServerApp.root_dir={folder}",
                "--LabApp.check_for_updates_class=jupyterlab.NeverCheckForUpdate"]  # fmt: skip
     if not any(option.startswith("--LabApp.default_url") for option in jupyter):  # Jupyter refuses a second
         command.append("--LabApp.default_url=/natslab/start")

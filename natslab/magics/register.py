@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from IPython.core.magic import needs_local_scope, no_var_expand
 
 from natslab._util import cell_titles
+from natslab._util.shadowing import reject_shadowing
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
 from natslab.magics.cell_commands import CellCommands
@@ -121,6 +122,9 @@ def _run_magic(name: str, line: str, cell: str | None, local_ns: Mapping[str, An
         raise
     except KeyboardInterrupt:  # before or after the command itself
         raise Cancelled() from None
+    except (ImportError, AttributeError):
+        reject_shadowing()
+        raise
 
 
 def _cell_body(cell: str | None) -> str | None:

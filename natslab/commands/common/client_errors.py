@@ -7,6 +7,7 @@ import re
 
 import nats.errors
 
+from natslab._util.shadowing import explain_shadowing
 from natslab.clients.tls_errors import handshake_error
 from natslab.errors import ClientError, NatslabError, NoResponders, Timeout
 from natslab.explain.catalogue import load_entries
@@ -124,7 +125,7 @@ def translate_error(
             f"{action}: {error_text(error)}.",
             f"{entries[0].means} {entries[0].do}".strip() if entries else hint,
         )
-    return ClientError(
+    return explain_shadowing() or ClientError(
         f"{action} failed: {type(error).__name__}: {error_text(error)}.",
         "This is a bug in natslab. Please report it, along with the command that you ran.",
     )
