@@ -11,6 +11,8 @@ import json
 import os
 from typing import Literal
 
+#: In the metadata of an output that depends on the front end or the user's settings; tests leave it out.
+ASIDE_KEY = "natslab_aside"
 FILE_VARIABLE = "NATSLAB_VARYING"  # environment variable: the existing file to append to; "" while storing
 
 Kind = Literal[

@@ -19,7 +19,7 @@ from typing import IO, Any
 
 from natslab._compat.measured_cells import MEASURED_CELL_IDS
 from natslab._system.paths import to_slashes
-from natslab._util.varying import FILE_VARIABLE, Kind
+from natslab._util.varying import ASIDE_KEY, FILE_VARIABLE, Kind
 from natslab.learning.notebook_file import source_of, tags_of
 
 MEASURED = "measured"  # the tag of a cell whose own lines that begin with "measured: " are masked too
@@ -76,7 +76,10 @@ class Masks:
         self, cell: Any, fresh: Sequence[Any], stored: Sequence[Any]
     ) -> tuple[list[Any], list[Any]]:
         """Return masked copies of a cell's fresh and stored outputs. Each stream must be in one piece."""
-        fresh, stored = copy.deepcopy(list(fresh)), copy.deepcopy(list(stored))
+        fresh, stored = (
+            [copy.deepcopy(each) for each in outputs if ASIDE_KEY not in each.get("metadata", {})]
+            for outputs in (fresh, stored)
+        )
         if _LEAVES_VIEW_TO_PANE.search(source_of(cell)):
             fresh, stored = ([each for each in outputs if not _is_view(each)] for outputs in (fresh, stored))
         measures = MEASURED in tags_of(cell) or cell.get("id") in MEASURED_CELL_IDS

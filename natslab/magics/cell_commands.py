@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
@@ -11,9 +12,14 @@ from natslab.magics import display
 
 if TYPE_CHECKING:
     from natslab.commands.run import Command
+    from natslab.lab import Lab
     from natslab.magics.job_card import JobCard
 
 STARTED = "Started a local nats-server. It stops with this kernel."
+VIEW_REMARK = "This live view follows your commands. To show it in another cell, run: %natslab view flow"
+PANE_KEY = "natslab_pane"  # in a request's metadata; see labextension/src/pane/plugin.ts
+
+_OWN_VIEW = re.compile(r"(?m)^[^#\n]*\bnatslab +(?:view|picture)\b")
 
 
 class CellCommands:
@@ -23,10 +29,15 @@ class CellCommands:
     ----------
     is_lesson: returns whether the notebook is a lesson, which starts the lab that it needs itself.
     has_widgets: returns whether a user reads the output in a notebook.
+    get_request: returns the running cell's execute request.
     """
 
-    def __init__(self, is_lesson: Callable[[], bool], has_widgets: Callable[[], bool]) -> None:
-        self._is_lesson, self._has_widgets = is_lesson, has_widgets
+    def __init__(
+        self, is_lesson: Callable[[], bool], has_widgets: Callable[[], bool], get_request: Callable[[], Any]
+    ) -> None:
+        self._is_lesson, self._has_widgets, self._get_request = is_lesson, has_widgets, get_request
+        self._viewed: Lab | None = None  # the lab whose view stands in for the pane
+        self._view_cell, self._view_request = "", ""  # the ids of the cell and the run that showed it
         self._new: list[tuple[str, JobCard]] = []  # of the running cell, each with its command's name
         self._has_replaced = False  # the running cell has stopped a job of its earlier run
         self._shown: dict[tuple[str, str], list[JobCard]] = {}  # by the cell's id and the command's name
@@ -43,6 +54,8 @@ class CellCommands:
         replaced = [card.job.stop() for card in cards if not card.job.ended]
         self._has_replaced |= bool(replaced)
         result = self._run_with_lab(command)
+        if self._viewed is not None:
+            self._renew_view()
         is_job = isinstance(result, Handle) and not isinstance(
             result, Watching
         )  # that updates its own output
@@ -65,7 +78,41 @@ class CellCommands:
             if not is_wanted or self._is_lesson() or not start_first_lab(DEFAULT_SESSION, command._path):
                 raise
         display.show_remark(STARTED)
+        self._show_view()
         return command.run()
+
+    def _show_view(self) -> None:
+        """Show the lab's flow view in the running cell, unless a pane or the cell itself will show a view."""
+        from natslab import frontend
+        from natslab.session import DEFAULT_SESSION
+
+        request, lab = self._get_request(), DEFAULT_SESSION.lab
+        self._viewed = None
+        if lab is None or not self._has_widgets() or (request.get("metadata") or {}).get(PANE_KEY):
+            return
+        if not _OWN_VIEW.search(request["content"]["code"]):
+            from natslab.playback.view import ReplayView
+
+            self._viewed = lab
+            self._view_cell, self._view_request = frontend.find_cell_id(), request["header"]["msg_id"]
+            display.show_remark(VIEW_REMARK, is_aside=True)
+            display.show_aside(ReplayView(lab.view("flow")))
+
+    def _renew_view(self) -> None:
+        """Show the view again if a new run of its cell has cleared it, or its lab has been replaced."""
+        from natslab import frontend
+        from natslab.session import DEFAULT_SESSION
+
+        request_id = self._get_request().get("header", {}).get("msg_id")
+        is_cleared = (
+            self._view_cell
+            and frontend.find_cell_id() == self._view_cell
+            and request_id != self._view_request
+        )
+        if DEFAULT_SESSION.lab is None:
+            self._viewed = None
+        elif is_cleared or self._viewed is not DEFAULT_SESSION.lab:
+            self._show_view()
 
     def finish_cell(self, execution: Any) -> None:
         """Remember the cards that a cell has shown. `execution` is IPython's ExecutionResult, or None."""

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import html
 import sys
 from typing import Any
+
+from natslab._util.varying import ASIDE_KEY
 
 _MAX_WARNINGS = 10  # below one cell; a loop can cause any number
 _unshown: dict[str, None] = {}  # the running cell's warnings, in order
@@ -23,12 +26,20 @@ def show(result: Any) -> None:
         shown.append(result)
 
 
-def show_remark(text: str) -> None:
-    """Display one of natslab's own sentences, more quietly than a result. It must be valid as HTML."""
+def show_remark(text: str, *, is_aside: bool = False) -> None:
+    """Display one of natslab's own sentences, more quietly than a result. See also `show_aside`."""
     from IPython.display import display
 
-    markup = f'<div class="natslab-result" style="opacity:.7">{text}</div>'
-    display({"text/plain": text, "text/html": markup}, raw=True)  # type: ignore[no-untyped-call]
+    markup = f'<div class="natslab-result" style="opacity:.7">{html.escape(text, quote=False)}</div>'
+    metadata = {ASIDE_KEY: True} if is_aside else {}
+    display({"text/plain": text, "text/html": markup}, raw=True, metadata=metadata)  # type: ignore[no-untyped-call]
+
+
+def show_aside(value: object) -> None:
+    """Display a value that not every run of the cell has, so that tests do not compare it."""
+    from IPython.display import display
+
+    display(value, metadata={ASIDE_KEY: True})  # type: ignore[no-untyped-call]
 
 
 def defer_warnings(warnings: list[str]) -> None:

@@ -227,7 +227,7 @@ class Loaded:
         self.rewinds = RewindHook(shell, self._connect_when_imported)
         self._hints = ObstacleHints(self._wait_for_warm_up, self._is_lesson)
         self._conclusions = ConclusionWatcher(self._is_lesson)
-        self.commands = CellCommands(self._is_lesson, self._has_widgets)
+        self.commands = CellCommands(self._is_lesson, self._has_widgets, self._get_request)
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
@@ -400,7 +400,7 @@ class Loaded:
         if self._comm_targets is None or self._comm_targets.has_pane or not is_interactive:
             return None
         # Colab and VS Code do not name the notebook as Jupyter does, so only the title shows a lesson there.
-        request = (getattr(self.ip, "parent_header", None) or {}).get("content", {})
+        request = self._get_request().get("content", {})
         title = cell_titles.find_title(request.get("code", ""))
         if title == cell_titles.DETAILED_PICTURE:
             return "detailed"
@@ -408,6 +408,10 @@ class Loaded:
             return "simple"
         guide = self.rewinds.load_guide()  # an author's saved outputs must stay those that tests compare
         return "simple" if guide and guide.lesson.is_lesson and not guide.lesson.is_authors else None
+
+    def _get_request(self) -> Any:
+        """Return the running cell's execute request; without a kernel, an empty dict."""
+        return getattr(self.ip, "parent_header", None) or {}
 
     def _find_cell_id(self) -> str:
         running = self.ip.displayhook.exec_result

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 
 import anywidget
 import traitlets
+from IPython.core.getipython import get_ipython
 
 from natslab._patches.comms import use_subshell
 from natslab.drawing.svg import STATIC
@@ -41,5 +42,8 @@ def build_bundle(playground: Playground, **kwargs: Any) -> Any:
         _widgets[playground] = PlaygroundWidget(playground)
     bundle = _widgets[playground]._repr_mimebundle_(**kwargs)
     data, metadata = bundle if isinstance(bundle, tuple) else (bundle or {}, {})
+    text = repr(playground)
+    if not hasattr(get_ipython(), "kernel"):  # as in a terminal
+        text += "\nIt can be seen only in a browser. To open it in JupyterLab, run in a terminal: natslab lab"
     # With MIME, the workbench shows a note in place of a widget whose kernel is gone.
-    return {**data, MIME: {"view": "playground", "of": []}, "text/plain": repr(playground)}, metadata
+    return {**data, MIME: {"view": "playground", "of": []}, "text/plain": text}, metadata

@@ -141,3 +141,7 @@ def test_a_word_that_would_be_taken_for_a_name_costs_no_work(run, tmp_path):
         assert first.running and natslab.current() is first
     run("%natslab up demo --http")
     assert natslab.current().name == "demo"
+
+
+def test_a_terminal_names_the_command_that_shows_the_playground(run):
+    assert "natslab lab" in run("game = %natslab play\ndisplay(game)\ngame.stop()")

@@ -10,6 +10,7 @@ import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS, PLAYGROUND_ID } from '../ids';
 import { hasPictures, isOrdinary } from '../lesson/recognition';
 import { opensView } from '../notebook/magics';
+import { addToRequests } from '../notebook/requests';
 import type { KernelLinks } from '../panel/links';
 import { sourceOf } from '../panel/progress';
 import { hasTarget } from '../panel/wire';
@@ -21,6 +22,7 @@ import { paneHosts, PictureStrip } from './strip';
 
 const SVG_MIME = 'image/svg+xml';
 const CLOSED_KEY = 'natslab:pane-closed';
+const PANE_KEY = 'natslab_pane'; // see natslab/magics/cell_commands.py
 const MIN_WINDOW_WIDTH = 1100; // pixels; in a narrower window, pictures stay in the notebook
 export const SIDEBAR_WINDOW_WIDTH = 1700; // from which there is room for the sidebar too
 const PANE_SHARE = 0.43; // of the width that the lesson had
@@ -170,6 +172,15 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       return created;
     };
 
+    /** Return whether the window, the settings and the user let a notebook open the pane by itself. */
+    const mayOpen = (panel: NotebookPanel): boolean => innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document' && settings.lessonPane && !storageFor(panel).getItem(CLOSED_KEY);
+
+    /** Tell the kernel whether a new lab will be visible. If not, it shows a view in the cell; the pane opens too late to be asked. */
+    const reportPane = (panel: NotebookPanel): void =>
+      addToRequests(panel, () => ({ [PANE_KEY]: hasOwnView(panel) || pane?.lesson === panel || mayOpen(panel) || (!!pane && !lastingStorage.getItem(CLOSED_KEY)) }));
+    notebooks.forEach(reportPane);
+    notebooks.widgetAdded.connect((_, panel) => reportPane(panel));
+
     /** Let the pane follow the current notebook if that needs it, or else any open one that does. Open or close it as needed. */
     const followCurrent = async (): Promise<void> => {
       await app.restored;
@@ -180,8 +191,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
       }
       const isWanted = (panel: NotebookPanel | null): panel is NotebookPanel => needsPane(panel, links) && !isBehindOtherView(panel) && !(isOrdinary(panel) && lastingStorage.getItem(CLOSED_KEY));
       if (isWanted(lesson)) {
-        const fits = innerWidth >= MIN_WINDOW_WIDTH && shell.mode === 'multiple-document';
-        pane ??= fits && settings.lessonPane && !storageFor(lesson).getItem(CLOSED_KEY) ? createPane(lesson) : null;
+        pane ??= mayOpen(lesson) ? createPane(lesson) : null;
         pane?.follow(lesson);
       } else if (pane && ((pane.lesson?.isDisposed ?? true) || isBehindOtherView(pane.lesson))) {
         await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));

@@ -1,8 +1,10 @@
 // Adds the code on a lesson's page to each execute request, so that a rewind follows the page even if it is not saved.
 
 import type { NotebookPanel } from '@jupyterlab/notebook';
+import type { JSONObject } from '@lumino/coreutils';
 import { holdsLesson } from '../lesson/recognition';
 import { codeOf } from '../lesson/title';
+import { addToRequests } from '../notebook/requests';
 
 const PAGE_KEY = 'natslab_page'; // see natslab/learning/lesson_page.py
 
@@ -13,19 +15,7 @@ function listChangedCells({ context: { model } }: NotebookPanel): Record<string,
   return Object.fromEntries(cells.filter(([id, code]) => (originals ? (originals[id] ?? code) !== code : true)));
 }
 
-/** Report a lesson's page to its present and future kernels. JupyterLab has no hook for a request's metadata. */
+/** Report a lesson's page to its present and future kernels. */
 export function reportPage(panel: NotebookPanel): void {
-  const wrapRequests = (): void => {
-    const kernel = panel.sessionContext.session?.kernel;
-    if (!kernel) {
-      return;
-    }
-    const send = kernel.requestExecute.bind(kernel);
-    kernel.requestExecute = (content, disposeOnDone, metadata) => {
-      const isWanted = !content.silent && !panel.isDisposed && holdsLesson(panel);
-      return send(content, disposeOnDone, isWanted ? { ...metadata, [PAGE_KEY]: listChangedCells(panel) } : metadata);
-    };
-  };
-  wrapRequests();
-  panel.sessionContext.kernelChanged.connect(wrapRequests, panel);
+  addToRequests(panel, (): JSONObject => (holdsLesson(panel) ? { [PAGE_KEY]: listChangedCells(panel) } : {}));
 }

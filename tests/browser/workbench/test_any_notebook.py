@@ -29,6 +29,7 @@ ENTER = """source => {
   content.mode = 'edit';
   content.activate();
 }"""
+IN_CELL = ".jp-Notebook .nl[data-view=flow]"
 CLOSE_PANE = "[...jupyterapp.shell.widgets('main')].find(widget => widget.lesson).close()"
 IS_WHOLE = """stage => {
   const inner = stage.getBoundingClientRect();
@@ -64,11 +65,12 @@ def save(notebook, jupyter):
 def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     page, card, pane = (
         blank.page,
-        blank.page.locator(".jp-Notebook .nl-card").first,
+        blank.page.locator(".jp-Notebook .nl-card", has_text="billing").first,
         blank.page.locator(f"{PANE} .nl"),
     )
     enter(blank, *FIRST_CELLS[:2])
     expect(pane).to_contain_text("orders.eu.new")
+    expect(page.locator(IN_CELL)).to_have_count(0)
     enter(blank, *FIRST_CELLS[2:])
     expect(pane).to_have_attribute("data-view", "flow")
     expect(pane).to_contain_text("ORDERS")
@@ -89,7 +91,19 @@ def test_the_first_cells_work_and_pass_under_nbval(blank, jupyter):
     assert page.evaluate(SOURCES).count("%load_ext natslab") == 1
     expect(page.locator(".jp-StatusBar-Widget")).to_contain_text("1 server up")
     expect(page.locator(PANE)).to_have_count(0)
+    expect(page.locator(IN_CELL)).to_have_count(1)
     assert blank.faults == []
+
+
+@pytest.mark.gate
+def test_without_the_pane_the_first_cell_has_the_view_and_passes_under_nbval(blank, jupyter):
+    blank.page.set_viewport_size({"width": 1000, "height": 768})
+    enter(blank, *FIRST_CELLS[:2])
+    expect(blank.page.locator(IN_CELL)).to_contain_text("orders.eu.new")
+    expect(blank.page.locator(PANE)).to_have_count(0)
+    command = [sys.executable, "-m", "pytest", "--nbval", save(blank, jupyter)]
+    done = subprocess.run(command, capture_output=True, text=True, cwd=jupyter.docs)
+    assert done.returncode == 0, done.stdout[-3000:]
 
 
 def test_the_pane_shows_an_election_that_a_cell_asks_for(blank):
@@ -116,13 +130,15 @@ def test_a_closed_pane_stays_closed_after_a_lesson(blank, notebook):
 
 def test_other_notebooks_are_untouched(blank):
     sources = [
+        "get_ipython().register_magic_function(print, 'line', 'js')",
+        "%js alert(1)",
         "%%js\nwindow.ranScript = true",
         "text = '''\n%nats pub a b\n'''",
         "%%writefile a.txt\n%nats pub a b",
     ]
     enter(blank, *sources, "import sys; 'natslab' in sys.modules")
-    expect(blank.cell(3).locator(".jp-OutputArea-output")).to_have_text("False")
-    assert blank.page.evaluate(SOURCES)[:3] == sources and blank.page.evaluate("window.ranScript")
+    expect(blank.cell(5).locator(".jp-OutputArea-output")).to_have_text("False")
+    assert blank.page.evaluate(SOURCES)[:5] == sources and blank.page.evaluate("window.ranScript")
 
 
 def test_a_subscribers_cell_counts_a_flood_and_is_replaced_or_stopped(blank, jupyter):
