@@ -8,11 +8,18 @@ test('a magic counts only where IPython would run it', () => {
     '\n%%js stream\nname: A',
     'for _ in 1, 2:\n    job = %nats sub a',
     '%natslab',
+    '%js --help',
+    '%js kv put a b',
     '%js --js-domain a stream ls'
   ];
   const others = [
     '%%js\nalert(1)',
     '%%js // a',
+    '%js alert(1)',
+    '%js counter += 1',
+    '%js stream.close()',
+    '%%js draw the chart',
+    '%%js -d',
     '%%bash\n%nats pub a',
     'a = """\n%nats pub a\n"""',
     '# %nats pub a',

@@ -18,6 +18,7 @@ from typing import TYPE_CHECKING, Any, Literal
 from IPython.core.magic import needs_local_scope, no_var_expand
 
 from natslab._util import cell_titles
+from natslab._util.js_commands import is_own_js_command
 from natslab._util.shadowing import reject_shadowing
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
@@ -73,9 +74,9 @@ def js(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = 
     %%js kv put CFG colour                        the cell body is the value
 
     For all commands and flags, see %js --help or, for example, %js stream add --help.
-    A cell whose first line is just %%js still runs as JavaScript, as it does without natslab.
+    A %%js cell without one of these commands still runs as JavaScript, as it does without natslab.
     """
-    if cell is not None and not line.strip() and _loaded is not None:
+    if cell is not None and not is_own_js_command(line) and _loaded is not None:
         original = _loaded.original_magic("cell", "js")
         if original is not None:
             return original(line, cell)
@@ -147,8 +148,8 @@ class CellTransformer:
             lines = lines[1:]  # IPython accepts no comment above a cell magic
         first = next((i for i, text in enumerate(lines) if text.strip()), 0)
         match = _CELL_MAGIC.fullmatch(lines[first].rstrip("\r\n")) if lines else None
-        if match is None or (match[1] == "js" and not match[2].strip()):
-            # Not a natslab cell: `%%js` alone is IPython's JavaScript.
+        if match is None or (match[1] == "js" and not is_own_js_command(match[2])):
+            # Not a natslab cell: `%%js` without a command is IPython's JavaScript.
             return [_QUESTION.sub(r"\1 #", line) for line in lines]
         body = "".join(lines[first + 1 :]).replace("\r\n", "\n") or "\n"  # a notebook saved on Windows
         call = f"get_ipython().run_cell_magic({match[1]!r}, {match[2].rstrip()!r}, {body!r})\n"

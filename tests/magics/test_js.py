@@ -10,12 +10,15 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 from IPython.utils.capture import capture_output
 
+from natslab._util.js_commands import JS_COMMANDS
 from natslab.clients.jsapi import JetStreamError
+from natslab.commands.common.registry import JS
 from natslab.commands.jetstream.info import StreamInfo
 from natslab.errors import CommandError
 from natslab.magics import register
 from natslab.magics.editor.complete import complete
 from tests.kit.shell import ipython
+from tests.manual import ROOT
 
 pytestmark = pytest.mark.live
 
@@ -113,6 +116,23 @@ def test_bare_js_cell_magic_still_runs_javascript(shell: Shell) -> None:
     assert ours[0]["application/javascript"] == code
     shell.run("%%js   \n1")
     assert shell.shown[0]["application/javascript"] == "1\n"
+
+
+@pytest.mark.parametrize("rest", ["// draw the chart", "/* it's mine */", "draw the chart", "# setup"])
+def test_a_remark_after_the_cell_magic_leaves_it_javascript(shell: Shell, rest: str) -> None:
+    shell.run(f"%%js {rest}\nalert(1)")
+    assert shell.shown[0]["application/javascript"] == "alert(1)\n"
+
+
+@pytest.mark.parametrize("rest", ["strem", "Stream", "consumers add", "--sever a stream"])
+def test_a_misspelled_command_is_not_run_as_javascript(shell: Shell, rest: str) -> None:
+    with pytest.raises(CommandError):
+        shell.run(f"%%js {rest}\nname: A")
+
+
+def test_the_kernel_and_the_browser_know_every_command() -> None:
+    assert {*JS_COMMANDS.split()} == {*JS.names(), "help"}
+    assert f"'{JS_COMMANDS}'" in (ROOT / "labextension/src/editor/tokenizer.ts").read_text(encoding="utf-8")
 
 
 def test_unload_restores_ipythons_js_magic(shell: Shell) -> None:

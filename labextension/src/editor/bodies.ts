@@ -1,6 +1,6 @@
 // Detects the language of a cell magic's body, and tokenizes it.
 
-import { splitWords, tokenizeCommand, type Magic, type MagicName, type Token } from './tokenizer';
+import { isOwnJsCommand, splitWords, tokenizeCommand, type Magic, type MagicName, type Token } from './tokenizer';
 
 /**
  * python: left to JupyterLab. config: YAML or JSON. conf: nats-server syntax. payload: plain text or JSON. script: one
@@ -18,8 +18,8 @@ export function bodyLanguage(line: string, { tree, cell, start }: Magic): BodyLa
   }
   const args = splitWords(line, start).words.filter(({ text }) => !text.startsWith('-'));
   const [first = '', second = ''] = args.map(({ text }) => ALIASES[text] ?? text);
-  if (!first) {
-    return null; // %%js alone is JavaScript
+  if (!first || (tree === 'js' && !isOwnJsCommand(line.slice(start)))) {
+    return null; // any other %%js is JavaScript
   }
   if (tree === 'natslab' && first === 'snippet' && /--language[ =](go|java|typescript|rust|csharp)/.test(line)) {
     return 'program';

@@ -27,6 +27,15 @@ export type MagicName = 'nats' | 'js' | 'natslab';
 /** Matches the start of a natslab magic. Groups: indentation and assignment, the percent signs, the magic's name. */
 export const MAGIC = /^(\s*(?:[\w.,\s()[\]]+=\s*)?)(%{1,2})(natslab|nats|js)(?=\s|$)/;
 
+// The commands of %js; see natslab._util.js_commands.py.
+const JS_COMMANDS = 'stream str st ms s consumer con obs c kv object obj counter ctr apply help';
+const JS_COMMAND = new RegExp(`^\\s*(-.*\\s)?(${JS_COMMANDS.replaceAll(' ', '|')}|--help|-h)(\\s*;?\\s*$|\\s+([\\w'"#]|--?\\w|\\{=))`);
+
+/** Return whether the text after `%js` or `%%js` is one of natslab's commands. IPython and many notebooks use that name for JavaScript. */
+export function isOwnJsCommand(text: string): boolean {
+  return JS_COMMAND.test(text);
+}
+
 // Names and aliases of the command groups, which a subcommand follows.
 const GROUPS = new Set(
   (

@@ -1,6 +1,6 @@
 // Finds natslab's magics in the source of a cell, without a kernel.
 
-import { MAGIC } from '../editor/tokenizer';
+import { isOwnJsCommand, MAGIC } from '../editor/tokenizer';
 
 export const LOAD = '%load_ext natslab';
 
@@ -17,8 +17,7 @@ function listLines(source: string): string[] {
 
 function isMagic(line: string): boolean {
   const match = MAGIC.exec(line);
-  // %%js alone is IPython's JavaScript.
-  return !!match && (match[3] !== 'js' || /^\s+[a-z-]/.test(line.slice(match[0].length)));
+  return !!match && (match[3] !== 'js' || isOwnJsCommand(line.slice(match[0].length)));
 }
 
 /** Return whether a cell runs one of natslab's magics. */

@@ -13,6 +13,7 @@ from typing import Any
 import click
 
 from natslab._util.cell_titles import find_title
+from natslab._util.js_commands import is_own_js_command
 from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.commands.common.registry import Group, Verb
@@ -76,7 +77,7 @@ def find_commands(cell: str) -> Iterator[tuple[int, int, str, str, str | None]]:
     if match is not None and match[2] == "%%" and not match[1].strip():
         text = rows[first][match.end() :]
         body = "\n".join(rows[first + 1 :])
-        if match[3] == "js" and not text.strip():
+        if match[3] == "js" and not is_own_js_command(text):
             return  # IPython's JavaScript
         if match[3] != "natslab" and text.split()[:1] == ["script"]:
             yield from _script_commands(rows, first + 1)
