@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+import os
 import re
 import sys
 from collections.abc import Callable
+from pathlib import Path
 
 _IS_WINDOWS = sys.platform == "win32"
 _SPECIAL_ON_WINDOWS = re.compile(
@@ -41,3 +43,15 @@ def is_inner_path(path: str) -> bool:
 def to_slashes(path: str) -> str:
     """Return a path of this system with slashes as its separators."""
     return path.replace("\\", "/") if _IS_WINDOWS else path
+
+
+def account_home() -> Path | None:
+    """Return the home folder in the system's list of users, whatever HOME says; None if it has none."""
+    if sys.platform == "win32":
+        return None
+    import pwd
+
+    try:
+        return Path(pwd.getpwuid(os.getuid()).pw_dir)
+    except KeyError:  # as in a container with an arbitrary user ID
+        return None

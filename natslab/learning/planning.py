@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import tomllib
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
@@ -62,7 +63,9 @@ def load_plan(name: str, folder: Path, added: Mapping[str, dict[str, Any]]) -> t
 def _read_file(path: Path) -> _PlanFile:
     """Return the plan in a TOML file. Raises CommandError."""
     try:
-        return msgspec.convert(tomllib.loads(decode_text(read_bytes(path, MB))), _PlanFile)
+        return msgspec.convert(
+            tomllib.loads(_remove_pasted_markup(decode_text(read_bytes(path, MB)))), _PlanFile
+        )
     except OSError as e:
         raise CommandError(
             f"The plan {path} cannot be read: {e.strerror}.",
@@ -70,6 +73,12 @@ def _read_file(path: Path) -> _PlanFile:
         ) from None
     except (ValueError, RecursionError, msgspec.ValidationError) as e:
         raise CommandError(f"{path} is not a valid plan: {str(e).replace('`$.', '`')}.", _EXAMPLE) from None
+
+
+def _remove_pasted_markup(text: str) -> str:
+    """Return a plan without a Markdown fence around it, CR line ends or unusual spaces, on the same lines."""
+    text = re.sub(r"[^\S\n\t]", " ", re.sub(r"\r\n?", "\n", text))
+    return re.sub(r"(?s)\A(\s*)(```+|~~~+)[^\n]*(.*\n) *\2\s*\Z", r"\1\3", text)
 
 
 def _match_chosen(word: str, chosen: list[str], names: list[str]) -> str:

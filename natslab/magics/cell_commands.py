@@ -66,7 +66,7 @@ class CellCommands:
         return result
 
     def _run_with_lab(self, command: Command) -> Any:
-        from natslab.commands.lab.implicit import start_first_lab
+        from natslab.commands.lab.implicit import describe_ignored_server, start_first_lab
         from natslab.errors import LabError
         from natslab.session import DEFAULT_SESSION, current_session
 
@@ -78,6 +78,8 @@ class CellCommands:
             if not is_wanted or self._is_lesson() or not start_first_lab(DEFAULT_SESSION, command._path):
                 raise
         display.show_remark(STARTED)
+        if ignored := describe_ignored_server():
+            display.show_remark(ignored, is_aside=True)
         self._show_view()
         return command.run()
 

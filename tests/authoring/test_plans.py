@@ -50,6 +50,19 @@ def test_cuts_outlast_updates_and_resets_until_a_new_selection(typed: Typed, mon
     assert CRASH in list_titles(FIRST) and course.read_plan(Path("w")) is None
 
 
+@pytest.mark.parametrize(
+    ("form", "old", "new"),
+    [("\n```toml\n{}\n```\n", "", ""), ("{}", "\n", "\r"), ("~~~\n{}\n~~~", " ", "\N{NO-BREAK SPACE}")],
+)
+def test_a_pasted_plan_is_read_and_its_errors_keep_their_line(typed: Typed, form, old, new) -> None:
+    write_plan(typed, form.format(f'lessons = [0]\n[skip]\n00 = ["{CRASH}"]').replace(old, new))
+    assert CRASH not in list_titles(FIRST)
+    broken = form.format("lessons = [0]\ntitle = ?")
+    assert f"line {broken[: broken.index('?')].count(chr(10)) + 1}," in write_plan(
+        typed, broken.replace(old, new), 1
+    )
+
+
 def test_a_changed_copy_is_kept_and_offered_the_new_cuts(typed: Typed) -> None:
     typed("natslab lessons w --only 00")
     FIRST.write_bytes(work := FIRST.read_bytes().replace(editions.GAP.encode(), b"mine = 1"))

@@ -5,15 +5,18 @@ from __future__ import annotations
 import base64
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
 from natslab import frontend
 from natslab.cli import nats_command
+from natslab.commands.common import stored_context
 from natslab.errors import ClientError, CommandError
 from natslab.lab import Lab
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, go
+from tests.kit.systems import posix_only
 from tests.kit.wording import mentions
 
 
@@ -123,3 +126,25 @@ def test_invalid_context_commands_are_refused(folder: Path, snapshot) -> None:
     }
     assert all_refused(CommandError, table, "ctx {}") == snapshot
     assert go("ctx ls --names").facts == ["here"]
+
+
+@posix_only
+def test_the_clis_own_folder_is_read_by_name_but_never_changed(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, lab: Lab, go: Bench
+) -> None:
+    account = tmp_path / "account"
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(account / ".config"))
+    go(f"context add shop --server {lab.url} --select")
+    before = {path: path.read_bytes() for path in account.rglob("*.*") if path.is_file()}
+    monkeypatch.setattr("pwd.getpwuid", lambda _: SimpleNamespace(pw_dir=str(account)))
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "other"))
+    refused("rtt --context shop", CommandError, "shop")
+    monkeypatch.delenv("XDG_CONFIG_HOME")
+    monkeypatch.setenv("HOME", str(tmp_path / "home"))
+    go("rtt --context shop")
+    assert not stored_context.selected() and str(account) in " ".join(go("context ls").notes)
+    for change in "select shop", "rm shop -f":
+        refused(f"context {change}", CommandError, "XDG_CONFIG_HOME")
+    go("context add shop --server nats://127.0.0.1:1 --select")
+    assert stored_context.load("shop", or_file=True)["url"].endswith(":1")
+    assert {path: path.read_bytes() for path in account.rglob("*.*") if path.is_file()} == before

@@ -145,3 +145,12 @@ def test_a_word_that_would_be_taken_for_a_name_costs_no_work(run, tmp_path):
 
 def test_a_terminal_names_the_command_that_shows_the_playground(run):
     assert "natslab lab" in run("game = %natslab play\ndisplay(game)\ngame.stop()")
+
+
+def test_the_first_lab_names_the_settings_that_it_ignores_but_no_password(run, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.setenv("NATS_URL", "nats://ann:hunter2@127.0.0.1:1")
+    for line in "add shop --server nats://127.0.0.1:1 --select", "select shop":
+        assert "%natslab attach shop" in run(f"%nats context {line}")
+    shown = run("%nats pub a b")
+    assert mentions(shown, "NATS_URL", "shop") and "hunter2" not in shown

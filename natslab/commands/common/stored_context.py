@@ -15,7 +15,7 @@ from pathlib import Path
 from typing import Any
 
 from natslab._system.files import ensure_private_folder
-from natslab._system.paths import check_file_name, to_slashes
+from natslab._system.paths import account_home, check_file_name, to_slashes
 from natslab._util.escaping import one_line
 from natslab._util.files import MB, LimitError, decode_text, read_bytes, read_json, rewriting
 from natslab._util.text import available_hint
@@ -55,6 +55,31 @@ def _config_folder() -> Path:
     return xdg_home("CONFIG") / "nats"
 
 
+def _find_cli_folder() -> Path | None:
+    """Return the nats CLI's folder of contexts if it has any and is not natslab's; otherwise None.
+
+    Without XDG_CONFIG_HOME, the CLI ignores HOME. natslab never writes to that folder or follows its
+    selection, because people set HOME to keep a program away from their own settings and servers.
+    """
+    if os.environ.get("XDG_CONFIG_HOME") or (home := account_home()) is None:
+        return None
+    folder = home / ".config" / "nats" / "context"
+    with contextlib.suppress(OSError):
+        if folder.resolve() != (_config_folder() / "context").resolve() and any(folder.glob("*.json")):
+            return folder
+    return None
+
+
+def describe_cli_folder() -> str:
+    """Return how to share contexts with the nats CLI if it keeps them elsewhere; otherwise ""."""
+    if (folder := _find_cli_folder()) is None:
+        return ""
+    return (
+        f"The nats CLI ignores HOME, and has its contexts in {folder}. To list, select and change those "
+        f"with natslab, set XDG_CONFIG_HOME to {folder.parent.parent}"
+    )
+
+
 def path_of(name: str) -> Path:
     """Return the path of a context's JSON file, which need not exist. Raises CommandError for a bad name."""
     if not name or ".." in name or not name.isprintable() or any(c in name for c in "/\\") or len(name) > 100:
@@ -78,12 +103,15 @@ def is_file(name: str) -> bool:
 
 
 def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
-    """Return the fields of a context. With `or_file`, `name` may be the path of its file.
+    """Return the fields of a context. With `or_file`, `name` may also be the path of its file, or
+    the name of a context in the nats CLI's own folder.
 
     Raises CommandError if it is missing or damaged.
     """
     by_file = or_file and (is_file(name) or (name.endswith(".json") and "/" in to_slashes(name)))
     path = Path(os.path.expanduser(name)) if by_file else path_of(name)
+    if or_file and not by_file and not os.path.lexists(path) and (folder := _find_cli_folder()):
+        path = folder / path.name
     remedy = "Fix the file, or remove the context and add it again."
     try:
         content = read_json(path, MB)
@@ -94,7 +122,9 @@ def load(name: str, *, or_file: bool = False) -> dict[str, Any]:
             if existing
             else "To create it, run: nats context add NAME --server nats://127.0.0.1:4222"
         )
-        raise CommandError(f"There is no context named {one_line(name, 200)}.", hint) from None
+        raise CommandError(
+            f"There is no context named {one_line(name, 200)}.", describe_cli_folder() or hint
+        ) from None
     except OSError as e:
         raise CommandError(f"{path} cannot be read: {e.strerror}.", "Check the file's permissions.") from None
     except LimitError as e:

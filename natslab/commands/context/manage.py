@@ -121,7 +121,7 @@ def _save_context(
                 settings[field] = stored_context.EMBEDDED + base64.b64encode(content).decode()
     stored_context.save(name, settings)
     if select:
-        stored_context.select(name)
+        _select(context, name)
     return _make_result(name)
 
 
@@ -137,6 +137,8 @@ def list_contexts(context: Context, completion: bool, names: bool) -> Names | Ro
             loaded[name] = stored_context.load(name)
         except NatslabError as e:
             notes.append(e.what)
+    if elsewhere := stored_context.describe_cli_folder():
+        context.notes.append(elsewhere)
     if names:
         return Names(list(loaded), "There is no context.")
     starred = {name: f"{name}*" if name == selected else name for name in loaded}
@@ -187,8 +189,18 @@ def select(context: Context, name: str | None) -> Facts:
             f"Usage: %nats context select {'|'.join(stored_context.list_names()) or 'NAME'}",
         )
     stored_context.load(name)
-    stored_context.select(name)
+    _select(context, name)
     return _make_result(name)
+
+
+def _select(context: Context, name: str) -> None:
+    """Select a context, and note in a notebook that its commands do not follow the selection."""
+    stored_context.select(name)
+    if context.session.namespace is not None:
+        context.notes.append(
+            "The selected context applies only in a terminal. To use it in this notebook, run: "
+            + command("%natslab attach", name)
+        )
 
 
 @CONTEXT.verb("unselect", example="%nats context unselect", records="")

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Callable
 
 from natslab._util.escaping import one_line
 from natslab._util.text import join_names, pluralize
+from natslab.commands.common import stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError, LabError, NatslabError
@@ -31,6 +33,21 @@ def start_first_lab(session: Session, path: str) -> bool:
     session.is_lab_implicit = True
     lab.do(own_context.write_context(lab))
     return True
+
+
+def describe_ignored_server() -> str:
+    """Return a remark if the nats CLI would connect to a server of the user's, otherwise "".
+
+    It does not quote NATS_URL, which may contain credentials.
+    """
+    settings = [name for name in ("NATS_URL", "NATS_CONTEXT") if os.environ.get(name)]
+    if not os.environ.get("NATS_CONTEXT") and (selected := stored_context.selected()):
+        settings.append(f"the selected context {one_line(selected, 60)}")
+    if not settings:
+        return ""
+    return (
+        f"Commands go to this server, and ignore {join_names(settings)}. To use yours, run: %natslab attach"
+    )
 
 
 def start_replacing(context: Context, start: Callable[[], Lab], doubt: CommandError | None = None) -> Lab:
