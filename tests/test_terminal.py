@@ -263,6 +263,35 @@ def test_json_output_has_the_expected_shape(nats: Nats) -> None:
     assert read("stream", "report")[0]["config"]["name"] == "ORDERS"  # type: ignore[index]
 
 
+def test_an_empty_list_of_names_prints_nothing(nats: Nats) -> None:
+    def list_names(*lines: str) -> list[tuple[int, bytes]]:
+        return [(done.returncode, done.stdout) for done in (nats(*line.split(), "--names") for line in lines)]
+
+    assert (
+        list_names("stream ls --subject nothing", "stream subjects ORDERS nothing", "object ls")
+        == [(0, b"")] * 3
+    )
+    parse("kv add EMPTY").run()
+    parse("object add EMPTY").run()
+    try:
+        assert list_names("kv ls EMPTY", "object ls EMPTY", "consumer ls KV_EMPTY") == [(0, b"")] * 3
+        assert list_names("object ls") == [(0, b"EMPTY\n")]
+    finally:
+        parse("kv del EMPTY -f").run()
+        parse("object del EMPTY -f").run()
+
+
+def test_a_change_is_not_dated_with_the_time_of_creation(env: dict[str, str]) -> None:
+    assert re.search(
+        r"created 20\d\d-", parse("stream add DATED --subjects dated --defaults").run().terminal()
+    )
+    try:
+        for change in "edit DATED --max-msgs 5 -f", "edit DATED --max-msgs 5 -f", "purge DATED -f":
+            assert "created" not in parse(f"stream {change}").run().terminal().splitlines()[0]
+    finally:
+        parse("stream rm DATED -f").run()
+
+
 def test_terminal_output_shows_timestamps_and_timings(nats: Nats) -> None:
     assert re.search(
         rb"Information for Stream ORDERS created 20\d\d-", nats("stream", "info", "ORDERS").stdout

@@ -22,7 +22,7 @@ from natslab.commands import parse
 from natslab.commands.common import stored_context
 from natslab.commands.common.flags import ENVIRONMENT
 from natslab.commands.common.registry import NATS
-from natslab.commands.common.results import Help, Result
+from natslab.commands.common.results import Help, Result, Rows
 from natslab.commands.common.terminal_wording import for_terminal
 from natslab.commands.run import Command
 from natslab.errors import Cancelled, CommandError, LabError, NatslabError, ServerError, render
@@ -115,7 +115,10 @@ def _run_and_print(command: Any, follow: Follower | None = None) -> int:
     """Run a parsed nats command with its `full` option, print its outcome, and return the exit status."""
     if isinstance(command, Command) and "full" in command.values:
         command.values["full"] = True  # terminal output need not be the same in every run
-    return _print_outcome(command.run(), follow)
+    result = command.run()
+    if isinstance(command, Command) and command.values.get("names") and isinstance(result, Rows):
+        result.empty = ""  # a script would take the sentence's words for names
+    return _print_outcome(result, follow)
 
 
 def _print_outcome(result: Any, follow: Follower | None = None) -> int:

@@ -75,6 +75,7 @@ class Objects(Rows):
             "" if only_names else f"Contents of {bucket}", columns, rows, [o.fields for o in objects]
         )
         self.objects = objects
+        self.empty = "No entries found"
         self._only_names = only_names
 
     @property
@@ -85,7 +86,7 @@ class Objects(Rows):
     def text(self) -> str:
         """Return the table, or with --names one name per line; "No entries found" if the store is empty."""
         if not self.objects:
-            return "No entries found"
+            return self.empty
         return "\n".join(map(one_line, self.names)) if self._only_names else super().text()
 
     def __iter__(self) -> Iterator[ObjectInfo]:

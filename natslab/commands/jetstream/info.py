@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
@@ -121,10 +122,10 @@ class Info(Result):
     def terminal(self) -> str:
         """Return the text for a terminal, with the creation time added to the title if it is known.
 
-        Without a title or creation time, this is the repr.
+        Without a title or creation time, or if the title reports another action, this is the repr.
         """
         date = str(self.facts.get("created") or "")[:19].replace("T", " ")
-        if not (date and self.title):
+        if not (date and self.title) or re.search(r" (was|were) (?!created$)|: nothing changed", self.title):
             return repr(self)
         label = "" if self.title.endswith(" created") else " created"
         return repr(self).replace(self.title, f"{self.title}{label} {date} UTC", 1)
