@@ -168,8 +168,9 @@ def test_wait_timeout_names_the_cut_link(lab: Lab) -> None:
     try:
         with pytest.raises(Timeout) as late:
             heard.wait(count=1, timeout=0.05)
-        assert "%natslab picture routing" in late.value.hint
+        assert not late.value.hint
         go("natslab cut n1 n3")
+        go("nats pub vain x --on n1 --as sender")
         with pytest.raises(Timeout) as late:
             heard.wait(count=1, timeout=0.05)
         assert mentions(late.value.hint, "n1", "n3", "cut", "%natslab picture topology")

@@ -29,6 +29,7 @@ from natslab.commands.common.context import Context, new_error_since
 from natslab.commands.common.results import Message, Result, format_message, format_table
 from natslab.commands.common.subscription_sync import wait_for_interest
 from natslab.commands.jobs.stream_readers import Reader
+from natslab.commands.jobs.timeout_hint import explain_missing
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
 from natslab.loop import loop, run
 from natslab.session import Session, current_session
@@ -77,27 +78,6 @@ def next_name(session: Session, kind: str) -> str:
         name = f"{kind}{counts[kind]}"
         if name not in lab.hub.clients:
             return name
-
-
-def _timeout_hint(session: Session) -> str:
-    """Return the hint for a wait that ended before the messages arrived.
-
-    It names a cut or held link of the lab, if there is one.
-    """
-    try:
-        links = session.require_lab().fleet.links.values()
-    except LabError:
-        return "Check that the publisher uses the same subject."
-    for link in links:
-        if link.state in ("cut", "held"):
-            return (
-                f"{link.description[:1].upper()}{link.description[1:]} is {link.state}. To see it, "
-                "run: %natslab picture topology"
-            )
-    return (
-        "Check that the publisher uses the same subject. %natslab picture routing shows what each "
-        "client published."
-    )
 
 
 class Handle(Result):
@@ -273,12 +253,20 @@ class Handle(Result):
                 raise Timeout(
                     f"{self.what}: received {self.count}{out_of} "
                     f"message{'' if (wanted or self.count) == 1 else 's'} within {timeout:g} s.",
-                    _timeout_hint(self._context.session),
+                    self._explain_timeout(),
                 ) from None
         if count and self.count < count:
             raise Timeout(
                 f"{self.what} ended after {self.count} of {count} messages.", f"It ended because {self.why}."
             )
+
+    def _explain_timeout(self) -> str:
+        """Return why no more messages have come; "" unless the lab's tape shows that."""
+        reads_stream = any(isinstance(each, Reader) for each in self._subscriptions)
+        if self._lab is None or reads_stream or self.kind not in ("sub", "reply"):
+            return ""
+        tape = self._lab.tape
+        return explain_missing(tape.between(tape.first, tape.head), self.name)
 
     async def until_quiet(self, timeout: float) -> None:
         """Wait until no message has arrived for `timeout` seconds, then end the job, as `sub --wait` does.

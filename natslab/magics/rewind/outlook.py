@@ -8,14 +8,30 @@ import re
 from natslab._util.text import format_interval, join_names, pluralize
 from natslab.commands.common.quorum import describe_lost_quorum, describe_unreachable
 from natslab.servers.cluster.reachability import INACTIVE_STATES, LinkState, reachable_from
-from natslab.tape.event import Ack, End, Event, Leader, Link, Many, Pub, Recv, Server, Snap, Store
+from natslab.tape.event import (
+    HUNG_UP,
+    Ack,
+    Conn,
+    End,
+    Event,
+    Leader,
+    Link,
+    Many,
+    Pub,
+    Recv,
+    Server,
+    Snap,
+    Store,
+)
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger
+from natslab.tape.observations.observation import is_user
 from natslab.tape.tape import Tape
 
 IDLE = 3.0  # seconds without a message, after which none is under way
 RECOVERY = 6.0  # seconds in which servers and clients reconnect, catch up or retry after a change
-_MAX_NAMED = 2  # streams in a description
+_DROPPED = HUNG_UP, "unexpected EOF"  # why a client that may not reconnect has closed
+_MAX_NAMED = 2  # streams or clients in a description
 
 
 class Outlook:
@@ -30,6 +46,7 @@ class Outlook:
         self._latest: dict[str, Pub] = {}  # by client
         self._failing: set[tuple[str, str]] = set()  # the clients and subjects whose last attempt failed
         self._failure = ""
+        self._stranded: dict[str, str] = {}  # by a client that has not reconnected, the server that it lost
         self._failed_at = self._moved_at = self._changed_at = -math.inf
 
     def update(self) -> None:
@@ -45,6 +62,10 @@ class Outlook:
         match event:
             case Server():
                 self._servers[event.name], self._changed_at = event.state, event.t
+            case Conn(state="open"):
+                self._stranded.pop(event.client, None)
+            case Conn() if event.no and (event.state == "lost" or event.why in _DROPPED):
+                self._stranded[event.client] = event.place
             case Link():
                 self._links[event.a, event.b] = LinkState(event.a, event.b, event.type, event.state)
                 self._changed_at = event.t
@@ -139,6 +160,11 @@ class Outlook:
             if links := [f"{link.a}-{link.b}" for link in self._links.values() if link.state == state]:
                 noun, verb = ("link", "is") if len(links) == 1 else ("links", "are")
                 sentences.append(f"The {noun} {join_names(links)} {verb} {state}.")
+        for server in sorted(set(self._stranded.values()) - stopped.keys()):
+            clients = [name for name, lost in self._stranded.items() if lost == server and not is_user(name)]
+            if 0 < len(clients) <= _MAX_NAMED:
+                names, verb = join_names(clients), "has" if len(clients) == 1 else "have"
+                sentences.append(f"{names} lost the connection to {server}, and {verb} not reconnected.")
         return sentences
 
     def describe(self, now: float, line: str) -> str:

@@ -109,7 +109,7 @@ class Watchdog:
             return None
         return Cancelled(
             f"Stopped after {waited:.0f} s in `{line.strip()}`, because no more messages were arriving.",
-            facts or "After your change, what this line waits for may never happen.",
+            facts,
         )
 
     def _read_tape(self) -> Outlook | None:
