@@ -31,11 +31,8 @@ _CARD = re.compile(
 )
 #: The kernel's comparison addresses a learner. Its original is not the page's, so random values differ.
 _FOR_READERS = {
-    ">Your run ": ">This run ",
-    " In your run: ": " In this run: ",
     "<th>original</th><th>yours</th>": "<th>original, in another run</th><th>changed</th>",
     "<p>In the original: ": "<p>In another run of the original: ",
-    ", and you have run the original yourself.</small>": ".</small>",
 }
 
 

@@ -1,4 +1,4 @@
-"""Decide whether a prediction's question and answer, written for the original, also fit an edited run."""
+"""Decide whether the answer to a prediction, which was written for the original, also fits an edited run."""
 
 from __future__ import annotations
 
@@ -6,51 +6,77 @@ import ast
 import re
 from collections.abc import Iterable, Sequence
 
-from natslab._util.text import spell_number
+from natslab.learning.variables import list_bound, parse_statements
 
-_READERS = frozenset(("len", "sum", "min", "max", "round", "int", "list", "set", "sorted", "decode", "view"))
-_INTERPRETING = ast.IfExp, ast.BoolOp, ast.BinOp, ast.Compare, ast.JoinedStr, ast.Dict, ast.List
+#: A choice or a calculation, such as `"lost" if n == 3 else "kept"`, foresees only the original's cases.
+_INTERPRETING = ast.If, ast.IfExp, ast.Try, ast.Match, ast.BoolOp, ast.BinOp, ast.AugAssign, ast.Dict
 
 
-def is_measurement(expressions: Sequence[str], hidden_code: str) -> bool:
-    """Return whether expressions only read or count, also in the hidden Python that they rely on.
+def fits_edits(
+    expressions: Sequence[str], sentence: str, hidden_code: str, changes: Iterable[tuple[str, str]]
+) -> bool:
+    """Return whether an answer is still true after these changes, each a cell's old and new source.
 
-    A choice or a calculation, such as `"lost" if n == 3 else "kept"`, may assume the original's numbers.
+    The answer puts the values of `expressions` into `sentence`, and may rely on the Python in `hidden_code`.
+    It must only read or count, and name nothing that a change has removed. After a change that adds a step,
+    it may be about another one.
     """
+    if (code := _trace(expressions, hidden_code)) is None:
+        return False
+    nodes = [node for tree in code for node in ast.walk(tree)]
+    texts = (node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
+    words = _list_words(" ".join([sentence, *texts]))
+    variables = {node.id for node in nodes if isinstance(node, ast.Name)}
+    for old, new in changes:
+        before, after = _list_lines(old), _list_lines(new)
+        if len(after) > len(before) or variables & (_list_set(old) - _list_set(new)):
+            return False
+        removed, added = " ".join(set(before) - set(after)), " ".join(set(after) - set(before))
+        if words & (_list_words(removed) - _list_words(added)):
+            return False
+    return True
+
+
+def _trace(expressions: Sequence[str], hidden_code: str) -> list[ast.AST] | None:
+    """Return the expressions and the hidden statements that they rely on; None if any of them interprets."""
     try:
-        pending = [ast.parse(code.strip(), mode="eval").body for code in expressions]
+        code: list[ast.AST] = [ast.parse(each.strip(), mode="eval").body for each in expressions]
         statements = ast.parse(hidden_code).body
     except SyntaxError:
-        return False
-    calls = (node.func for tree in pending for node in ast.walk(tree) if isinstance(node, ast.Call))
-    if any(ast.unparse(function).rpartition(".")[2] not in _READERS for function in calls):
-        return False  # it may wait for a server
-    for tree in pending:
-        if isinstance(tree, ast.Constant) or any(isinstance(node, _INTERPRETING) for node in ast.walk(tree)):
-            return False
-        for statement in [s for s in statements if _list_names(s, ast.Store) & _list_names(tree, ast.Load)]:
-            if not isinstance(statement, ast.Assign):
-                return False
+        return None
+    for tree in code:  # it grows
+        if any(map(_interprets, ast.walk(tree))):
+            return None
+        names = {node.id for node in ast.walk(tree) if isinstance(node, ast.Name)}
+        for statement in [each for each in statements if not names.isdisjoint(list_bound(each))]:
             statements.remove(statement)
-            pending.append(statement.value)
-    return bool(pending)
+            code.append(statement)
+    return code or None
 
 
-def _list_names(tree: ast.AST, use: type[ast.expr_context]) -> set[str]:
-    return {node.id for node in ast.walk(tree) if isinstance(node, ast.Name) and isinstance(node.ctx, use)}
+def _interprets(node: ast.AST) -> bool:
+    """Return whether a node chooses, calculates, or supplies a value of its own."""
+    if isinstance(node, ast.Subscript):
+        return isinstance(node.value, ast.List | ast.Tuple)
+    if isinstance(node, ast.Compare):
+        return any(
+            isinstance(each, ast.Constant) and not isinstance(each.value, str) for each in node.comparators
+        )
+    if isinstance(node, ast.Assign):
+        return isinstance(node.value, ast.Constant | ast.List)
+    return isinstance(node, _INTERPRETING)
 
 
-def is_outdated(question: str, changes: Iterable[tuple[str, str]]) -> bool:
-    """Return whether a change (old source, new source) adds a step, or removes a word of a question."""
-    removed: set[str] = set()
-    for old, new in changes:
-        before, after = set(old.splitlines()), set(new.splitlines())
-        if len(new.strip().splitlines()) > len(old.strip().splitlines()):
-            return True
-        removed |= _list_words("\n".join(before - after)) - _list_words("\n".join(after - before))
-    removed |= {spell_number(int(word)) for word in removed if word.isdecimal() and len(word) < 3}
-    return not removed.isdisjoint(_list_words(question))
+def _list_set(source: str) -> set[str]:
+    """Return the variables that a cell sets. Without one of them, an earlier cell's value would be read."""
+    return {name for statement in parse_statements(source) for name in list_bound(statement)}
+
+
+def _list_lines(source: str) -> list[str]:
+    """Return a cell's lines of code, without comments."""
+    lines = (re.sub(r"(^\s*|  )#.*", "", line) for line in source.splitlines())
+    return [line for line in lines if line.strip()]
 
 
 def _list_words(text: str) -> set[str]:
-    return set(re.findall(r"\d+|[^\W\d]\w*", re.sub(r"  # .*", "", text).lower()))
+    return set(re.findall(r"\d+|[^\W\d]\w*(?:[.-]\w+)*", text.lower()))

@@ -13,14 +13,18 @@ _FENCED = re.compile(r"^(```|~~~).*?^\1", re.MULTILINE | re.DOTALL)
 _HEADING = re.compile(r"^ {0,3}#{1,6} ", re.MULTILINE)
 
 
+def has_heading(cell: dict[str, Any]) -> bool:
+    """Return whether a cell is text with a heading of any level."""
+    return cell["cell_type"] == "markdown" and bool(_HEADING.search(_FENCED.sub("", source_of(cell))))
+
+
 def find_experiment_starts(notebook: dict[str, Any]) -> set[int]:
     """Return the index of the first visible code cell after each heading, result, proof and check."""
     starts, has_ended = set(), False
     for index, cell in enumerate(notebook["cells"]):
         source = source_of(cell)
-        if cell["cell_type"] == "markdown":
-            has_ended |= bool(_HEADING.search(_FENCED.sub("", source)))
-        elif cell["cell_type"] == "code":
+        has_ended |= has_heading(cell)
+        if cell["cell_type"] == "code":
             if has_ended and role_of(cell) in ("experiment", "solution"):
                 starts.add(index)
                 has_ended = False

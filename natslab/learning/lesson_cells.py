@@ -59,11 +59,6 @@ class LessonCell:
     output_varies: bool = False  # between runs, so that tests do not compare it
 
     @property
-    def claim(self) -> str:
-        """The sentence that a proof tests; "" for another cell."""
-        return self.source.lstrip().partition("\n")[0].partition("%%natslab proves")[2].strip()
-
-    @property
     def is_picture(self) -> bool:
         """Whether it draws a picture."""
         return self.source.startswith("%natslab picture")

@@ -11,6 +11,7 @@ from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, notebook_file, what_if
 from natslab.learning.experiment_starts import find_experiment_starts
 from natslab.learning.lesson_cells import ORIGINALS_KEY, LessonCell, list_originals, role_of
+from natslab.learning.pane_cues import Cue, find_cue
 from natslab.learning.sections import needed_cells, sections
 
 
@@ -128,6 +129,10 @@ class LessonCopy:
         """Return the experiment among whose `list_followers` a cell is; None if there is none."""
         earlier = [c for c in self.cells.values() if c.index < follower.index and c.role == "experiment"]
         return earlier[-1] if earlier and follower in self.list_followers(earlier[-1]) else None
+
+    def find_cue(self, experiment: LessonCell) -> Cue | None:
+        """Return the view that the pane shows for an experiment; None if that is not known."""
+        return find_cue(self._notebook, experiment.index)
 
     def find_next(self, name: str) -> LessonCell | None:
         """Return the lesson's first code cell from the cell with this id on; None if there is none."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from natslab.playback.player import Player
 from natslab.tape.event import Sub
@@ -22,17 +22,32 @@ _POLLED_VIEWS = frozenset(("overview", "servers", "trust"))  # they have no data
 
 @dataclass(frozen=True)
 class PictureFacts:
-    """A view's headline about its state, if any, and the figures of its streams or consumers by name."""
+    """What a view shows at one moment.
 
-    headline: str
-    figures: dict[str, int]
-    gist: str  # the headline without what chance decides
+    Attributes
+    ----------
+    headline, note: its sentences in a lesson's pane, which may be about a recent event; "" without any.
+    summary: its sentence about its state, which can be compared with that of another run.
+    gist: the summary without what chance decides.
+    is_about_event: an event has replaced the view's own headline.
+    figures: those of its streams or consumers, by name.
+    """
+
+    headline: str = ""
+    note: str = ""
+    summary: str = ""
+    gist: str = ""
+    figures: dict[str, int] = field(default_factory=dict)
+    is_about_event: bool = False
 
 
-def read_facts(player: Player, n: int) -> PictureFacts:
+def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureFacts:
     """Return the facts of a built-in view right after event `n`."""
-    state = player.at(Position(n))
-    headline = "" if player.name in _LOG_VIEWS | _POLLED_VIEWS else player.view.describe(state)[0]
+    if player.name in _LOG_VIEWS | _POLLED_VIEWS:
+        return PictureFacts()
+    state, scene = player.at(Position(n)), player.scene(Position(n), detail=is_detailed)
+    headline, note = ("".join(text for text, _ in runs) for runs in (scene.sentence, scene.note))
+    summary = player.view.describe(state)[0]
     ledger: Ledger = state._ledger
     figures = _read_consumers(ledger) if player.name == "acks" else {}
     for name, stream in ledger.streams.items():
@@ -41,7 +56,8 @@ def read_facts(player: Player, n: int) -> PictureFacts:
             figures[f"message count of {name}"] = stream.says if is_reported else stream.messages
             for consumer in ledger.of_stream(name) if player.name == "stream" else ():
                 figures |= _read_backlog(ledger, consumer, consumer.key)
-    return PictureFacts(headline, figures, _remove_chance(headline, player, n))
+    gist, is_about_event = _remove_chance(summary, player, n), player.describe(Position(n))[0] != summary
+    return PictureFacts(headline, note, summary, gist, figures, is_about_event)
 
 
 def _remove_chance(headline: str, player: Player, n: int) -> str:

@@ -120,17 +120,12 @@ def test_change_that_could_not_be_run_gets_no_result_and_counts_as_unanswered() 
     ("original", "changed"),
     [
         (
-            RunRecord(answer=MeasuredAnswer("How many?", "2")),
-            RunRecord(answer=MeasuredAnswer("How many?", "3")),
+            RunRecord(answer=MeasuredAnswer("2", "It is 2.")),
+            RunRecord(answer=MeasuredAnswer("3", "It is 3.")),
         ),
         (
-            RunRecord(picture=PictureFacts("Two got it.", {}, "two")),
-            RunRecord(output=CellOutput(("3",)), picture=PictureFacts("Three got it.", {}, "three")),
-        ),
-        (RunRecord(output=CellOutput(("n: 2",))), RunRecord(output=CellOutput(("n: 3",)))),
-        (
-            RunRecord(output=CellOutput(("n: 2",))),
-            RunRecord(output=CellOutput(("n: 3",)), proofs={"It is even.": False}, is_random=True),
+            RunRecord(output=CellOutput(("n: 2",)), picture=PictureFacts("Two.", "", "Two.", "two")),
+            RunRecord(output=CellOutput(("n: 3",)), picture=PictureFacts("Three.", "", "Three.", "three")),
         ),
     ],
 )

@@ -6,14 +6,13 @@ from collections import Counter
 import pytest
 
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.learning.comparison.difference import ABSENT
 from natslab.commands.learning.comparison.outcome import Incident, Outcome
 from natslab.commands.learning.comparison.outcome_diff import compare_counts
 from natslab.commands.learning.comparison.output import read_output
 from natslab.commands.learning.comparison.output_diff import compare_lines
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
 from natslab.commands.learning.your_run import YourRunCard
-from natslab.learning.answer_validity import is_measurement
+from natslab.learning.answer_validity import fits_edits
 from natslab.learning.lesson_cells import LessonCell
 from natslab.magics.rewind.notes import name_work
 from natslab.playback.picture_facts import PictureFacts
@@ -38,7 +37,7 @@ def rows(original, yours):
         ("a: 1, acks: 3\nb: 1, acks: 3", "a: 1, acks: 3\nb: 1, acks: 4", ("b: 1, acks", "3", "4")),
         ("got: [1, 2]", "got: [1, 3]", ("got", "[1, 2]", "[1, 3]")),
         ("late\nlate\nlate", "late\nlate", ("late", "3 times", "2 times")),
-        ("a\nb\nc", "a\nc\nb", ("from line 2", "b\nc", "c\nb")),
+        ("a\nb\nc", "a\nc\nb", ("order from line 2", "b\nc", "c\nb")),
     ],
 )
 def test_a_printed_value_is_labelled_by_its_line(old, new, row):
@@ -73,27 +72,57 @@ def test_a_dictionary_is_compared_by_key_unless_its_keys_differ():
         assert rows(old, record(value=other)) == [("total", old.output.value, repr(other))]
 
 
-def test_unchanged_output_admits_what_was_not_compared():
-    plain, timed = (YourRunCard(record(text), record(text)).text() for text in ("at noon", "at 12:00:00"))
-    assert timed.startswith(plain + "\n")
-
-
 def test_reports_have_a_mask_of_their_own():
     output = read_output("", "a", [Text("b")], None, str.upper, str)
     assert (output.printed, output.reported) == (("A",), ("b",))
 
 
+def answer(value, is_usual=None):
+    return MeasuredAnswer(str(value), f"It got {value}.", is_usual)
+
+
+def picture(summary, gist=None, **facts):
+    return PictureFacts(**{"headline": summary, "summary": summary, "gist": gist or summary} | facts)
+
+
 def test_one_change_is_stated_once():
-    old, new = (
-        record(value=n, answer=MeasuredAnswer("How many?", str(n)), outcome=Outcome(Counter(received=n)))
-        for n in (3, 5)
-    )
-    assert rows(old, new) == [("How many?", "3", "5")]
+    old, new = (record(value=n, answer=answer(n), outcome=Outcome(Counter(received=n))) for n in (3, 5))
+    card = YourRunCard(new, old)
+    assert card.headline == "It got 5." and card.text().count("5") == card.text().count("3") == 1
+
+
+def test_the_headline_is_the_answer_or_the_pane_or_an_event_but_never_the_output():
+    outcome = Outcome(incidents=(Incident("published", Significance.ROUTINE, "Sent."),))
+    parts = {"answer": answer(5), "picture": picture("Drawn."), "outcome": outcome}
+    headlines = []
+    for name in [*parts, ""]:
+        card = YourRunCard(record("n: 71", **parts), record("n: 70"))
+        assert "70" in card.text()
+        headlines.append(card.headline)
+        parts.pop(name, None)
+    assert headlines == ["It got 5.", "Drawn.", "Sent.", ""]
+
+
+def test_a_random_answer_within_its_range_is_not_set_against_the_original():
+    old = record(answer=answer(260, True))
+    assert "260" not in YourRunCard(record(answer=answer(270, True)), old).text()
+    assert "260" in YourRunCard(record(answer=answer(27, False)), old).text()
+
+
+def test_the_originals_picture_is_quoted_only_beside_a_comparable_sentence():
+    def read(now):
+        return YourRunCard(record(picture=now), record(picture=picture("n1 leads.", "n leads"))).text()
+
+    assert "n1" in read(picture("Nobody leads."))
+    assert "n1" not in read(picture("n2 leads.", "n leads"))
+    assert "n1" not in read(picture("Nobody leads.", headline="A publish failed.", is_about_event=True))
 
 
 def test_a_new_error_is_not_followed_by_the_steps_that_did_not_run():
-    old = record("done", value=Text("Published"), outcome=Outcome(Counter(published=1)))
-    assert rows(old, record(error=ValueError("no"))) == [("error", ABSENT, "ValueError: no")]
+    sent = Outcome(Counter(published=1), (Incident("published", Significance.ROUTINE, "Sent."),))
+    old = record("done", value=Text("Published"), outcome=Outcome(Counter(published=2)))
+    new = record(error=ValueError("no"), outcome=sent)
+    assert not rows(old, new) and not YourRunCard(new, old).headline
 
 
 def test_a_lower_bound_differs_only_from_a_smaller_exact_count():
@@ -102,43 +131,24 @@ def test_a_lower_bound_differs_only_from_a_smaller_exact_count():
     assert not compare_counts(Outcome(Counter(acked=6)), bound)
 
 
-def test_chance_is_marked_and_gives_way_to_a_certain_difference():
-    old, new = (
-        record(
-            outcome=Outcome(Counter(published=30 + n, nak=n), is_paced=True),
-            picture=PictureFacts(f"n{n} leads.", {}, "n leads"),
-        )
-        for n in (0, 1)
-    )
-    assert [(d.yours, d.varies) for d in list_differences(old, new)] == [
-        ("1", False),
-        ("31", True),
-        ("n1 leads.", True),
-    ]
-
-
-def test_another_elected_leader_is_no_headline():
-    old, new = (record(picture=PictureFacts(f"n{n} leads.", {}, "n leads")) for n in (1, 2))
-    assert "n2" not in YourRunCard(new, old).headline
-
-
-def test_without_a_difference_the_card_names_a_proof_and_prefers_a_false_one():
-    assert "Kept" in YourRunCard(record("a", proofs={"Kept.": True}), record("a")).reason
-    assert "Sent" in YourRunCard(record("a", proofs={"Kept.": True, "Sent.": False}), record("a")).reason
-    assert not YourRunCard(record("b", proofs={"Sent.": False}), record("a")).reason
+def test_counts_that_differ_by_chance_are_left_out():
+    old, new = (Outcome(Counter(published=30 + n, nak=n), is_paced=True) for n in (0, 1))
+    assert [d.label for d in compare_counts(old, new)] == ["naks"]
+    timeout = (Incident("timeout", Significance.SURPRISE, "Timed out."),)
+    assert not compare_counts(*(Outcome(Counter({"late reply": n}), timeout) for n in (1, 2)))
+    old, new = (record(outcome=Outcome(Counter(published=n)), is_random=True) for n in (1, 2))
+    assert not rows(old, new)
 
 
 def test_only_a_new_kind_of_surprise_is_given_as_the_reason():
     refused = Outcome(incidents=(Incident("rejected", Significance.SURPRISE, "Refused.", "It is full."),))
-    yours = record(value=2, outcome=refused)
+    yours = record(value=2, outcome=refused, answer=answer(2))
     assert YourRunCard(yours, record(value=3)).text().count("Refused. It is full.") == 1
     assert "Refused" not in YourRunCard(yours, record(value=3, outcome=refused)).text()
 
 
-def test_equal_runs_have_a_card_only_if_something_was_compared():
-    assert YourRunCard(record(), record()).is_empty
-    card = YourRunCard(record("a"), record("a"))
-    assert card.headline and "<table" not in card.html(True)
+def test_equal_output_alone_makes_no_card():
+    assert YourRunCard(record("a"), record("a")).is_empty
 
 
 def test_nothing_is_claimed_about_output_that_was_not_compared():
@@ -151,52 +161,69 @@ def test_nothing_is_claimed_about_output_that_was_not_compared():
     ("expression", "hidden", "applies"),
     [
         ("len(got)", "got = sub.messages\nother = 1 + 1", True),
+        ("crossed(view('routing'))", "", True),
+        ("[name for name in got if got[name]]", "", True),
         ("'lost' if n == 3 else 'kept'", "", False),
         ("{'delivered': 'stored'}[outcome]", "", False),
+        ("['none', 'some'][n]", "", False),
+        ("sum(m.seq < 4 for m in got)", "", False),
         ("n", "missing = 100 - sent\nn = missing", False),
         ("fate", "if n:\n    fate = word", False),
-        ("server.report('jsz')", "", False),
+        ("fate", "fate = 'lost'", False),
     ],
 )
 def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, applies):
-    assert is_measurement([expression], hidden) == applies
+    assert fits_edits([expression], "", hidden, []) == applies
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "applies"),
+    [
+        ("--count 3", "--count 5", True),
+        ("%natslab kill worker-a\n", "", True),
+        ("%natslab kill", "# my note\n%natslab kill", True),
+        ("%natslab kill", "%nats pub b x\n%natslab kill", False),
+        ("hello", "hi", False),
+        ("80ms", "20ms", False),
+        ("got = ", "", False),
+    ],
+)
+def test_an_answer_is_withheld_after_an_edit_of_what_it_relies_on(old, new, applies):
+    source = "got = %nats sub a\n%natslab kill worker-a\n%nats pub a hello --count 3 --sleep 80ms"
+    changes = [(source, source.replace(old, new))]
+    assert fits_edits(["got.count('hello')"], "In 80 ms, the worker got {}.", "", changes) == applies
 
 
 def test_an_unchanged_answer_is_stated_beside_a_side_effect():
-    old, new = (
-        record(answer=MeasuredAnswer("How many?", "47"), outcome=Outcome(Counter(nak=n))) for n in (1, 2)
-    )
-    assert "47" in YourRunCard(new, old).text()
-
-
-def test_with_equal_counts_only_a_sentence_about_the_edit_is_a_difference():
-    old, new = (Outcome(incidents=(Incident("subscribed", 1, f"It took {s}."),)) for s in ("a.b", "a.*"))
-    assert rows(record(outcome=old), record(outcome=new, typed=frozenset(["a.*"])))
-    assert not rows(record(outcome=old), record(outcome=new, typed=frozenset(["a"])))
+    old, new = (record(answer=answer(47), outcome=Outcome(Counter(nak=n))) for n in (1, 2))
+    assert YourRunCard(new, old).text().count("47") == 1 and rows(old, new) == [("naks", "1", "2")]
 
 
 def test_lines_of_one_shape_are_not_paired_by_guessing():
     assert rows(record("a 1\na 2"), record("a 3")) == [("output", "a 1\na 2", "a 3")]
 
 
-def test_another_split_of_the_same_total_may_be_chance():
-    def compare(ann, bob, is_group=True):
-        shares = Counter(ann=5, bob=5), Counter(ann=ann, bob=bob)
-        outcomes = (Outcome(receivers=each, has_queue_group=is_group) for each in shares)
-        return [(d.yours, d.varies) for d in compare_counts(*outcomes)]
+def test_the_shares_of_a_queue_group_are_not_compared():
+    def compare(is_group):
+        shares = Counter(ann=5, bob=5), Counter(ann=5, bob=9)
+        return [
+            d.yours for d in compare_counts(*(Outcome(receivers=s, has_queue_group=is_group) for s in shares))
+        ]
 
-    assert compare(4, 6) == [("4", True), ("6", True)] and compare(5, 9) == [("9", False)]
-    assert compare(4, 6, False) == [("4", False), ("6", False)]
-
-
-def test_a_much_longer_wait_is_a_difference():
-    quick, similar, slow = (record(outcome=Outcome(seconds=n)) for n in (0.2, 0.9, 5))
-    assert rows(quick, slow) and not rows(quick, similar)
+    assert compare(True) == [] and compare(False) == ["9"]
 
 
 def test_printed_markup_stays_text():
     card = YourRunCard(record("<img>: <img>\nx", "<img>"), record("<img>: <img 1>\n<img>", 1))
     assert "<img" not in card.html(True) and "&lt;img" in card.html(True)
+
+
+def test_markup_in_an_answer_or_the_pane_stays_text():
+    for parts in {"answer": answer("<img> *a*")}, {"picture": picture("<img> *a*", note="<img>")}:
+        assert (
+            "&lt;img&gt; *a*" in (page := YourRunCard(record(**parts), None).html(True))
+            and "<img" not in page
+        )
 
 
 def test_an_edit_that_only_removes_a_line_is_named_by_that_line():

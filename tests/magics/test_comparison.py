@@ -69,9 +69,13 @@ def test_a_measurement_whose_assumption_fails_gives_no_answer(learner):
     assert "246" not in change_price(learner, "35", "123")
 
 
-def test_a_question_that_names_the_changed_number_gets_no_answer(learner):
-    assert "105" not in change_price(learner, "count = 2", "count = 3")
-    assert "A pair is sold" in read_card(learner.run("proof"))  # nothing else shows the change
+def test_the_answer_is_about_the_edited_run_and_a_false_proof_gives_no_verdict(learner):
+    replies = (
+        learner.run("price", "count = 2", "count = 3"),
+        *map(learner.run, ("measure", "answer", "proof")),
+    )
+    card = read_card(*replies)
+    assert "105" in card.splitlines()[0] and "A pair is sold" not in card
 
 
 def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):
@@ -83,20 +87,34 @@ def test_a_random_value_is_marked(learner):
     assert "*" in change_price(learner, "price = 35", "import random; price = random.randint(40, 50)")
 
 
-def test_a_proof_that_cannot_run_gives_no_verdict(learner):
-    replies = learner.run("price", ", price)", ", price); del count"), *map(learner.run, ("measure", "proof"))
-    assert "A pair is sold" not in read_card(*replies)
-
-
 def test_a_printed_password_stays_out_of_the_card(learner):
     card = change_price(learner, ", price)", ", 'nats://ann:sesame@shop')")
     assert "@shop" in card and "sesame" not in card
 
 
-def test_the_headline_of_the_picture_is_compared_and_a_queue_member_is_marked(learner):
+def test_without_an_answer_the_headline_is_the_panes(learner):
     learner.go("price", "route", "routing")
-    assert "ann" in learner.run("route", "pub b", "pub a").your_run["headline"]
-    assert "*" in read_card(learner.run("route", "bob", "cem"))
+    headline = learner.run("route", "pub b", "pub a").your_run["headline"]
+    pane = learner.front_end.call("print(natslab.current().view('routing').player.headline(None))")
+    assert "ann" in headline and headline == "".join(pane.texts).strip()
+
+
+def test_a_sentence_of_the_pane_that_the_run_has_not_changed_is_left_out(learner):
+    reply = learner.run("ack", "%natslab ack J c 2", "%nats pub other x")
+    del learner.front_end.sources["70-ack"]
+    assert "other" in reply.your_run["headline"]
+
+
+def test_a_timeout_names_the_client_that_has_not_reconnected(learner):
+    wait = """await nats.connect(natslab.current().url, name="shop", allow_reconnect=False)
+%natslab kill n1
+%natslab restart n1
+await asyncio.sleep(0.2)
+await asyncio.wait_for(asyncio.Event().wait(), 0.1)
+nc ="""
+    reply = learner.run("unread", "nc =", wait)
+    del learner.front_end.sources["70-unread"]
+    assert "shop" in reply.error and "shop" in reply.your_run["headline"]
 
 
 def test_what_only_a_poll_finds_is_not_compared(learner):
@@ -106,9 +124,11 @@ def test_what_only_a_poll_finds_is_not_compared(learner):
     assert not any("unhandled" in label for label in reply.your_run["counts"])
 
 
-def test_the_figure_of_the_picture_leads_and_equal_ones_are_left_out(learner):
+def test_the_figure_of_the_picture_is_compared_and_equal_ones_are_left_out(learner):
     reply = learner.run("ack", "2", "1")
     del learner.front_end.sources["70-ack"]
     card = read_card(reply)
-    assert "ack floor" in reply.your_run["headline"] and "1 (original: 0)" in card
-    assert "pending" not in card and "acks:" not in card and reply.your_run["counts"]["acks"] == ["1", "1"]
+    assert "ack floor of c: 1 (original: 0)" in card
+    assert (
+        "pending count" not in card and "acks:" not in card and reply.your_run["counts"]["acks"] == ["1", "1"]
+    )

@@ -17,15 +17,16 @@ from natslab._util.text import join_names
 from natslab.commands.common import shell_words
 from natslab.commands.learning.bet import AnswerCard, evaluate_answer
 from natslab.commands.learning.comparison.outcome import OriginalRun, OriginalRuns, Outcome
-from natslab.commands.learning.comparison.outcome_diff import list_words
 from natslab.commands.learning.comparison.output import MAX_VALUE, CellOutput, read_output
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.commands.learning.your_run import YourRunCard
 from natslab.errors import NatslabError
-from natslab.learning.answer_validity import is_measurement, is_outdated
+from natslab.learning.answer_validity import fits_edits
 from natslab.learning.bets import Answer
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
+from natslab.learning.pane_cues import Cue
+from natslab.magics.rewind.outlook import Outlook
 from natslab.magics.rewind.shell import Shell
 from natslab.playback.picture_facts import PictureFacts, read_facts
 from natslab.playback.player import Player
@@ -43,13 +44,16 @@ class EditedRun:
     cell: LessonCell
     edits: dict[str, str]
     record: RunRecord
+    start: int  # the event of the lab's tape after which it began
     result: str = ""
     failure: str = ""
     verdict: str = ""  # of the tape's check, if its section has one
+    has_timed_out: bool = False
     original: RunRecord | None = None
     display_id: str = ""  # of its card, once it has one
     text: str = ""  # of that card
     is_measurable: bool = True  # its variables are those that the prediction's answer expects
+    is_pictured: bool = False  # the picture below it has been read
 
 
 class Comparer:
@@ -78,10 +82,9 @@ class Comparer:
         return redact(lab.tape.secrets.mask_names(text) if lab else text)
 
     def _to_measured(self, answer: Answer) -> MeasuredAnswer:
-        value = one_line(self._mask(join_names(answer.seen)), MAX_VALUE) or "none"
-        place = "outside" if answer.is_outside_band else "within"
-        usual = f"which is {place} the original's usual range" if answer.band else ""
-        return MeasuredAnswer(answer.bet.question.replace("`", ""), value, usual)
+        value = one_line(self._mask(join_names(answer.seen)), MAX_VALUE) or "nothing"
+        sentence = answer.template.replace("`", "").replace("{}", value.replace("`", ""))
+        return MeasuredAnswer(value, sentence, not answer.is_outside_band if answer.band else None)
 
     def keep_output(self, cell: LessonCell, execution: Any) -> None:
         """Keep the output of an unedited run, from IPython's ExecutionResult."""
@@ -105,11 +108,14 @@ class Comparer:
             run.original = RunRecord(outcome, self._outputs.get(name), None, self._answers.get(name))
         elif run.cell.original.startswith("%%natslab snippet"):  # its own card says what happened
             run.record.outcome = dataclasses.replace(run.record.outcome, incidents=())
-        for edited, source in run.edits.items():
-            run.record.typed |= list_words(source) - list_words(self._lesson.cells[edited].original)
         code = run.edits.get(name, run.cell.original)
         run.record.is_random = bool(_DRAWS.search(code)) and "random.seed(" not in code
-        run.is_measurable = run.cell.may_fail == bool(run.record.output and run.record.output.error)
+        run.is_measurable = run.cell.may_fail == run.record.has_failed
+        if run.has_timed_out and (lab := self._session.lab):
+            outlook = Outlook(lab.tape)
+            outlook.update()
+            run.record.faults = self._mask(outlook.describe(lab.tape.now(), ""))
+        run.record.picture = self._read_pane(run)
         for cell in self._lesson.list_followers(run.cell):
             if cell.is_hidden:  # it may change the lab before the picture is taken
                 break
@@ -120,15 +126,10 @@ class Comparer:
         return self._session.state(OriginalRuns).get(run.cell.id) if self._session.lab else None
 
     def note_hidden_run(self, cell: LessonCell, failures: list[object]) -> None:
-        """Take the outcome of a proof or a measurement: its errors, and the lines of its false asserts."""
-        if (run := self._latest) is None:
-            return
+        """Take the errors and false asserts of a hidden cell. Those of a proof are about the original."""
         has_error = any(isinstance(failure, Exception) for failure in failures)
-        if has_error or (failures and cell.role == "measure"):
-            run.is_measurable = False
-        if cell.claim and not has_error and self._lesson.find_experiment(cell) == run.cell:
-            run.record.proofs[cell.claim.replace("`", "")] = not failures
-            self._publish(run)
+        if self._latest and (has_error or (failures and cell.role == "measure")):
+            self._latest.is_measurable = False
 
     def complete(self, cell: LessonCell) -> None:
         """Add a picture or an answer to the card of its experiment, if that is the latest to have run."""
@@ -138,28 +139,40 @@ class Comparer:
         if self._read_pictures(run, cell) or self._read_answer(run, cell):
             self._publish(run)
 
+    def _read_pane(self, run: EditedRun) -> PictureFacts | None:
+        """Return what the pane shows now, without sentences that the run has not changed."""
+        lab, cue = self._session.lab, self._lesson.find_cue(run.cell)
+        if not (lab and cue):
+            return None
+        before, now = (_read_picture(cue, lab.tape, n) for n in (run.start, lab.tape.head))
+        if before and now and before.headline == now.headline:  # such as if its filter no longer matches
+            return dataclasses.replace(now, headline="", note="")
+        return now
+
     def _read_pictures(self, run: EditedRun, cell: LessonCell) -> bool:
-        """Give both runs the facts of their first picture, if `cell` is that; return whether they got any."""
-        lab, kept = self._session.lab, self._find_recording(run)
-        if not (cell.is_picture and lab and kept and kept.pictured and run.original) or run.record.picture:
+        """Give both runs the facts of their first picture, if `cell` is that; return whether it is."""
+        cue = self._lesson.find_cue(run.cell)
+        if not (cell.is_picture and cue) or run.is_pictured:
             return False
-        run.original.picture = _read_picture(cell, kept.tape, kept.pictured)
-        run.record.picture = _read_picture(cell, lab.tape, lab.tape.head)
+        run.is_pictured, run.record.picture = True, self._read_pane(run)
+        if run.original and (kept := self._find_recording(run)) and kept.pictured:
+            run.original.picture = _read_picture(cue, kept.tape, kept.pictured)
         return True
 
     def _read_answer(self, run: EditedRun, cell: LessonCell) -> bool:
-        """Give a run the value of an answer cell, and return whether its question still applies."""
+        """Give a run the value of an answer cell if that still applies, and return whether it does."""
         if not (cell.is_answer and run.is_measurable):
             return False
         hidden = [c for c in self._lesson.list_followers(run.cell) if c.is_hidden and c.index < cell.index]
         bodies = (c.source.lstrip().partition("\n")[2] if c.role == "proof" else c.source for c in hidden)
         code = "\n".join(map(self._shell.ip.transform_cell, bodies))
         changes = [(self._lesson.cells[name].original, source) for name, source in run.edits.items()]
+        line, _, body = cell.source.lstrip().partition("\n")
+        sentence = " ".join(text for text in body.splitlines() if "{}" in text)
         with contextlib.suppress(NatslabError):
-            if is_measurement(shell_words.find_expressions(cell.source.lstrip().partition("\n")[0]), code):
+            if fits_edits(shell_words.find_expressions(line), sentence, code, changes):
                 answer = evaluate_answer(self._session, cell.source)
-                if not is_outdated(answer.bet.question, changes):
-                    run.record.answer = self._to_measured(answer)
+                run.record.answer = self._to_measured(answer) if all(answer.seen) else None
         return run.record.answer is not None
 
     def _publish(self, run: EditedRun) -> bool:
@@ -180,12 +193,9 @@ class Comparer:
         return True
 
 
-def _read_picture(cell: LessonCell, tape: Tape, n: int) -> PictureFacts | None:
-    """Return the facts of a picture cell at event `n`; None unless it just names a built-in view."""
-    if "{" in cell.source or " --latest" in cell.source:
-        return None
+def _read_picture(cue: Cue, tape: Tape, n: int) -> PictureFacts | None:
+    """Return the facts of a view at event `n`; None unless it is built in."""
     with contextlib.suppress(NatslabError):
-        match [word for word in shell_words.split(cell.source.partition("\n")[0]) if word != "--film"]:
-            case [_, _, name, *filters] if name in list_views():
-                return read_facts(Player(tape, name, tuple(filters)), n)
+        if cue.view in list_views():
+            return read_facts(Player(tape, cue.view, cue.filters), n, is_detailed=cue.is_detailed)
     return None

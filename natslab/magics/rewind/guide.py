@@ -20,7 +20,7 @@ from natslab.commands.learning.comparison.outcome import measure_outcomes
 from natslab.commands.learning.comparison.runs import RunRecord
 from natslab.commands.learning.pushed_faults import PushedFaults
 from natslab.commands.learning.rewind import RewindSetting
-from natslab.errors import Cancelled, LabError, NatslabError
+from natslab.errors import Cancelled, LabError, NatslabError, Timeout
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.learning.lesson_page import PAGE_KEY, LessonPage
@@ -339,6 +339,8 @@ class Guide:
             self._show_edits(edits)
             return await self._run_tracked(cell, source, run_cell)
         self._rewinder.keep_originals()
+        lab = self._session.lab
+        head = lab.tape.head if lab else 0
         with (
             self._rewinder.create_watchdog(cell, source) as dog,
             self._shell.explain_interrupts(lambda: dog.error),
@@ -349,13 +351,16 @@ class Guide:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
                 error = dog.error or result.error_in_exec
                 record = RunRecord(output=self._comparer.read_output(source, result, error))
-                has_card = await self._show_outcome(cell, record, error)
+                start = head if lab is self._session.lab else 0
+                has_card = await self._show_outcome(cell, record, start, error)
         if edits.keys() - {cell.id} or not has_card:  # the cell's own edit is in sight
             self._show_edits(edits)
         return result
 
-    async def _show_outcome(self, cell: LessonCell, record: RunRecord, error: BaseException | None) -> bool:
-        """Display the card of a changed run, and return whether there is one.
+    async def _show_outcome(
+        self, cell: LessonCell, record: RunRecord, start: int, error: BaseException | None
+    ) -> bool:
+        """Display the card of a changed run that began after event `start`, and return whether there is one.
 
         It has a question's answer if the lab has had just that question's changes.
         """
@@ -364,7 +369,8 @@ class Guide:
             await asyncio.sleep(AFTERMATH)
             lab.settle()
             record.outcome = measure_outcomes(lab.tape, {cell.id: period})[cell.id]
-        run = EditedRun(cell, self._rewinder.history.list_edits(self.lesson, cell.section), record)
+        run = EditedRun(cell, self._rewinder.history.list_edits(self.lesson, cell.section), record, start)
+        run.has_timed_out = isinstance(error, TimeoutError | Timeout | Cancelled)
         if question := self._find_question(cell):
             with self._confine(question.check):
                 run.failure = await self._check(question, error)

@@ -9,20 +9,11 @@ ABSENT = "–"  # in place of a value that a run does not have
 
 @dataclass(frozen=True)
 class Difference:
-    """A row of the comparison. All its texts are untrusted input.
-
-    Attributes
-    ----------
-    sentence: states the new value, as a headline; "" if the row is no use as one.
-    is_quoted: the sentence has all of `yours`, so a headline replaces the row.
-    varies: this value depends on timing or chance.
-    """
+    """A row of the comparison. All its texts are untrusted input. One that `varies` depends on chance."""
 
     label: str
     original: str
     yours: str
-    sentence: str = ""
-    is_quoted: bool = False
     varies: bool = False
 
     @property

@@ -13,7 +13,6 @@ from natslab.drawing.text import sanitize_text
 from natslab.playback.recording import Recording
 from natslab.tape.event import COPYING_CONSUMERS, Ack, Conn, Deliver, Event, Many, Pub, Snap, Store, Sub
 from natslab.tape.observations import Observation, Story, merge_similar, observe
-from natslab.tape.observations.observation import is_user
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.tape.tape import Tape
 
@@ -85,8 +84,6 @@ class Outcome:
     has_unobserved: bool = False  # a client was connected whose messages are not on the tape
     is_paced: bool = False  # messages were sent throughout, as by a background publisher
     receivers: Counter[str] = field(default_factory=Counter)  # messages by client
-    connections: Counter[str] = field(default_factory=Counter)  # new ones by server
-    seconds: float = 0.0
     has_queue_group: bool = False
 
     def is_exact(self, kind: str) -> bool:
@@ -145,17 +142,12 @@ def measure_outcomes(tape: Tape, periods: Mapping[str, tuple[float, float]]) -> 
                 break
     has_queue_group = any(isinstance(event, Sub) and event.queue for event in events)
     visits = _list_unobserved_visits(events)
-    opened = [event for event in events if isinstance(event, Conn) and event.state == "open" and event.no]
     return {
         name: dataclasses.replace(
             _summarize(found[name], name in fast),
             has_unobserved=any(a < end and start <= b for a, b in visits),
-            seconds=end - start,
             has_queue_group=has_queue_group,
             is_paced=_is_paced(sent, start, end),
-            connections=Counter(
-                each.place for each in opened if start <= each.t < end and not is_user(each.client)
-            ),
         )
         for name, (start, end) in periods.items()
     }

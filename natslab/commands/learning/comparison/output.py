@@ -33,16 +33,6 @@ class CellOutput:
     value: str | None = ""
     error: str = ""
 
-    @property
-    def is_complete(self) -> bool:
-        """Whether all of it can be compared."""
-        return None not in (self.printed, self.reported, self.value)
-
-    @property
-    def has_gaps(self) -> bool:
-        """Whether parts were left out, such as random ids."""
-        return any("…" in line for line in (*(self.printed or ()), *(self.reported or ()), self.value or ""))
-
 
 def read_output(
     source: str,

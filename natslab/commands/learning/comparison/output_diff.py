@@ -23,17 +23,10 @@ _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 
 
 def compare_errors(original: CellOutput, yours: CellOutput) -> list[Difference]:
-    """Return a difference if the runs have ended differently."""
-    if original.error == yours.error:
+    """Return a difference if the original had an error, and the edited run has ended differently."""
+    if original.error in ("", yours.error):
         return []
-    if not original.error:
-        return [Difference("error", ABSENT, yours.error, "The cell now ends with the error above.", True)]
-    sentence = (
-        "The cell now ends with another error." if yours.error else "The cell now ends without an error."
-    )
-    return [
-        Difference("error", one_line(original.error, 2 * MAX_VALUE), yours.error or "none", sentence, True)
-    ]
+    return [Difference("error", one_line(original.error, 2 * MAX_VALUE), yours.error or "none")]
 
 
 def compare_values(original: CellOutput, yours: CellOutput) -> list[Difference]:
@@ -58,9 +51,7 @@ def _read_items(value: str) -> dict[str, str]:
 
 
 def _compare_value(label: str, old: str, new: str) -> Difference:
-    label, (before, now) = one_line(label, MAX_VALUE), _shorten_pair(old, new)
-    sentence = f"{label or 'The result'} is now {now}." if now == new else ""
-    return Difference(label or "result", before, now, sentence, len(now) > MAX_LABEL // 2)
+    return Difference(one_line(label, MAX_VALUE) or "result", *_shorten_pair(old, new))
 
 
 def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -> list[Difference]:
@@ -71,7 +62,7 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
     if before == now:
         start = _count_common(original, yours)
         quotes = _quote_pair(original[start:], yours[start:])
-        return [Difference(f"from line {start + 1}", *quotes, "The same lines come in another order.")]
+        return [Difference(f"order from line {start + 1}", *quotes)]
     if len(original) == len(yours) and all(map(_is_similar, original, yours)):
         pairs = zip(original, yours, strict=True)
         return [
@@ -90,9 +81,8 @@ def compare_lines(original: Sequence[str] | None, yours: Sequence[str] | None) -
     if removed or added:
         differences.append(_compare_unpaired(removed, added))
     for line in (line for line in before if now[line] not in (0, before[line])):
-        quoted, times = one_line(line, MAX_LABEL), pluralize(now[line], "time")
-        sentence = f"The cell now shows “{quoted}” {times}."
-        differences.append(Difference(quoted, pluralize(before[line], "time"), times, sentence, True))
+        times = pluralize(before[line], "time"), pluralize(now[line], "time")
+        differences.append(Difference(one_line(line, MAX_LABEL), *times))
     return [*dict.fromkeys(differences)]
 
 
@@ -104,9 +94,8 @@ def _find_counterpart(old: str, removed: list[str], added: list[str]) -> str:
 
 def _compare_unpaired(removed: list[str], added: list[str]) -> Difference:
     label = "output" if removed and added else "new output" if added else "missing output"
-    sentence = _announce(added[0]) if added else _announce(removed[0], "no longer")
     varies = bool(removed and added) and all(map(_VARYING.search, added))
-    return Difference(label, *_quote_pair(removed, added), sentence, len(added) == 1, varies)
+    return Difference(label, *_quote_pair(removed, added), varies)
 
 
 def _is_similar(old: str, new: str) -> bool:
@@ -143,19 +132,8 @@ def _compare_line(old: str, new: str) -> Difference:
         or ", " in before + now
     ):
         values = (line.removeprefix(name + colon) if colon else line for line in (old, new))
-        difference = Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values))
-    else:
-        difference = Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now))
-    return dataclasses.replace(
-        difference,
-        sentence=_announce(new) if len(start + now) < MAX_VALUE else "",
-        is_quoted=difference.yours == new,
-        varies=varies,
-    )
-
-
-def _announce(line: str, when: str = "now") -> str:
-    return f"The cell {when} shows “{one_line(line.removesuffix('.'), MAX_VALUE)}”."
+        return Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values), varies)
+    return Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now), varies)
 
 
 def _count_common(a: Sequence[str], b: Sequence[str]) -> int:

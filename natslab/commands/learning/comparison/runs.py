@@ -8,12 +8,7 @@ from dataclasses import dataclass, field
 from natslab._util.text import format_int
 from natslab.commands.learning.comparison.difference import ABSENT, Difference
 from natslab.commands.learning.comparison.outcome import Outcome
-from natslab.commands.learning.comparison.outcome_diff import (
-    compare_counts,
-    compare_durations,
-    compare_incidents,
-    find_mention,
-)
+from natslab.commands.learning.comparison.outcome_diff import compare_counts
 from natslab.commands.learning.comparison.output import CellOutput
 from natslab.commands.learning.comparison.output_diff import (
     compare_errors,
@@ -27,16 +22,11 @@ ENOUGH_ROWS = 4  # counts and commands' reports only fill a comparison up to thi
 
 @dataclass(frozen=True)
 class MeasuredAnswer:
-    """A run's answer to the question of its prediction."""
+    """A run's answer to the question of its prediction: the `value`, and the lesson's `sentence` with it."""
 
-    question: str
     value: str
-    usual: str = ""  # for a random value, how it relates to the original's range
-
-    @property
-    def sentence(self) -> str:
-        """The question, followed by the value."""
-        return f"{self.question} In your run: {self.value}{self.usual and ', '}{self.usual}."
+    sentence: str
+    is_usual: bool | None = None  # for a random value, whether it is within the original's range
 
 
 @dataclass
@@ -47,49 +37,42 @@ class RunRecord:
     output: CellOutput | None = None
     picture: PictureFacts | None = None
     answer: MeasuredAnswer | None = None
-    proofs: dict[str, bool] = field(default_factory=dict)  # whether each passes, by its claim
-    typed: frozenset[str] = frozenset()  # the words that the learner's edits have added
     is_random: bool = False  # its code draws random values
+    faults: str = ""  # sentences on those of the lab, if the cell has waited in vain
+
+    @property
+    def has_failed(self) -> bool:
+        """Whether its cell has ended with an error."""
+        return bool(self.output and self.output.error)
 
 
 def list_differences(
     original: RunRecord, yours: RunRecord, *, output_varies: bool = False
 ) -> list[Difference]:
-    """Return the differences between two runs, those that say most about the experiment first."""
-    rows = _rank_differences(original, yours, output_varies)
-    if yours.is_random:
-        return [dataclasses.replace(row, varies=row.label != "error") for row in rows]
-    return rows
+    """Return the values that differ between two runs, those that say most about the experiment first.
 
-
-def _rank_differences(original: RunRecord, yours: RunRecord, output_varies: bool) -> list[Difference]:
+    The answers and the pictures' headlines are not among them, nor a value that only repeats the answers.
+    """
     errors, values, reports = [], [], []
     if original.output and yours.output:
         errors = compare_errors(original.output, yours.output)
         values = compare_values(original.output, yours.output)
         reports = compare_lines(original.output.reported, yours.output.reported)
-    if output_varies:
+    if output_varies or yours.is_random:
         values, reports = ([dataclasses.replace(d, varies=True) for d in part] for part in (values, reports))
-    picture = _compare_pictures(original.picture, yours.picture)
-    answer = _compare_answers(original.answer, yours.answer)
-    figures = [d for d in picture if not d.varies and not any(_is_same_fact(each, d) for each in values)]
-    specific = [*values, *figures]
-    named = [d for d in specific for each in answer if _is_same_fact(d, each)]  # these read better
-    repeated = [d for d in values for each in answer if d.values == each.values]
-    unstated = [d for d in specific if d not in named and d not in repeated]
-    ranked = [*errors, *(named[:1] or answer), *unstated]
-    if errors and errors[0].original == ABSENT:  # the rest would only show that the cell stopped early
-        return [each for each in ranked if each.yours != ABSENT]
-    ranked += compare_incidents(original.outcome, yours.outcome)
-    if not ranked:
-        ranked, reports = reports, []
-    stated = {each.values for each in ranked} - {("0", "1"), ("1", "0")}  # often a coincidence
-    counts = [d for d in compare_counts(original.outcome, yours.outcome) if d.values not in stated]
-    counts = [d for d in counts if not (d.varies and ranked)]
-    others = [*counts, *(each for each in picture if each.varies and not answer), *reports]
-    ranked += others[: max(0, ENOUGH_ROWS - len(ranked))]
-    outcomes = original.outcome, yours.outcome
-    return ranked or [*find_mention(*outcomes, yours.typed), *compare_durations(*outcomes)]
+    if yours.has_failed and not original.has_failed:  # the rest would only show that the cell stopped early
+        return [each for each in values if each.yours != ABSENT]
+    answers = {(original.answer.value, yours.answer.value)} if original.answer and yours.answer else set()
+    figures = [] if yours.is_random else _compare_figures(original.picture, yours.picture)
+    figures = [d for d in figures if not any(_is_same_fact(each, d) for each in values)]
+    unstated = [d for d in values if (d.original.strip("'"), d.yours.strip("'")) not in answers]
+    rows = [*errors, *unstated, *figures]
+    stated = ({each.values for each in rows} | answers) - {("0", "1"), ("1", "0")}  # often a coincidence
+    counts = [] if yours.is_random else compare_counts(original.outcome, yours.outcome)
+    if rows or any(before != now for before, now in answers):
+        reports = []  # they mostly echo the edit
+    others = [*(each for each in counts if each.values not in stated), *reports]
+    return rows + others[: max(0, ENOUGH_ROWS - len(rows))]
 
 
 def _is_same_fact(row: Difference, other: Difference) -> bool:
@@ -97,23 +80,11 @@ def _is_same_fact(row: Difference, other: Difference) -> bool:
     return row.values == other.values and row.label.partition(" of ")[0] in other.label
 
 
-def _compare_answers(original: MeasuredAnswer | None, yours: MeasuredAnswer | None) -> list[Difference]:
-    if not (original and yours) or original.value == yours.value:
-        return []
-    return [Difference(yours.question, original.value, yours.value, yours.sentence, True, bool(yours.usual))]
-
-
-def _compare_pictures(original: PictureFacts | None, yours: PictureFacts | None) -> list[Difference]:
-    """Return the figures that differ, or else the headlines if they do."""
+def _compare_figures(original: PictureFacts | None, yours: PictureFacts | None) -> list[Difference]:
     if not (original and yours):
         return []
-    figures = [
-        Difference(name, format_int(before), format_int(now), f"The {name} is now {format_int(now)}.")
+    return [
+        Difference(name, format_int(before), format_int(now))
         for name, now in yours.figures.items()
         if (before := original.figures.get(name, now)) != now
     ]
-    if figures or original.headline == yours.headline:
-        return figures
-    varies = original.gist == yours.gist
-    sentence = "" if varies else yours.headline
-    return [Difference("picture", original.headline, yours.headline, sentence, True, varies)]
