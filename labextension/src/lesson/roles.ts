@@ -7,6 +7,8 @@ import { isSolution } from '../resume/plan';
 /** A lesson magic's subcommand; `measure` for a cell tagged `check` that has none; otherwise plain `code` or `text`. */
 export type Role = 'predict' | 'answer' | 'check' | 'proves' | 'picture' | 'recall' | 'measure' | 'code' | 'text';
 
+export const OWNER_KEY = 'follows'; // in a hidden cell's metadata `natslab`: the id of its deleted experiment
+
 const CELL_MAGIC = /^\s*%%natslab (predict|answer|check|proves)\b/;
 const EXERCISE_NAME = /^\s*%%natslab \w+\s+(?:--band[ =]\S+\s+|--\S+\s+)*([\w-]+)/;
 const FOLLOWERS: Role[] = ['picture', 'measure', 'answer', 'proves', 'recall'];
@@ -44,9 +46,15 @@ export function isCollapsed({ metadata }: ICell): boolean {
   return !!(metadata.jupyter as { source_hidden?: boolean } | undefined)?.source_hidden;
 }
 
+/** Return whether the experiment to which a hidden cell belongs has been deleted; see orphans.ts. */
+export function isOrphan(cells: ICell[], index: number): boolean {
+  const owner = (cells[index].metadata.natslab as { [OWNER_KEY]?: unknown } | undefined)?.[OWNER_KEY];
+  return owner !== undefined && !cells.some(({ id, cell_type }) => id === owner && cell_type === 'code');
+}
+
 /**
  * Return the indexes of the cells that run together with the cell at `start`: the pictures, results and proofs up to the
- * next heading, prediction, task or other code. A task's check runs only with its solution.
+ * next heading, prediction, task, other code or deleted experiment. A task's check runs only with its solution.
  */
 export function followersOf(cells: ICell[], start: number): number[] {
   const followers: number[] = [];
@@ -58,6 +66,9 @@ export function followersOf(cells: ICell[], start: number): number[] {
     const role = roleOf(cells[i]);
     if (isInserted(cells, i)) {
       continue;
+    }
+    if (isOrphan(cells, i) && !isOrphan(cells, start)) {
+      break;
     }
     if (FOLLOWERS.includes(role) || (role === 'check' && isInTask)) {
       followers.push(i);

@@ -10,8 +10,9 @@ import { RESULT_ROLES } from '../result/groups';
 import { readExplainedFailure } from '../result/outputs';
 import { isOriginal, isSolution } from '../resume/plan';
 import { cellsOf, describeCell } from '../resume/run';
+import { markOrphans } from './orphans';
 import type { Prediction } from './prediction';
-import { answerIndex, experimentIndex, followersOf, roleOf } from './roles';
+import { answerIndex, experimentIndex, followersOf, isOrphan, roleOf } from './roles';
 import type { RunMonitor } from './run-monitor';
 import { revealOutcome, revealStep } from './scrolling';
 import { REPLACED_CLASS } from './translation';
@@ -70,6 +71,7 @@ export class Stepper {
     private panel: NotebookPanel,
     private monitor: RunMonitor
   ) {
+    markOrphans(panel);
     panel.sessionContext.connectionStatusChanged.connect((_, status) => {
       if (status !== 'connected') {
         this.queue.forEach(entry => (entry.predatesOutage = true));
@@ -151,7 +153,8 @@ export class Stepper {
   /** Select the first cell below `cell` that needs the learner. */
   private selectNext(cell: Cell): void {
     const { widgets } = this.panel.content;
-    const isDone = (later: Cell): boolean => this.followers.includes(later) || later.hasClass(REPLACED_CLASS) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
+    const cells = cellsOf(this.panel);
+    const isDone = (later: Cell): boolean => isOrphan(cells, widgets.indexOf(later)) || this.followers.includes(later) || later.hasClass(REPLACED_CLASS) || (later.hasClass(FOLDED_CLASS) && !isDue(later) && !later.node.querySelector('.natslab-result-card'));
     const last = this.hasCards ? cell : widgets[widgets.length - 1]; // selecting a folded cell would unfold it
     this.select(cell, widgets.slice(widgets.indexOf(cell) + 1).find(later => !isDone(later)) ?? last);
   }

@@ -165,6 +165,26 @@ def test_ctrl_enter_keeps_a_guess_and_no_card_outlives_its_code(folder, notebook
     expect(page.locator(".natslab-label").last).to_be_visible()
 
 
+def test_the_proof_of_a_deleted_experiment_does_not_run_with_the_previous_one(folder, notebook):
+    lesson = open_copy(folder, notebook, [CELLS[0], "n = 5", CELLS[4], "n = 7", CELLS[4], "n"])
+    page = lesson.page
+
+    def step_from_first():
+        lesson.cell(1).focus()
+        page.keyboard.press("Shift+Enter")
+
+    def has_run(index):
+        return page.evaluate(f"i => {CONTENT}.widgets[i].model.executionCount !== null", index)
+
+    lesson.run(0)
+    page.evaluate(f"{CONTENT}.model.sharedModel.deleteCell(3)")
+    step_from_first()
+    expect(lesson.cell(1).locator(TESTED)).to_be_visible()
+    page.wait_for_function(f"() => {CONTENT}.activeCellIndex === 4")
+    lesson.run(4)  # the kernel has had every earlier request
+    assert has_run(2) and not has_run(3)
+
+
 def test_pictures_have_their_own_buttons_only_without_the_pane(folder, own_page, notebook):
     (folder / without_pane.NAME).write_text(json.dumps(without_pane.build_lesson()))
     lesson = notebook(f"{folder.name}/{without_pane.NAME}")
