@@ -18,21 +18,23 @@ def fits_edits(
     """Return whether an answer is still true after these changes, each a cell's old and new source.
 
     The answer puts the values of `expressions` into `sentence`, and may rely on the Python in `hidden_code`.
-    It must only read or count, and name nothing that a change has removed. After a change that adds a step,
-    it may be about another one.
+    It must only read or count, and use no name or text that a change has removed. Its sentence must not name
+    what a change has added either, as "the worker in WEST" does once there are two. After a change that adds
+    a step, the answer may be about another step.
     """
     if (code := _trace(expressions, hidden_code)) is None:
         return False
     nodes = [node for tree in code for node in ast.walk(tree)]
     texts = (node.value for node in nodes if isinstance(node, ast.Constant) and isinstance(node.value, str))
-    words = _list_words(" ".join([sentence, *texts]))
+    in_code, in_sentence = _list_words(" ".join(texts)), _list_words(sentence)
     variables = {node.id for node in nodes if isinstance(node, ast.Name)}
     for old, new in changes:
         before, after = _list_lines(old), _list_lines(new)
         if len(after) > len(before) or variables & (_list_set(old) - _list_set(new)):
             return False
-        removed, added = " ".join(set(before) - set(after)), " ".join(set(after) - set(before))
-        if words & (_list_words(removed) - _list_words(added)):
+        removed = _list_words(" ".join(set(before) - set(after)))
+        added = _list_words(" ".join(set(after) - set(before)))
+        if in_code & (removed - added) or in_sentence & (removed ^ added):
             return False
     return True
 
@@ -79,4 +81,4 @@ def _list_lines(source: str) -> list[str]:
 
 
 def _list_words(text: str) -> set[str]:
-    return set(re.findall(r"\d+|[^\W\d]\w*(?:[.-]\w+)*", text.lower()))
+    return set(re.findall(r"\d+|[^\W\d]\w*", text.lower()))

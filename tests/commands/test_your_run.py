@@ -180,7 +180,8 @@ def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, 
     ("old", "new", "applies"),
     [
         ("--count 3", "--count 5", True),
-        ("%natslab kill worker-a\n", "", True),
+        ("%natslab kill ann\n", "", True),
+        ("ann", "worker", False),
         ("%natslab kill", "# my note\n%natslab kill", True),
         ("%natslab kill", "%nats pub b x\n%natslab kill", False),
         ("hello", "hi", False),
@@ -189,7 +190,7 @@ def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, 
     ],
 )
 def test_an_answer_is_withheld_after_an_edit_of_what_it_relies_on(old, new, applies):
-    source = "got = %nats sub a\n%natslab kill worker-a\n%nats pub a hello --count 3 --sleep 80ms"
+    source = "got = %nats sub a\n%natslab kill ann\n%nats pub a hello --count 3 --sleep 80ms"
     changes = [(source, source.replace(old, new))]
     assert fits_edits(["got.count('hello')"], "In 80 ms, the worker got {}.", "", changes) == applies
 
@@ -203,9 +204,9 @@ def test_lines_of_one_shape_are_not_paired_by_guessing():
     assert rows(record("a 1\na 2"), record("a 3")) == [("output", "a 1\na 2", "a 3")]
 
 
-def test_the_shares_of_a_queue_group_are_not_compared():
+def test_only_a_receiver_that_one_run_lacks_is_compared_and_not_in_a_queue_group():
     def compare(is_group):
-        shares = Counter(ann=5, bob=5), Counter(ann=5, bob=9)
+        shares = Counter(ann=5, bob=5), Counter(ann=4, bob=6, cem=9)
         return [
             d.yours for d in compare_counts(*(Outcome(receivers=s, has_queue_group=is_group) for s in shares))
         ]

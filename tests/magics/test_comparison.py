@@ -78,6 +78,11 @@ def test_the_answer_is_about_the_edited_run_and_a_false_proof_gives_no_verdict(l
     assert "105" in card.splitlines()[0] and "A pair is sold" not in card
 
 
+def test_an_empty_result_is_no_answer(learner):
+    assert "They cost" not in change_price(learner, "print('price:', price)", "print(1); sum = lambda _: []")
+    learner.own("del sum")
+
+
 def test_an_added_step_is_compared_by_its_log_and_gets_no_answer(learner):
     card = change_price(learner, "35", "41\nimport logging; logging.warning('dear')")
     assert "dear" in card and "82" not in card

@@ -69,9 +69,11 @@ class Comparer:
     def read_output(self, source: str, execution: Any, error: BaseException | None) -> CellOutput:
         """Return the output of the cell that has just run, without secrets."""
         printed, results = self._shell.read_shown()
-        return read_output(
-            source, printed, [*results, execution.result], error, self._mask, self._mask_report
-        )
+        value, last_line = execution.result, source.rstrip().rpartition("\n")[2]
+        if value is None and error is None and not source.lstrip().startswith("%%"):
+            # IPython reports no result while another display hook is installed, as by `capture_output`.
+            value = self._shell.ip.user_ns.get(last_line)
+        return read_output(source, printed, [*results, value], error, self._mask, self._mask_report)
 
     def _mask(self, text: str) -> str:
         lab = self._session.lab
@@ -140,12 +142,15 @@ class Comparer:
             self._publish(run)
 
     def _read_pane(self, run: EditedRun) -> PictureFacts | None:
-        """Return what the pane shows now, without sentences that the run has not changed."""
+        """Return what the pane shows now, without sentences that the run has not changed.
+
+        Those are about an earlier cell, or about a subject or a stream that the edit has replaced.
+        """
         lab, cue = self._session.lab, self._lesson.find_cue(run.cell)
         if not (lab and cue):
             return None
         before, now = (_read_picture(cue, lab.tape, n) for n in (run.start, lab.tape.head))
-        if before and now and before.headline == now.headline:  # such as if its filter no longer matches
+        if before and now and (before.headline, before.note) == (now.headline, now.note):
             return dataclasses.replace(now, headline="", note="")
         return now
 
@@ -172,7 +177,8 @@ class Comparer:
         with contextlib.suppress(NatslabError):
             if fits_edits(shell_words.find_expressions(line), sentence, code, changes):
                 answer = evaluate_answer(self._session, cell.source)
-                run.record.answer = self._to_measured(answer) if all(answer.seen) else None
+                # An empty result may only mean that none of the foreseen cases has occurred.
+                run.record.answer = self._to_measured(answer) if any(answer.seen) else None
         return run.record.answer is not None
 
     def _publish(self, run: EditedRun) -> bool:

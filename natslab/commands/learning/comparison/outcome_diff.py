@@ -34,7 +34,7 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
         differences += [
             Difference(f"messages received by {name}", format_int(before[name]), format_int(now[name]))
             for name in names
-            if before[name] != now[name]
+            if not (before[name] and now[name])  # otherwise a weighted mapping may have drawn the shares
         ]
     return differences
 
