@@ -91,6 +91,11 @@ def test_one_change_is_stated_once():
     assert card.headline == "It got 5." and card.text().count("5") == card.text().count("3") == 1
 
 
+def test_a_report_does_not_repeat_a_count():
+    old, new = (record(value=Text(f"Sent {n}"), outcome=Outcome(Counter(published=n))) for n in (3, 5))
+    assert rows(old, new) == [("messages published", "3", "5")]
+
+
 def test_the_headline_is_the_answer_or_the_pane_or_an_event_but_never_the_output():
     outcome = Outcome(incidents=(Incident("published", Significance.ROUTINE, "Sent."),))
     parts = {"answer": answer(5), "picture": picture("Drawn."), "outcome": outcome}

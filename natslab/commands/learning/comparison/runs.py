@@ -71,6 +71,7 @@ def list_differences(
     counts = [] if yours.is_random else compare_counts(original.outcome, yours.outcome)
     if rows or any(before != now for before, now in answers):
         reports = []  # they mostly echo the edit
+    reports = [each for each in reports if each.values not in {count.values for count in counts}]
     others = [*(each for each in counts if each.values not in stated), *reports]
     return rows + others[: max(0, ENOUGH_ROWS - len(rows))]
 
