@@ -197,7 +197,8 @@ def test_only_a_plain_measurement_answers_for_an_edited_run(expression, hidden, 
 def test_an_answer_is_withheld_after_an_edit_of_what_it_relies_on(old, new, applies):
     source = "got = %nats sub a\n%natslab kill ann\n%nats pub a hello --count 3 --sleep 80ms"
     changes = [(source, source.replace(old, new))]
-    assert fits_edits(["got.count('hello')"], "In 80 ms, the worker got {}.", "", changes) == applies
+    sentence = "In 80 ms, the worker got {}."
+    assert fits_edits(["got.count('hello')"], sentence, "", changes) == applies
 
 
 def test_an_unchanged_answer_is_stated_beside_a_side_effect():
