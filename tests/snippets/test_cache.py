@@ -68,5 +68,5 @@ def test_a_full_disk_is_not_blamed_on_the_code(tmp_path):
         return tools.run_tool("compiling", [sys.executable, "-c", f"exit({line!r})"], tmp_path)
 
     with pytest.raises(CommandError, match="disk"):
-        compile_with("write /cache/a: no space left on device")
-    assert compile_with('a.go:3: "no space left on device" is not used').exit_code == 1
+        compile_with("write /cache/a: no space left on device")  # not a message
+    assert compile_with('a.go:3: "no space left on device" is not used').exit_code == 1  # not a message

@@ -9,6 +9,7 @@ import pytest
 from natslab import Lab
 from natslab.peers.downloads import find_download
 from tests.kit.waiting import TIMEOUT
+from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 
 pytestmark = pytest.mark.slow
@@ -44,7 +45,7 @@ try: {package}.connect(int(sys.argv[1]))
 except Exception: pass"""
     result, output = run("a.py", code, decoy, {f"{package}.py": PYTHON_OPENER})
     assert result.exit_code == 0 and cause in output
-    assert "go to the lab" not in " ".join(result.notes)
+    assert not mentions(result.notes, "lab")
 
 
 def test_a_socket_to_an_address_from_the_environment_goes_to_the_lab(run, decoy, monkeypatch):
@@ -70,7 +71,7 @@ def test_node_refuses_another_client(run, decoy, code, cause):
         "client.cjs": "module.exports = require('@nats-io/nats-core').wsconnect;",
     }
     result, output = run("a.cjs", f"const port = Number(process.argv[2]);\n{code};", decoy, files)
-    assert result.exit_code == 1 and cause in output.partition("\n")[0] and "goes to the lab" not in output
+    assert result.exit_code == 1 and cause in output.partition("\n")[0] and not mentions(output, "goes")
 
 
 @pytest.mark.parametrize("greeting", [b"INFO {}\r\n", b"220 mail\r\n"])
