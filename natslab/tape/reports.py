@@ -182,6 +182,7 @@ class Advisory(msgspec.Struct):
     subject: str = ""
     request: Request | str | None = None
     client: object = ""  # in an audit, its label
+    purged: int | None = None  # in the audit of a purge, the number of messages that it removed
 
     @property
     def kind(self) -> str:

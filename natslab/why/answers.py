@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from natslab._util.subjects import overlaps
-from natslab._util.text import available_hint, join_names
+from natslab._util.text import available_hint, inflect, join_names
 from natslab.drawing.text import sanitize_text
 from natslab.errors import CommandError
 from natslab.explain.matching import find_entries
@@ -30,6 +30,7 @@ MAX_EXIT_DELAY = 2.0  # seconds from an error to the exit that it causes
 
 _UNKNOWN = "The tape does not show why."
 _MISSES = ("not delivered", "no responders")
+_ABSENCES = ("late subscriber", "ended", "limit")
 _NEED_A_CAUSE = (
     *_MISSES,
     "redelivered",
@@ -235,6 +236,8 @@ def _explain_observations(history: History, observed: list[Observation], *, is_w
         topic, cause = causes.get(each.first) or (_find_topic(each), each.cause)
         lowest = NOTABLE if topic else ROUTINE
         finding = _convert(each, topic, max(each.significance, lowest), cause)
+        if each.kind == "no responders" and topic in _ABSENCES:  # a stream would answer a request itself
+            finding = replace(finding, remedy=REMEDIES["absent responder"])
         findings.append(explain_repeat(history, each, finding))
     return findings
 
@@ -282,15 +285,21 @@ def _answer(finding: Finding, libraries: list[Library]) -> Answer:
 
 
 def _name_subject(finding: Finding) -> str:
-    """Return a finding's sentence, with its stream or its subjects if it names none of them."""
-    subjects = sorted(each for each in finding.subjects if each)
-    stream = finding.stream.removeprefix("KV_")
+    """Return a finding's sentence, with its stream and its subjects if it names none of them.
+
+    A consumer's name is not enough, because a library often makes it up.
+    """
+    stream, is_bucket = finding.stream.removeprefix("KV_"), finding.stream.startswith(BUCKETS)
+    subjects = sorted(each for each in set(finding.subjects) if each)
     words = {*re.split(r"[\s,()“”]+|[.:](?=\s|$)", f"{finding.sentence} {finding.cause}")}
-    names = (stream, finding.consumer, *subjects)
-    if not (stream or subjects) or any({clip(name), clip(name, 60)} & words for name in names if name):
+    names = [name for name in (stream, *subjects) if name]
+    if not names or any({clip(name), clip(name, 60)} & words for name in names):
         return finding.sentence
-    listed = join_names([*(clip(each, 60) for each in subjects[:3]), *["others"] * bool(subjects[3:])])
-    return f"{finding.sentence.removesuffix('.')} ({f'in {clip(stream)}' if stream else f'on {listed}'})."
+    places = [f"{'bucket' if finding.stream.startswith('KV_') else 'stream'} {clip(stream)}"] * bool(stream)
+    if subjects and not is_bucket:
+        listed = join_names([*(clip(each, 60) for each in subjects[:3]), *["others"] * bool(subjects[3:])])
+        places.append(f"{inflect(len(subjects), 'subject')} {listed}")
+    return f"{finding.sentence.removesuffix('.')} ({', '.join(places)})."
 
 
 def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: int) -> bool:

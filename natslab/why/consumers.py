@@ -142,8 +142,8 @@ class ConsumerFates:
             who = f" to {join_names(names)}" if 0 < len(names) <= 3 and all(names) else ""
             cause = f"{'They were' if count > 1 else 'It was'} delivered{who}. "
             has_left = bool(clients) and all(client in self._history.context.absent for client in clients)
-            if has_left and self._was_unsubscribed(held[-1].seq):
-                cause += "The client ended its subscription and left before it had acked. "
+            if has_left:
+                cause += "The client left without acking, or before its ack was sent from its buffer. "
             if held and all(map(record.last_chance, held)):
                 cause += f"That was the last delivery, because max_deliver is {record.max_deliver}."
             else:
@@ -179,11 +179,6 @@ class ConsumerFates:
                     cause += " An ordered consumer always has that policy, whatever you pass."
                 sentence = f"{self._label} will not deliver {{messages}} again."
                 yield self._describe("ack none", sentence, cause, NOTABLE, (e.seq for e in self._new))
-
-    def _was_unsubscribed(self, seq: int) -> bool:
-        """Return whether a client has ended the subscription that got a message's latest delivery."""
-        delivery = next((event for event in reversed(self._deliveries) if event.seq == seq), None)
-        return delivery is not None and self._history.find_unsubscribe(delivery) < math.inf
 
     def _find_undelivered(self) -> Iterator[Finding]:
         record, target = self._record, self._config.get("deliver_subject", "")

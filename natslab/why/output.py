@@ -160,7 +160,9 @@ def _explain_errors(history: History, report: RunReport, findings: list[Finding]
         rank = SURPRISE if is_ending or (entry.level == "problem" and not error.is_timeout) else ROUTINE
         sentence = f"The output of {clip(report.client)} has the error “{error.text}”."
         subjects = (error.subject,) * bool(error.subject)
-        yield Finding("error", sentence, entry.means, 0, rank, subjects, (report.client,), remedy=remedy)
+        # Workers time out all day, and the catalogue's text on a timeout says what to do about it.
+        cause = "" if error.is_timeout and not is_ending else entry.means
+        yield Finding("error", sentence, cause, 0, rank, subjects, (report.client,), remedy=remedy)
 
 
 def _find_errors(output: str) -> Iterator[tuple[Entry, str, str]]:

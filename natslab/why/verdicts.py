@@ -15,6 +15,8 @@ from natslab.why.output import RunReport, list_reports
 
 #: They do no harm alone, but can lead to any other problem.
 RISKS = ("blocked", "one at a time", "inactive")
+#: A request whose reply is late or missing. Only its program knows whether it has timed out.
+WAITS = ("slow reply", "timeout")
 
 #: A replay ranks these lower, so that they are no headline.
 _PROBLEMS = ("no stream", "captured", "no deliver group")
@@ -76,7 +78,7 @@ class Verdicts:
         if topic in _WITHHOLDING and any(map(self._is_starved, self._list_consumers(finding))):
             return True
         reports = [each for each in self._reports if self._is_about(each, finding)]
-        if topic == "slow reply":  # only the program knows its timeout
+        if topic in WAITS:
             return any(each.has_timeout for each in reports)
         is_delay = topic in _WITHHOLDING or (topic in _DELAYS and finding.rank >= NOTABLE)
         return is_delay and any(each.has_timed_out for each in reports)

@@ -4,7 +4,7 @@ import msgspec
 import pytest
 
 from natslab.explain.catalogue import load_group
-from natslab.tape.event import End, Hop, Pub, Snap, Store, Sub
+from natslab.tape.event import End, Hop, Pub, Snap, Sub
 from natslab.tape.observations import Observation, Story, observe
 from natslab.tape.observations.story import apply_actor
 from natslab.tape.observations.texts.kinds import DETAIL, NOTABLE, SURPRISE
@@ -12,8 +12,7 @@ from natslab.tape.tape import Tape
 from natslab.why.answers import Answer, ask
 from natslab.why.choice import shows_deleted
 from natslab.why.output import REPORT, read_errors
-from natslab.why.remarks import drop_needless_advice, select_remarks
-from natslab.why.remedies import REMEDIES
+from natslab.why.remarks import select_remarks
 
 FETCH = 'Traceback (most recent call last):\n  File "/lib/nats/js/client.py", line 1, in fetch\n'
 
@@ -114,17 +113,11 @@ def test_selection(ranks, expected):
 
 
 @pytest.mark.parametrize(
-    ("topic", "event", "has_advice"),
-    [
-        ("ended", End(of="request", id="m", outcome="no responders"), False),
-        ("ended", End(of="trace", id="m", outcome="nobody"), True),
-        ("conflict", Store(stream="S", error="xyz"), False),
-        ("request failed", Snap(what="api error"), False),
-    ],
+    ("output", "is_shown"), [("Request timed out", True), ("TIMEOUT", True), ("ran out of time", False)]
 )
-def test_a_run_that_ended_well_keeps_the_advice_on_losses_and_repeats(topic, event, has_advice):
-    (remark,) = drop_needless_advice([Answer(topic, "", "", REMEDIES[topic], event.n, SURPRISE)], [event])
-    assert bool(remark.remedy.advice) == has_advice
+def test_a_slow_reply_is_shown_if_the_program_mentions_a_timeout(output, is_shown):
+    answers = [Answer(topic, "", "", None, 0, NOTABLE) for topic in ("slow reply", "filter")]
+    assert select_remarks(answers, output) == answers[:1] * is_shown
 
 
 def test_a_view_shows_a_deleted_store_until_it_is_recreated():

@@ -106,7 +106,8 @@ with contextlib.suppress(nats.errors.NoRespondersError): await nc.request(nc.new
     with Lab.start() as lab:
         result = run(lab, START + code, "")
         assert {answer.topic for answer in result} == {"invalid subject", "no responders"}
-        assert [answer.topic for answer in result if answer.remedy.advice] == ["invalid subject"]
+        assert all(answer.remedy.advice for answer in result)
+        assert list(result) == list(lab.run("natslab why"))[:2]
         assert "--all" in result.text()
         topics = {answer.topic for answer in lab.run("natslab why --all")}
     assert "retention" in topics and not topics & {"inactive", "request failed"}

@@ -187,6 +187,46 @@ def test_a_create_over_a_marker_that_was_only_counted_is_no_refusal():
     )
 
 
+@pytest.mark.parametrize(("output", "problems"), [("nats: timeout", ["timeout"]), ("", [])])
+def test_a_running_program_that_prints_a_timeout_has_waited_in_vain(output, problems):
+    events = (
+        Sub(client="app", sid=1, subject="r"),
+        Pub(id="m", client="app", subject="q", reply="r", timeout=-1),
+        Recv(id="m", client="other", sid=1, subject="q", pattern="q"),
+    )
+    assert list_problems(*events, report(output, None)) == problems
+
+
+@pytest.mark.parametrize("code", [None, 0, 1])
+def test_a_timeout_is_explained_only_if_it_ended_the_program(code):
+    (answer,) = explain(report("nats: timeout", code))
+    assert bool(answer.cause) == (code == 1)
+
+
+@pytest.mark.parametrize(("of", "outcome"), [("request", "no responders"), ("trace", "nobody")])
+def test_a_stream_is_the_remedy_for_a_publish_but_not_for_a_request(of, outcome):
+    subscription = (Sub(client="other", sid=1, subject="q", state=state) for state in ("open", "closed"))
+    message = Pub(id="m", client="app", subject="q", timeout=int(of == "request"))
+    (answer,) = explain(*subscription, message, End(of=of, id="m", outcome=outcome))
+    assert answer.topic == "ended" and ("stream" in answer.remedy.advice) == (of == "trace")
+
+
+def test_a_remark_on_a_consumer_names_the_stream_and_the_subject():
+    events = stream("S"), consumer(), store("S", 1, "jobs.new"), deliver(), Conn(client="app", state="closed")
+    (answer,) = explain(*events)
+    assert "stream S" in answer.sentence and "jobs.new" in answer.sentence
+
+
+@pytest.mark.parametrize(
+    ("purged", "removed"), [(1, "message 1."), (3, "3 messages."), (9, "1 to 9."), (None, "1 to 9.")]
+)
+def test_a_purge_beyond_the_last_sequence_removes_only_what_the_server_counted(purged, removed):
+    audit = {"type": "api_audit", "subject": "$JS.API.STREAM.PURGE.S", "purged": purged}
+    drops = Drop(stream="S", seq=1, why="purged"), Drop(stream="S", seq=2, last=9, count=8, why="purged")
+    (answer,) = explain(stream("S"), store("S", 1), Snap(what="advisory", data=audit), *drops)
+    assert answer.sentence.endswith(removed)
+
+
 DROPPING = """async def report(error): print(error); seen.set()
 seen = asyncio.Event()
 client = await nats.connect(error_cb=report)

@@ -35,7 +35,7 @@ from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.why.answers import Answers, ask
 from natslab.why.choice import FLOW, choose_view, shows_deleted
-from natslab.why.remarks import drop_needless_advice, select_remarks
+from natslab.why.remarks import select_remarks
 
 UPDATE_PERIOD = 0.3  # seconds between updates of a snippet in the background
 MAX_LATER_LINES = 20
@@ -72,11 +72,9 @@ class SnippetCard(WhyCard):
         report = record_report(snippet)
         events = lab.tape.order.between(max(lab.tape.first, snippet.since), lab.tape.head)
         found = ask(lab.tape, since=snippet.since)
-        facts, remarks = found.items, select_remarks(found.items)
+        facts, remarks = found.items, select_remarks(found.items, snippet.output)
         is_unexplained = (self.exit_code or 0) > 0 and not report.errors
         self._omitted = [] if self._shows_all else [answer for answer in facts if answer not in remarks]
-        if self.exit_code == 0:
-            remarks = drop_needless_advice(remarks, events)
         caveats = found.caveats + ["The output has no NATS error that natslab knows."] * is_unexplained
         self.answers = Answers(facts if self._shows_all else remarks, caveats)
         self._has_connected = any(isinstance(e, Conn) and e.client == snippet.name for e in events)

@@ -262,6 +262,17 @@ def _explain_gap(context: Context, stream: Stream, first: int, last: int) -> tup
     return "filtered out" if origin and origin.messages >= origin.last >= last else "filtered or gone", ""
 
 
+def _count_purged(stream: Stream, event: Drop) -> int:
+    """Return how many of a purge's sequences were messages, and take them off the reported number.
+
+    A purge up to a sequence beyond the last skips the sequences between, which look like unseen messages.
+    """
+    if (reported := stream._purged) is None:
+        return event.count
+    stream._purged = max(0, reported - event.count)
+    return min(event.count, reported) if event.seq > stream.last else event.count
+
+
 def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
     """Observe that messages left a stream, or that a client dropped them."""
     why, last = event.why, max(event.seq, event.last)
@@ -275,10 +286,13 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         reason, evidence = _explain_gap(context, stream, event.seq, last)
         yield Observation("gap", event.stream, seqs=[(event.seq, last)], reason=reason, evidence=evidence)
         return
-    stream.messages -= event.count
+    count = _count_purged(stream, event) if why == "purged" else event.count
+    if not count:
+        return
+    stream.messages -= count
     stream.is_interrupted &= why != "purged"
-    seqs = [(event.seq, last)] if event.seq and event.count == last - event.seq + 1 else []
-    observation = Observation("removed", event.stream, "", {}, seqs, event.count)
+    seqs = [(event.seq, last)] if event.seq and count == last - event.seq + 1 else []
+    observation = Observation("removed", event.stream, "", {}, seqs, count)
     if why in ("acked", "terminated"):
         observation.evidence, observation.significance = why, ROUTINE
         why = str(stream.config.get("retention", ""))
