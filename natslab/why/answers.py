@@ -299,7 +299,9 @@ def _name_subject(finding: Finding) -> str:
     if subjects and not is_bucket:
         listed = join_names([*(clip(each, 60) for each in subjects[:3]), *["others"] * bool(subjects[3:])])
         places.append(f"{inflect(len(subjects), 'subject')} {listed}")
-    return f"{finding.sentence.removesuffix('.')} ({', '.join(places)})."
+    text = finding.sentence.removesuffix(".")
+    opening = f"{text[:-1]}; " if text.endswith(")") else f"{text} ("
+    return f"{opening}{', '.join(places)})."
 
 
 def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: int) -> bool:

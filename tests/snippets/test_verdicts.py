@@ -1,5 +1,7 @@
 """A verdict is about the finished run, and only a loss, a repeat, a refusal or a stall gets a remedy."""
 
+import re
+
 import msgspec
 import pytest
 
@@ -217,14 +219,13 @@ def test_a_remark_on_a_consumer_names_the_stream_and_the_subject():
     assert "stream S" in answer.sentence and "jobs.new" in answer.sentence
 
 
-@pytest.mark.parametrize(
-    ("purged", "removed"), [(1, "message 1."), (3, "3 messages."), (9, "1 to 9."), (None, "1 to 9.")]
-)
-def test_a_purge_beyond_the_last_sequence_removes_only_what_the_server_counted(purged, removed):
+@pytest.mark.parametrize("ranges", [[(1, 9)], [(1, 2), (3, 9)]])
+@pytest.mark.parametrize(("purged", "last"), [(0, 2), (2, 2), (4, 4), (9, 9), (None, 9)])
+def test_a_purge_beyond_the_last_sequence_removes_only_what_the_server_counted(ranges, purged, last):
     audit = {"type": "api_audit", "subject": "$JS.API.STREAM.PURGE.S", "purged": purged}
-    drops = Drop(stream="S", seq=1, why="purged"), Drop(stream="S", seq=2, last=9, count=8, why="purged")
-    (answer,) = explain(stream("S"), store("S", 1), Snap(what="advisory", data=audit), *drops)
-    assert answer.sentence.endswith(removed)
+    drops = (Drop(stream="S", seq=a, last=b, count=b - a + 1, why="purged") for a, b in ranges)
+    (answer,) = explain(stream("S"), store("S", 1), store("S", 2), Snap(what="advisory", data=audit), *drops)
+    assert re.findall(r"\d+", answer.sentence) == ["1", str(last)]
 
 
 DROPPING = """async def report(error): print(error); seen.set()

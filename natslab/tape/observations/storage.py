@@ -270,7 +270,8 @@ def _count_purged(stream: Stream, event: Drop) -> int:
     if (reported := stream._purged) is None:
         return event.count
     stream._purged = max(0, reported - event.count)
-    return min(event.count, reported) if event.seq > stream.last else event.count
+    unseen = max(0, max(event.seq, event.last) - stream.last)
+    return min(event.count, max(reported, event.count - unseen))
 
 
 def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
@@ -291,7 +292,7 @@ def on_drop(context: Context, event: Drop) -> Iterator[Observation]:
         return
     stream.messages -= count
     stream.is_interrupted &= why != "purged"
-    seqs = [(event.seq, last)] if event.seq and count == last - event.seq + 1 else []
+    seqs = [(event.seq, event.seq + count - 1)] if event.seq and event.count == last - event.seq + 1 else []
     observation = Observation("removed", event.stream, "", {}, seqs, count)
     if why in ("acked", "terminated"):
         observation.evidence, observation.significance = why, ROUTINE
