@@ -143,7 +143,9 @@ class ConsumerFates:
             cause = f"{'They were' if count > 1 else 'It was'} delivered{who}. "
             has_left = bool(clients) and all(client in self._history.context.absent for client in clients)
             if has_left:
-                cause += "The client has left. It may have acked without flushing its buffer. "
+                cause += (
+                    "The client has left. It did not ack, or its ack was lost, as in an unflushed buffer. "
+                )
             if held and all(map(record.last_chance, held)):
                 cause += f"That was the last delivery, because max_deliver is {record.max_deliver}."
             else:
