@@ -86,7 +86,7 @@ def _plan_python(
     command = [
         python,
         "-c",
-        "from sitecustomize import run_main; run_main()",
+        f"from sitecustomize import run_main; run_main({bool(source.path) and source.is_verbatim})",
         file,
         source.path or file,
         source.home,

@@ -471,10 +471,21 @@ def _run(copy: str, path: str, names: dict[str, Any]) -> None:
         asyncio.run(app.run())
 
 
-def run_main() -> None:
-    """Run a script as `__main__`. The arguments are its copy in UTF-8, its path, its folder, and its own."""
-    _, copy, path, sys.path[0], *arguments = sys.argv
+def _add_folder(folder: str, is_script: bool) -> None:
+    """Let the code import from its folder: before all others as a script would, or else as a cell would."""
+    if sys.path[0] == "":
+        del sys.path[0]
+    # In a kernel, a file in the working folder hides none of Python's modules, or nats.
+    packages = [index for index, entry in enumerate(sys.path) if entry.endswith("-packages")]
+    is_last = not packages or os.path.isfile(os.path.join(folder, "nats.py"))
+    sys.path.insert(0 if is_script else len(sys.path) if is_last else packages[0], folder)
+
+
+def run_main(is_script: bool = True) -> None:
+    """Run code as `__main__`. The arguments are its copy in UTF-8, its path, its folder, and its own."""
+    _, copy, path, folder, *arguments = sys.argv
     sys.argv[:] = [path, *arguments]
+    _add_folder(folder, is_script)
     main = types.ModuleType("__main__")
     sys.modules["__main__"], main.__file__ = main, path  # pickle and type hints look classes up there
     try:
