@@ -112,7 +112,7 @@ def _list_dialled_hosts(source: Source, arguments: Sequence[str]) -> set[str]:
     if not re.search(syntax.socket, bare):
         return set()
     bare = re.sub(rf"(?:{syntax.client})\([^()]*", lambda call: " " * len(call[0]), bare)
-    code = " ".join([_restore_strings(bare, source), *arguments])
+    code = " ".join([_restore_strings(bare, source), *arguments, *dict(source.variables).values()])
     if not re.search(rf"\b(?:{DEFAULT_PORT}|(?i:Default_?(?:URL|Port)))\b", code):
         return set()
     hosts = re.findall(rf'(?<![\w.-])([\w.-]*)(?::|", *"?){DEFAULT_PORT}\b', code)

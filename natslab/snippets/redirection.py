@@ -38,7 +38,7 @@ def _find_addresses(texts: Iterable[str]) -> dict[str, str]:
 
 
 def install(lab: Lab, folder: Path, source: Source, arguments: Sequence[str]) -> dict[str, str]:
-    """Write the redirection into a snippet's folder, and return the variables that activate it."""
+    """Write the redirection into a snippet's folder, and return its variables and those of its page."""
     language, configs = source.language, [server.config for server in lab.fleet.servers.values()]
     launcher = [Path(sys.executable).as_posix(), "-I", "-S", str(folder / f"{children.MODULE}.py")]
     commands = ["nats", "nats-server"] if language == "shell" else ["nats"]
@@ -60,12 +60,13 @@ def install(lab: Lab, folder: Path, source: Source, arguments: Sequence[str]) ->
         # The user's contexts name other servers, and must not change.
         "XDG_CONFIG_HOME": str(lab.folder / "snippet-config"),
     }
+    variables = dict(source.variables)
     settings = {
         "url": "$NATS_URL",
         "users": list(lab.users),
         "ports": [config.port for config in configs],
         "websocket_ports": [config.endpoints.websocket for config in configs if config.endpoints.websocket],
-        "addresses": _find_addresses([source.text, *arguments, *os.environ.values()]),
+        "addresses": _find_addresses([source.text, *arguments, *variables.values(), *os.environ.values()]),
         "login": [*login_variables(lab.fleet, "app")],
         "folder": str(folder),
         "launcher": launcher,
@@ -75,7 +76,7 @@ def install(lab: Lab, folder: Path, source: Source, arguments: Sequence[str]) ->
         "bash": shutil.which("bash", path=search_path()),
         "is_windows": USES_CMD,
     }
-    env = children.restore_variables(dict(os.environ), settings)
+    env = variables | children.restore_variables(dict(os.environ), settings)
     if language == "shell":
         env["XDG_CONFIG_HOME"] = runner_variables["XDG_CONFIG_HOME"]
     return env | {"PATH": f"{folder / 'bin'}{os.pathsep}{search_path()}", "PYTHONIOENCODING": "utf-8"}

@@ -12,7 +12,7 @@ from collections.abc import Iterator
 from natslab._util.escaping import escape_controls
 from natslab._util.redaction import mask_spans, redact
 from natslab._util.secret_detection import find_spans
-from natslab._util.text import pluralize
+from natslab._util.text import join_names, pluralize
 from natslab.snippets.literals import list_literals
 from natslab.snippets.masking import mask_code
 from natslab.snippets.run import Snippet
@@ -37,6 +37,7 @@ def format_report(snippet: Snippet, answers: Answers) -> str:
         _fence(code, source.language),
         _describe_masking(masked),
         *_list_kept_literals(code, source.language),
+        _describe_variables([name for name, _ in source.variables]),
         "## Versions",
         f"- nats-server {' and '.join(sorted(set(servers.values())))}: {pluralize(len(servers), 'server')} "
         f"on one machine, with JetStream\n- {platform.system()} {platform.machine()}\n"
@@ -60,6 +61,15 @@ def _describe_masking(count: int) -> str:
     if not count:
         return "natslab recognised no secret in the code. It can miss some."
     return f"Asterisks replace {pluralize(count, 'value')} that natslab took for secret. It can miss others."
+
+
+def _describe_variables(names: list[str]) -> str:
+    if not names:
+        return ""
+    return (
+        f"Its page also set {_escape(join_names(names))} in the environment. The values are not listed here, "
+        "but the program may have printed them."
+    )
 
 
 def _list_kept_literals(masked_code: str, language: str) -> list[str]:

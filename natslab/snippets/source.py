@@ -6,6 +6,7 @@ import ast
 import functools
 import itertools
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -55,6 +56,7 @@ class Source:
     path: its file; None for a cell, whose first line is the magic.
     notes: remarks on what was left out.
     is_verbatim: whether `text` is the file or the cell as it is.
+    variables: the name and value of each environment variable that its page sets.
     """
 
     text: str
@@ -62,6 +64,7 @@ class Source:
     path: Path | None = None
     notes: tuple[str, ...] = ()
     is_verbatim: bool = True
+    variables: tuple[tuple[str, str], ...] = ()
 
     @classmethod
     def from_cell(cls, body: str, language: Language | None = None) -> Source:
@@ -101,7 +104,9 @@ class Source:
         text = "\n".join(code.lines)
         notes: tuple[str, ...] = (_describe_skipped(code, first),) if code.skipped else ()
         notes += (_describe_unused(code, first),) if code.unused else ()
-        return cls(text, code.language, path.absolute() if path else None, notes, text == pasted)
+        notes += tuple(_describe_variables(code, first))
+        variables = tuple((each.name, each.value) for each in code.variables if not each.obstacle)
+        return cls(text, code.language, path.absolute() if path else None, notes, text == pasted, variables)
 
     @property
     def home(self) -> Path:
@@ -125,7 +130,9 @@ def _describe_skipped(code: Code, first: int) -> str:
     """Return a sentence that names the skipped lines, counting from `first`."""
     if len(code.skipped) == 1:
         return f"Line {code.skipped[0] + first} was taken for output or text, and was not run."
-    code_above = list(itertools.accumulate(bool(line.strip()) for line in code.lines))
+    named = {*(index for index, _ in code.unused), *(each.index for each in code.variables)}
+    is_code = (bool(line.strip()) or index in named for index, line in enumerate(code.lines))
+    code_above = list(itertools.accumulate(is_code))
     runs = [[n + first for n in run] for _, run in itertools.groupby(code.skipped, code_above.__getitem__)]
     names = [f"{run[0]}–{run[-1]}" if run[1:] else str(run[0]) for run in runs[:MAX_RANGES]]
     if more := sum(map(len, runs[MAX_RANGES:])):
@@ -137,8 +144,23 @@ def _describe_unused(code: Code, first: int) -> str:
     """Return a sentence that names the shell blocks of a page that were left out, counting from `first`."""
     names = join_names([f"{index + first}" + f" ({name})" * bool(name) for index, name in code.unused])
     if code.unused[1:]:
-        return f"The blocks at lines {names} were not run, because they run no nats command themselves."
-    return f"The block at line {names} was not run, because it runs no nats command itself."
+        subject, reason = f"blocks at lines {names} were", "they run no nats command themselves"
+    else:
+        subject, reason = f"block at line {names} was", "it runs no nats command itself"
+    if code.language != "shell":
+        reason = "natslab runs only the page's program"
+    return f"The shell {subject} not run, because {reason}."
+
+
+def _describe_variables(code: Code, first: int) -> Iterator[str]:
+    """Yield sentences on which of a page's variables its program gets. They quote no value."""
+    for obstacle in sorted({each.obstacle for each in code.variables}):
+        group = [each for each in code.variables if each.obstacle == obstacle]
+        names = join_names([f"{each.name} (line {each.index + first})" for each in group])
+        if obstacle:
+            yield f"The program did not get the page's {names}, because {obstacle}."
+        else:
+            yield f"The program got {names} in its environment."
 
 
 def find_named_settings(source: Source) -> dict[str, float | str]:

@@ -119,6 +119,61 @@ def test_other_blocks_are_named_and_left_out():
     assert re.search(r"\b26 \(rm\)", " ".join(Source.from_cell(page).notes))
 
 
+PROGRAM = "\n```python\nimport os\nprint(os.environ['SUBJECT'], os.environ['API_TOKEN'])\n```\n"
+
+
+@pytest.mark.parametrize("language", [None, "python"])
+@pytest.mark.parametrize(
+    ("blocks", "given", "withheld"),
+    [
+        (["export A='x y' B=2  # any", "export A='x y'"], {"A": "x y", "B": "2"}, ""),
+        (["# .env\nA=1\nB="], {"A": "1", "B": ""}, ""),
+        (["$ make venv\n$ export A=1\n$ rm mine"], {"A": "1"}, ""),
+        (["A=1 make run", "B=1\nmake", "if true; then\n  export C=1\nfi", "make && export D=1"], {}, ""),
+        (["export A=$(rm mine) B=~/b C=$HOME D=1"], {"D": "1"}, "A B C"),
+        (["export A=dev", "export A=prod"], {}, "A"),
+        (["export NATS_URL=nats://a:1 PYTHONPATH=. PATH=/a"], {}, "NATS_URL PYTHONPATH PATH"),
+    ],
+)
+def test_a_program_gets_the_variables_that_need_no_guess(blocks, given, withheld, language):
+    source = Source.from_cell(fence(*blocks) + PROGRAM, language)
+    assert (source.language, dict(source.variables)) == ("python", given)
+    assert set(re.findall(r"(\w+) \(line", " ".join(source.notes))) == {*given, *withheld.split()}
+
+
+def test_a_line_is_named_as_a_block_or_as_text_but_not_as_both():
+    text, blocks, variables = Source.from_cell(fence("export A=1", "rm mine") + PROGRAM).notes
+    assert re.findall(r"[\d–]+", text) == ["2–4", "10"] and "13 (rm)" in blocks and "7" in variables
+
+
+def test_a_chosen_language_leaves_out_the_nats_commands_and_needs_a_program():
+    assert "7 (nats)" in Source.from_cell(fence("nats rtt") + PROGRAM, "python").notes[1]
+    with pytest.raises(CommandError, match="line 3 "):
+        Source.from_cell("```sh\nnats rtt\n```\n```sh\nexport A=1\n```", "python")
+
+
+@pytest.mark.slow
+def test_a_pages_variables_reach_its_program_and_a_secret_stays_out_of_the_report(lab, capsys):
+    page = fence("export SUBJECT=orders\nexport API_TOKEN=sesame4711") + PROGRAM
+    assert lab.run("natslab snippet --wait 60s --report r.md", page).exit_code == 0
+    output, report = capsys.readouterr().out, Path("r.md").read_text()
+    assert "orders" in output and "sesame" not in output + report
+    assert "SUBJECT" in report.split("```")[4]  # below the code and its literals
+
+
+@pytest.mark.slow
+def test_a_file_in_the_folder_hides_no_module_except_from_a_script(lab):
+    for name in ("email", "queue", "nats", "helper"):
+        Path(f"{name}.py").write_text(f"open('ran', 'a').write('{name} ')")
+    code = "import email.parser, queue, helper, nats.aio"
+    Path("page.md").write_text(f"```python\n{code}\n```")
+    Path("script.py").write_text("import queue")
+    assert lab.run("natslab snippet --wait 60s", code).exit_code == 0
+    for file in ("page.md", "script.py"):
+        assert lab.run(f"natslab snippet --wait 60s {file}").exit_code == 0
+    assert Path("ran").read_text().split() == ["helper", "helper", "queue"]
+
+
 def test_a_page_without_nats_is_refused():
     with pytest.raises(CommandError, match="line 7 "):
         Source.from_cell(fence("export A=1", "rm mine"))

@@ -18,11 +18,22 @@ RUN_WITHOUT_PAGE = (
 SPLIT_LANGUAGES = "Run each language as a snippet of its own."
 
 
+@dataclass(frozen=True)
+class Variable:
+    """A variable on the line with this `index`. An `obstacle` says why the program does not get it."""
+
+    index: int
+    name: str
+    value: str = ""
+    obstacle: str = ""
+
+
 @dataclass
 class Code:
     """Code with as many `lines` as its text. `skipped` has the indexes of lines whose words are no code.
 
     `unused` has the index and the program of the first command in each shell block that does not run.
+    `variables` are those that such blocks set for a program.
     """
 
     lines: list[str]
@@ -30,6 +41,7 @@ class Code:
     skipped: list[int] = field(default_factory=list)
     unused: list[tuple[int, str]] = field(default_factory=list)
     is_page: bool = False
+    variables: list[Variable] = field(default_factory=list)
 
 
 class PasteError(Exception):

@@ -40,7 +40,7 @@ _WRAPPERS = {
     "xargs": r"(?:-[0rt] |-[LnP] ?\d+ |-I ?(?P<placeholder>\S+) )*",
 }
 #: Variables that decide which code a harmless command runs.
-_LOADER_VARIABLE = re.compile(
+LOADER_VARIABLE = re.compile(
     rf"PATH=(?!{HOLE}:)|(?:ENV|IFS|PS4|SHELLOPTS|(?:BASH|LD_|DYLD_|PYTHON|NODE_OPT|NATSLAB|_natslab)\w*)\+?="
 )
 
@@ -114,7 +114,7 @@ def _list_risks(command: SimpleCommand, functions: set[str], changes_folder: boo
         variable, _, value = assignment.partition("=")
         flags = re.findall(r"(?<![^\s(\"'])-[\w-]+", value)  # which a nats command may be given
         has_effect = any(_NATS_OUTPUT.match(f) or _NATS_PROGRAM.match(f) or f in _FORCE for f in flags)
-        if has_effect or _LOADER_VARIABLE.match(assignment):
+        if has_effect or LOADER_VARIABLE.match(assignment):
             yield _describe_unknown(f"sets {variable[:60]}")
     if any(path.startswith(("/dev/tcp/", "/dev/udp/")) for path in command.inputs):
         yield _describe_unknown("opens a connection")

@@ -7,7 +7,15 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from natslab.snippets.pasting import programs
-from natslab.snippets.pasting.code import PASTE_CODE, SPLIT_LANGUAGES, Code, Language, NoCodeError, PasteError
+from natslab.snippets.pasting.code import (
+    PASTE_CODE,
+    SPLIT_LANGUAGES,
+    Code,
+    Language,
+    NoCodeError,
+    PasteError,
+    Variable,
+)
 from natslab.snippets.pasting.effects import check_script, sets_variables, uses_nats
 from natslab.snippets.pasting.languages import (
     BY_LABEL,
@@ -29,6 +37,7 @@ from natslab.snippets.pasting.markdown import (
 )
 from natslab.snippets.pasting.shell_commands import list_commands
 from natslab.snippets.pasting.terminal import PROMPT, Transcript, is_invocation
+from natslab.snippets.pasting.variables import merge_variables, split_variables
 
 MAX_BLOCKS = 500
 RUNNABLE: dict[str, Language] = {
@@ -114,6 +123,13 @@ class _Extractor:
                     raise
                 skipped += _list_filled(block.lines, block.start)
                 errors.append(error)
+        if self._language and all(code.language != self._language for _, code in found):
+            for start, code in found:  # shell blocks, without the program that they would go with
+                skipped += (filled := _list_filled(code.lines, start))
+                errors.append(
+                    NoCodeError(min(filled, default=start), f"is not {_NAMES[self._language]}", PASTE_CODE)
+                )
+            found = []
         if not found:  # only the output is fenced, or the opening fence was not copied
             try:
                 code = self._read_block(outside)
@@ -121,8 +137,9 @@ class _Extractor:
                 raise (errors[0] if skipped else error) from None
             return _join([(0, code)], len(outside), skipped)
         self._check_prose(outside)
-        chosen, unused = _choose_blocks(found)
-        return replace(_join(chosen, len(outside), skipped + _list_filled(outside)), unused=unused)
+        chosen, unused, variables = _choose_blocks(found, self._language)
+        code = _join(chosen, len(outside), skipped + _list_filled(outside))
+        return replace(code, unused=unused, variables=merge_variables(variables))
 
     def _is_indented_page(self, lines: list[str]) -> bool:
         """Return whether all nats commands are in indented blocks below a heading or other text."""
@@ -183,7 +200,7 @@ class _Extractor:
             if label != _NAMES[self._language]:
                 raise NoCodeError(error.index, error.reason, error.hint) from None
             return self._read_block(lines)
-        if code.language != self._language:
+        if code.language not in (self._language, "shell"):
             raise NoCodeError(_list_filled(lines)[0], f"is not {_NAMES[self._language]}", PASTE_CODE)
         return code
 
@@ -220,19 +237,26 @@ class _Extractor:
         return _read_program(lines, None, label)
 
 
-def _choose_blocks(blocks: list[tuple[int, Code]]) -> tuple[list[tuple[int, Code]], list[tuple[int, str]]]:
-    """Return the blocks that should run, each with its index; and the `Code.unused` ones.
+def _choose_blocks(
+    blocks: list[tuple[int, Code]], language: Language | None
+) -> tuple[list[tuple[int, Code]], list[tuple[int, str]], list[Variable]]:
+    """Return the blocks that should run, each with its index; and `Code.unused` and `Code.variables`.
 
-    Raises PasteError if none is a program or uses NATS.
+    `language` is the one that the user has chosen. Raises PasteError if no block is a program or uses NATS.
     """
     has_program = is_useful = any(code.language != "shell" for _, code in blocks)
-    chosen, unused = list[tuple[int, Code]](), list[tuple[int, str]]()
+    chosen, unused, variables = list[tuple[int, Code]](), list[tuple[int, str]](), list[Variable]()
     for start, code in blocks:
         commands = list_commands(code.lines) if code.language == "shell" else []
-        is_useful |= uses_nats(commands)
-        if code.language != "shell" or uses_nats(commands) or (sets_variables(commands) and not has_program):
+        has_nats = uses_nats(commands) and language in (None, "shell")
+        is_useful |= has_nats
+        if code.language != "shell" or has_nats or (sets_variables(commands) and not has_program):
             chosen.append((start, code))
-        elif commands:
+            continue
+        if has_program:
+            found, commands = split_variables(code.lines, start)
+            variables += found
+        if commands:
             name = re.match(r"[\w./+-]*", "".join(commands[0].words[:1]))
             unused.append((start + commands[0].index, name[0][:30] if name else ""))
     if not is_useful:
@@ -242,7 +266,7 @@ def _choose_blocks(blocks: list[tuple[int, Code]]) -> tuple[list[tuple[int, Code
             "begins shell commands without nats, and no block of the page has a program or a nats command",
             "To run them anyway, paste only the commands, and add --language shell.",
         )
-    return chosen, unused
+    return chosen, unused, variables
 
 
 def _has_headings_and_prompts(lines: list[str]) -> bool:
