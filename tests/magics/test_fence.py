@@ -214,6 +214,16 @@ def test_the_learner_goes_on_by_running_the_cell_that_starts_a_process(learner):
     assert learner.own("lab.server('n1').streams()[0]['state']['messages']") == "1"
 
 
+def test_the_learner_goes_on_past_two_cells_that_start_a_process(learner):
+    (learner.folder / "log").write_text("")
+    edits = {"70-tools": f"{TOOLS}\nos.system('echo 1 >> log')", "70-act": f"subprocess.run({APPEND})"}
+    for _ in range(2):
+        assert not any(learner.front_end.run(*edit).error for edit in edits.items())
+        learner.go("next")
+        assert "each of your cells" in learner.run("next").error
+    assert count_runs(learner) == 4
+
+
 def test_a_rewind_stops_where_the_lesson_calls_a_function_that_starts_a_process(learner):
     (learner.folder / "log").write_text("")
     learner.front_end.run("70-tools", f"{TOOLS}\nasync def act():\n    subprocess.run({APPEND})")
@@ -239,6 +249,17 @@ def test_a_rewind_starts_the_process_of_a_what_if_question(learner):
     learner.run("act", "await act()", f"subprocess.run({APPEND})  # asked")
     learner.go("next", "next")
     assert count_runs(learner) == 2
+
+
+def test_a_rewind_starts_the_process_of_a_lessons_thread(tmp_path):
+    sources = [UP, f"await asyncio.to_thread(subprocess.run, {APPEND})", "%nats pub a 1"]
+    cells = [new_code_cell(source, id=f"70-{number}") for number, source in enumerate(sources)]
+    copy = editions.learner_edition(new_notebook(cells=[new_markdown_cell("# Shop"), *cells]))
+    copy["metadata"]["natslab"]["lesson"] = NAME
+    with opened(tmp_path, copy) as learner:
+        learner.go("0", "1", "2", "2")
+        assert not learner.front_end.run("70-2", "%nats pub a 2").error
+        assert count_runs(learner) == 3
 
 
 def test_a_rewind_stops_at_a_line_that_the_learner_has_added_to_a_lessons_file(learner):

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import itertools
 import linecache
+import re
 import traceback
 from pathlib import Path
 from types import FrameType
@@ -11,6 +12,9 @@ from typing import Any, Literal, NamedTuple
 
 from natslab.learning.lesson_copy import LessonCopy
 from natslab.session import Session
+
+#: One of natslab's commands, which hands no call to a thread. A rewind adds one to the cells that have run.
+_COMMAND = re.compile(r"\s*%(?:nats|js|natslab) ")
 
 
 class Caller(NamedTuple):
@@ -48,8 +52,10 @@ class Authorship:
                 return Caller("learner", name if (name := frame.f_code.co_name).isidentifier() else "")
             has_local_module |= bool(local_name)
         # A thread or a task shows no cell. Any code of the learner's may have handed it the call.
-        cells = (line for cell in self._session.cells() for line in cell.splitlines())
-        return Caller("lesson" if self._is_lessons([*cells]) else "learner")
+        lines = (line for cell in self._session.cells() for line in cell.splitlines())
+        return Caller(
+            "lesson" if self._is_lessons([*itertools.filterfalse(_COMMAND.match, lines)]) else "learner"
+        )
 
     def _find_local_name(self, file: str) -> str:
         """Return a file's path within the folder of lessons; "" if it is elsewhere, or is installed."""

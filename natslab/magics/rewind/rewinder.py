@@ -48,7 +48,10 @@ AFTERMATH = 0.1  # seconds after a cell in which its messages may still arrive
 MAX_BACKLOG_TIME, _QUIET = 0.3, 0.03  # seconds
 _STOP = "%natslab down\n# rewind"  # stands for the rewind among the cells that have run
 _RUN_THAT_CELL = "Run that cell yourself, and then this one again."
-_RUN_FROM_THERE = "Run the cells yourself, from the one with your code down to this one."
+_RUN_EACH = (
+    "Run each of your cells that starts a process yourself, from the top down, and then this one again."
+)
+_RUN_FROM_THERE = "Run the cells yourself, from that one down to this one."
 _PREDICTION = re.compile(r"\s*%%natslab predict\s+([\w-]+)")
 
 
@@ -239,6 +242,8 @@ class Rewinder:
         steps = [cell for cell in plan.cells if cell.role != "outside"]
         picture = [cell for cell in steps if cell.is_picture][-1:]
         sources = self._page.choose_sources(target)
+        # Running the second of two cells that start a process rewinds, and so stops at the first.
+        advice = _RUN_EACH if len(self._page.select_edits(target)) > 1 else _RUN_THAT_CELL
         for done, cell in enumerate(steps):
             note.show_progress(done, len(steps))
             source = sources[cell.id]
@@ -252,7 +257,7 @@ class Rewinder:
                     f"It left out {name_work(cell, source)}, which may reach a NATS of your own."
                 )
             else:
-                await self._replay(cell, source, report, is_catching_up=plan.reason == "skipped")
+                await self._replay(cell, source, report, advice, is_catching_up=plan.reason == "skipped")
         await self._let_callbacks_finish()
 
     def keep_originals(self) -> None:
@@ -301,8 +306,13 @@ class Rewinder:
     def _note_replayed(self, source: str) -> None:
         self.replayed.append((len(self._ip.history_manager.input_hist_raw), source))
 
-    async def _replay(self, cell: LessonCell, source: str, report: Report, *, is_catching_up: bool) -> None:
-        """Run a cell of the lesson again, confined. Raises LabError if the rewind cannot go on after it."""
+    async def _replay(
+        self, cell: LessonCell, source: str, report: Report, advice: str, *, is_catching_up: bool
+    ) -> None:
+        """Run a cell of the lesson again, confined. Raises LabError if the rewind cannot go on after it.
+
+        `advice` is for a learner whose cell would start a process.
+        """
         run = Run(source, self._page.is_edited(cell, source), has_failed=True)
         is_work = run.is_edited or (cell.role == "solution" and source.strip() != cell.original.strip())
         name = name_work(cell, source) if is_work else f"the cell {quote(source)}"
@@ -319,7 +329,7 @@ class Rewinder:
                 raise LabError(
                     f"The rewind stopped at {name}, because it would have {process}.",
                     "natslab cannot keep a process away from your own servers. "
-                    + (_RUN_THAT_CELL if is_work else _RUN_FROM_THERE),
+                    + (advice if is_work else _RUN_FROM_THERE),
                 )
             if refusals and not is_work and (failure or is_catching_up):
                 raise OutsideLesson(
