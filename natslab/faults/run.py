@@ -63,7 +63,7 @@ async def run_schedule(
             return await _run_in_new_lab(plan, schedule, baseline, guess=guess)
         except (ClientError, nats.errors.Error) as error:
             cause = str(getattr(error, "what", error)).rstrip(".")
-    reason = f"natslab lost its own connection in {MAX_LABS} labs in a row ({cause})"
+    reason = f"natslab's own connection or request failed in {MAX_LABS} labs in a row ({cause})"
     return Outcome(schedule, "undecided", reason, tape=Tape())
 
 
