@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import base64
 import hashlib
 import json
 import shutil
@@ -79,7 +80,14 @@ def add_lesson_with_output(typed: Typed, text: str) -> None:
     typed("natslab lessons w --add 80-mine.ipynb")
 
 
-@pytest.mark.parametrize("key", [SEED, f"seed:\t{SEED}", f"\x1b[1m{SEED}", "-----BEGIN EC PRIVATE KEY-----"])
+PEM = "-----BEGIN EC PRIVATE KEY-----"
+ENCODED_PEM = base64.b64encode(f"{PEM}\nA".encode()).decode()
+
+
+@pytest.mark.parametrize(
+    "key",
+    [SEED, f"seed:\t{SEED}", f"\x1b[1m{SEED}", PEM, f"tls.key: {ENCODED_PEM}", "PuTTY-User-Key-File-3: a"],
+)
 def test_a_key_in_a_lessons_output_stops_the_handout(typed: Typed, key: str) -> None:
     add_lesson_with_output(typed, key)
     output = typed("natslab handout w h", 1)
@@ -96,8 +104,13 @@ def test_files_that_may_have_a_password_are_listed_without_it(typed: Typed) -> N
         "app/server.conf": "authorization { token: hunter2 }",
         "app/run.sh": "nats -s nats://ann:hunter2@example.com rtt",
         "app/old.zip": "PK\0",
+        "app/settings.py": 'PASSWORD = (\n    "hunter2"\n)',
+        "app/users.csv": "user,password\nann,hunter2",
+        "app/pom.xml": "<password>hunter2</password>",
     }
     plain = {"app/main.py": "password = os.getenv('P')", "app/a.png": "\0", "app/b.conf": "password: $PASS"}
+    plain["app/ca.txt"] = base64.b64encode(b"-----BEGIN CERTIFICATE-----").decode()
+    plain["app/notes.md"] = "Ask me for the password."
     write_files("w", doubtful | plain)
     Path("w/app/windows.txt").write_text("TOKEN=hunter2", encoding="utf-16")
     Path("w/app/seed.txt").write_text(SEED, encoding="utf-16")
@@ -105,6 +118,7 @@ def test_files_that_may_have_a_password_are_listed_without_it(typed: Typed) -> N
     places = dict(entry.split(" ", 1) for entry in report.doubtful)
     lesson = f"{course.ADDED_FOLDER}/80-mine.ipynb"
     assert places.keys() == {*doubtful, "app/windows.txt", lesson} and not Path("h/app/seed.txt").exists()
+    assert all(Path("h", name).exists() for name in plain)
     assert "line 2" in places["app/prod.env"] and "cell 2" in places[lesson]
     output = typed("natslab handout w h")
     assert all(entry in output for entry in report.doubtful) and "hunter2" not in output
