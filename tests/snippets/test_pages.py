@@ -193,7 +193,15 @@ def test_indented_blocks_and_recipes_are_blocks(page):
 
 
 @pytest.mark.parametrize(
-    "script", ["set -e\n\n    nats rtt\nrm mine", "# a\nf() {\n\n    nats rtt\n}\nrm mine"]
+    "script",
+    [
+        "set -e\n\n    nats rtt\nrm mine",
+        "# a\nf() {\n\n    nats rtt\n}\nrm mine",
+        "if false; then\n    # note:\n    nats rtt\nfi\nrm mine",
+        "case $1 in\n  up)\n\n    nats rtt\n    ;;\nesac\nrm mine",
+        "while read a; do\n  # each\n\n    nats rtt\ndone < mine\nrm mine",
+        "f() {\n    # note:\n    nats rtt\n}\nrm mine",
+    ],
 )
 def test_an_indented_line_does_not_make_a_script_a_page(script):
     assert extract(script)[0].endswith("\nrm mine")

@@ -52,6 +52,7 @@ RUNNABLE: dict[str, Language] = {
 }
 _NAMES = {language: name for name, language in RUNNABLE.items()}
 _SHEBANG = re.compile(r"#!.*\b((?:ba|z)?sh|python|node)[\d.]*\b")
+_CLOSER = re.compile(r"\s*(?:fi|done|esac|[})])\s*(?:$|[;&|<>#]|\d>)")
 _OUTPUT_LABELS = ("output", "out", "log", "logs", "stdout", "json", "yaml", "yml")
 _HINTS = {
     "the output of `nats stream info`": "To create such a stream, paste a `nats stream add` command.",
@@ -145,6 +146,8 @@ class _Extractor:
         """Return whether all nats commands are in indented blocks below a heading or other text."""
         blocks, outside = split_indented_blocks(lines)
         if not blocks or self._language not in (None, "shell") or _read_shebang(lines):
+            return False
+        if any(map(_CLOSER.match, outside)):  # the indented lines are the body of a loop or a condition
             return False
         if not _list_filled(outside) or find_languages(lines) or parse_python("\n".join(lines)):
             return False
