@@ -104,7 +104,7 @@ def test_files_that_may_have_a_password_are_listed_without_it(typed: Typed) -> N
         "app/server.conf": "authorization { token: hunter2 }",
         "app/run.sh": "nats -s nats://ann:hunter2@example.com rtt",
         "app/old.zip": "PK\0",
-        "app/settings.py": 'PASSWORD = (\n    "hunter2"\n)',
+        "app/wrapped.json": '{"password":\n    "hunter2"}',
         "app/users.csv": "user,password\nann,hunter2",
         "app/pom.xml": "<password>hunter2</password>",
     }

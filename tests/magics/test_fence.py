@@ -224,6 +224,13 @@ def test_the_learner_goes_on_past_two_cells_that_start_a_process(learner):
     assert count_runs(learner) == 4
 
 
+def test_a_rewind_that_stops_at_a_solution_does_not_claim_to_have_run_it(learner):
+    (learner.folder / "log").write_text("")
+    learner.front_end.run("70-gap", "!echo 1 >> log")
+    learner.go("last")
+    assert show(learner.run("last")).count("your solution") == 1 == count_runs(learner)
+
+
 def test_a_rewind_stops_where_the_lesson_calls_a_function_that_starts_a_process(learner):
     (learner.folder / "log").write_text("")
     learner.front_end.run("70-tools", f"{TOOLS}\nasync def act():\n    subprocess.run({APPEND})")

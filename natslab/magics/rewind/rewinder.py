@@ -323,6 +323,8 @@ class Rewinder:
         with self.track(cell, run):
             with self.safeguards.confine(source, report.files) as refusals:
                 failure = await self._run_again(cell, run)
+            if refusals and is_work and cell.role == "solution":  # the error or the remark names it
+                report.solutions.pop()
             process = next((each for each in refusals if each.startswith(PROCESS)), "")
             # The learner cannot run a hidden cell unconfined, and a full rewind may replace their function.
             if process and not cell.is_hidden and (is_work or not is_catching_up):
@@ -345,8 +347,6 @@ class Rewinder:
                     f"{hint} To run cells on the lab as it is, run: %natslab rewind off",
                 )
             run.has_failed = False
-        if refusals and is_work and cell.role == "solution":  # the remark names it
-            report.solutions.pop()
         report.remarks += describe_refusals(name, refusals)
         await asyncio.sleep(0)  # as between two cells, callbacks and an interrupt get their turn
 
