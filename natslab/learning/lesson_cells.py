@@ -14,6 +14,7 @@ Role = Literal["experiment", "solution", "outside", "proof", "measure", "passive
 
 CHECK = "check"  # the tag of a cell whose asserts test NATS and not the learner
 ORIGINALS_KEY = "originals"  # in a copy's metadata `natslab`: the source of each visible cell, by id
+_OWNER_KEY = "follows"  # in a cell's metadata `natslab`; labextension/src/lesson/orphans.ts writes it
 
 _EXERCISE = re.compile(r"\s*%%natslab (predict|answer|check)\b")
 _ONLY_SHOWS = re.compile(r"\s*(%natslab (picture|view|recall)\b|#|$)")
@@ -32,6 +33,13 @@ def role_of(cell: dict[str, Any]) -> Role:
     if source.lstrip().startswith("%%natslab proves"):
         return "proof"
     return "measure" if CHECK in tags else "experiment"
+
+
+def read_owner(cell: dict[str, Any]) -> str | None:
+    """Return the id of the experiment above a hidden cell, if that has ever been deleted; otherwise None."""
+    metadata = cell.get("metadata", {}).get("natslab")
+    owner = metadata.get(_OWNER_KEY) if isinstance(metadata, dict) else None
+    return owner if isinstance(owner, str) else None
 
 
 def list_originals(notebook: dict[str, Any]) -> dict[str, str]:

@@ -10,13 +10,15 @@ from typing import Any
 from natslab.errors import CommandError
 from natslab.learning import course, editions, lessons, notebook_file, what_if
 from natslab.learning.experiment_starts import find_experiment_starts
-from natslab.learning.lesson_cells import ORIGINALS_KEY, LessonCell, list_originals, role_of
+from natslab.learning.lesson_cells import ORIGINALS_KEY, LessonCell, list_originals, read_owner, role_of
 from natslab.learning.pane_cues import Cue, find_cue
 from natslab.learning.sections import needed_cells, sections
 
 
 class LessonCopy:
     """A notebook's cells that came with its lesson. Cells that the learner added are unknown to it.
+
+    So are the proofs, pictures and answers of an experiment that the learner has deleted.
 
     Attributes
     ----------
@@ -77,6 +79,8 @@ class LessonCopy:
             for i, cell in enumerate(notebook["cells"])
             if cell["cell_type"] == "code" and "id" in cell
         }
+        present = {None, *(cell["id"] for cell in code.values())}
+        code = {i: cell for i, cell in code.items() if read_owner(cell) in present}
         if not self.is_lesson or not self.is_authors:
             code = {i: cell for i, cell in code.items() if cell["id"].startswith(prefix)} or code
         stored = notebook["metadata"].get("natslab", {}).get(ORIGINALS_KEY)

@@ -117,6 +117,19 @@ def test_an_edit_starts_clean_and_holds_until_the_end_of_its_section(learner):
     assert shown.endswith("3 3\n") and "range(5)" in shown
 
 
+def test_a_rewind_leaves_out_the_proofs_of_a_deleted_experiment_until_it_is_back(learner):
+    path = learner.folder / NAME
+    notebook = json.loads(path.read_text())
+    cells = {cell.get("id"): cell for cell in notebook["cells"]}
+    for name in "70-answer", "70-proof":
+        cells[name]["metadata"].setdefault("natslab", {})["follows"] = "70-publish"
+    cells["70-proof"]["source"] = "%%natslab proves It has run.\ntotal = 3"
+    path.write_text(json.dumps(notebook | {"cells": [c for c in cells.values() if c["id"] != "70-publish"]}))
+    assert "NameError" in learner.run("later").error
+    path.write_text(json.dumps(notebook))
+    assert not learner.run("later").error
+
+
 def test_an_edit_to_set_up_acts_from_its_run_until_it_is_undone(learner):
     page, limit = learner.front_end.sources, "nc.max_payload == 2048"
     learner.go("workers")
