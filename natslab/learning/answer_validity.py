@@ -10,6 +10,18 @@ from natslab.learning.variables import list_bound, parse_statements
 
 #: A choice or a calculation, such as `"lost" if n == 3 else "kept"`, foresees only the original's cases.
 _INTERPRETING = ast.If, ast.IfExp, ast.Try, ast.Match, ast.BoolOp, ast.BinOp, ast.AugAssign, ast.Dict
+_PLURAL = re.compile(r"(\{\} (?:\w+ed )?\w\w+[^\Ws])s\b")  # as in "{} acknowledged messages"
+_PLURAL_VERB = re.compile(r"^(\{\} (?:\w+ ){0,2})(were|are)\b")
+
+
+def fill_sentence(template: str, value: str) -> str:
+    """Return an answer's sentence with a value in place of {}; "" if its plural cannot be made to fit."""
+    if value == "1":
+        template, has_verb = _PLURAL_VERB.subn(lambda m: m[1] + ("is" if m[2] == "are" else "was"), template)
+        if _PLURAL.match(template) and not has_verb:
+            return ""
+        template = _PLURAL.sub(lambda m: re.sub("ie$", "y", m[1]), template)
+    return template.replace("{}", value)
 
 
 def fits_edits(

@@ -30,6 +30,7 @@ class PictureFacts:
     summary: its sentence about its state, which can be compared with that of another run.
     gist: the summary without what chance decides.
     is_about_event: an event has replaced the view's own headline.
+    event_time: when that event happened, in tape seconds; otherwise None.
     figures: those of its streams or consumers, by name.
     """
 
@@ -39,6 +40,7 @@ class PictureFacts:
     gist: str = ""
     figures: dict[str, int] = field(default_factory=dict)
     is_about_event: bool = False
+    event_time: float | None = None
 
 
 def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureFacts:
@@ -57,7 +59,8 @@ def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureF
             for consumer in ledger.of_stream(name) if player.name == "stream" else ():
                 figures |= _read_backlog(ledger, consumer, consumer.key)
     gist, is_about_event = _remove_chance(summary, player, n), player.describe(Position(n))[0] != summary
-    return PictureFacts(headline, note, summary, gist, figures, is_about_event)
+    event = state.observed.find_headline() if is_about_event and state.observed else None
+    return PictureFacts(headline, note, summary, gist, figures, is_about_event, event and event.t)
 
 
 def _remove_chance(headline: str, player: Player, n: int) -> str:

@@ -12,7 +12,7 @@ from natslab.commands.learning.comparison.output import read_output
 from natslab.commands.learning.comparison.output_diff import compare_lines
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
 from natslab.commands.learning.your_run import YourRunCard
-from natslab.learning.answer_validity import fits_edits
+from natslab.learning.answer_validity import fill_sentence, fits_edits
 from natslab.learning.lesson_cells import LessonCell
 from natslab.magics.rewind.notes import name_work
 from natslab.playback.picture_facts import PictureFacts
@@ -83,6 +83,23 @@ def answer(value, is_usual=None):
 
 def picture(summary, gist=None, **facts):
     return PictureFacts(**{"headline": summary, "summary": summary, "gist": gist or summary} | facts)
+
+
+@pytest.mark.parametrize(
+    ("template", "sentence"),
+    [
+        ("It was charged {} times.", "It was charged 1 time."),
+        ("It gets {} replies.", "It gets 1 reply."),
+        ("{} acknowledged messages are missing.", "1 acknowledged message is missing."),
+        ("{} were stored.", "1 was stored."),
+        ("It holds {} of the jobs.", "It holds 1 of the jobs."),
+        ("Message {} is next.", "Message 1 is next."),
+        ("{} servers report that they lead.", ""),
+    ],
+)
+def test_an_answer_of_one_is_singular_or_left_out(template, sentence):
+    assert fill_sentence(template, "1") == sentence
+    assert fill_sentence(template, "21") == template.format(21)
 
 
 def test_one_change_is_stated_once():

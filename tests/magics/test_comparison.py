@@ -36,6 +36,7 @@ await asyncio.sleep(0.06)  # from 50 ms on, it counts as a backlog
 await nc.close()
 natslab.current().settle()""",
     "load": "%natslab picture servers",
+    "file": "%%writefile price.py\nPRICE = 1",
 }
 
 
@@ -108,6 +109,30 @@ def test_a_sentence_of_the_pane_that_the_run_has_not_changed_is_left_out(learner
     reply = learner.run("ack", "%natslab ack J c 2", "%nats pub other x")
     del learner.front_end.sources["70-ack"]
     assert "other" in reply.your_run["headline"]
+
+
+def test_an_earlier_cells_event_is_no_headline_although_the_panes_note_has_changed(learner):
+    page = learner.front_end.sources
+    again = "%natslab nak J c 1 --delay 1ms\n%js consumer next J c --hold\nimport natslab"
+    learner.run("up", "import natslab", again)
+    card = read_card(learner.run("ack", "ack J c 2", "nak J c 2"))
+    del page["70-up"], page["70-ack"]
+    assert "message 2" in card.splitlines()[0] and "1ms" not in card
+
+
+def test_the_deliveries_of_a_second_consumer_are_counted(learner):
+    second = """%js consumer add J d --pull --defaults
+%js consumer next J d --count 3"""
+    counts = learner.run("ack", "J c 2", f"J c 2\n{second}").your_run["counts"]
+    del learner.front_end.sources["70-ack"]
+    assert counts["deliveries"][1] == "3"
+
+
+def test_a_cell_that_writes_a_file_has_no_card(learner):
+    learner.go("file")
+    reply = learner.run("file", "1", "2")
+    del learner.front_end.sources["70-file"]
+    assert "70-file" in reply.edited_cells and not any("Your run" in text for text in reply.texts)
 
 
 def test_a_timeout_names_the_client_that_has_not_reconnected(learner):

@@ -21,7 +21,7 @@ from natslab.commands.learning.comparison.output import MAX_VALUE, CellOutput, r
 from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.commands.learning.your_run import YourRunCard
 from natslab.errors import NatslabError
-from natslab.learning.answer_validity import fits_edits
+from natslab.learning.answer_validity import fill_sentence, fits_edits
 from natslab.learning.bets import Answer
 from natslab.learning.lesson_cells import LessonCell
 from natslab.learning.lesson_copy import LessonCopy
@@ -45,6 +45,7 @@ class EditedRun:
     edits: dict[str, str]
     record: RunRecord
     start: int  # the event of the lab's tape after which it began
+    started: float  # the Unix time at which it began
     result: str = ""
     failure: str = ""
     verdict: str = ""  # of the tape's check, if its section has one
@@ -63,7 +64,7 @@ class Comparer:
         self._shell, self._session, self._lesson = shell, session, lesson
         # By the experiment's id. A rewind has neither, so they outlast the tape of their run.
         self._outputs: dict[str, CellOutput] = {}
-        self._answers: dict[str, MeasuredAnswer] = {}
+        self._answers: dict[str, MeasuredAnswer | None] = {}
         self._latest: EditedRun | None = None
 
     def read_output(self, source: str, execution: Any, error: BaseException | None) -> CellOutput:
@@ -83,10 +84,11 @@ class Comparer:
         lab = self._session.lab
         return redact(lab.tape.secrets.mask_names(text) if lab else text)
 
-    def _to_measured(self, answer: Answer) -> MeasuredAnswer:
+    def _to_measured(self, answer: Answer) -> MeasuredAnswer | None:
         value = one_line(self._mask(join_names(answer.seen)), MAX_VALUE) or "nothing"
-        sentence = answer.template.replace("`", "").replace("{}", value.replace("`", ""))
-        return MeasuredAnswer(value, sentence, not answer.is_outside_band if answer.band else None)
+        sentence = fill_sentence(answer.template.replace("`", ""), value.replace("`", ""))
+        is_usual = not answer.is_outside_band if answer.band else None
+        return MeasuredAnswer(value, sentence, is_usual) if sentence else None
 
     def keep_output(self, cell: LessonCell, execution: Any) -> None:
         """Keep the output of an unedited run, from IPython's ExecutionResult."""
@@ -142,15 +144,18 @@ class Comparer:
             self._publish(run)
 
     def _read_pane(self, run: EditedRun) -> PictureFacts | None:
-        """Return what the pane shows now, without sentences that the run has not changed.
+        """Return what the pane shows now, without its sentences unless the headline is news of this run.
 
-        Those are about an earlier cell, or about a subject or a stream that the edit has replaced.
+        Other headlines are about an earlier cell, or about a subject or a stream that the edit has replaced.
         """
         lab, cue = self._session.lab, self._lesson.find_cue(run.cell)
         if not (lab and cue):
             return None
         before, now = (_read_picture(cue, lab.tape, n) for n in (run.start, lab.tape.head))
-        if before and now and (before.headline, before.note) == (now.headline, now.note):
+        if not (before and now):
+            return now
+        is_earlier = now.event_time is not None and now.event_time < run.started - lab.tape.started
+        if is_earlier or before.headline == now.headline:
             return dataclasses.replace(now, headline="", note="")
         return now
 

@@ -347,7 +347,8 @@ class Guide:
         ):
             result = await self._run_tracked(cell, source, run_cell)
         is_interrupted = not isinstance(result.error_in_exec, Exception | None) and dog.error is None
-        if result.error_before_exec is None and not is_interrupted:
+        has_outcome = not source.lstrip().startswith("%%writefile")  # the file acts only in a later cell
+        if result.error_before_exec is None and not is_interrupted and has_outcome:
             with contextlib.suppress(KeyboardInterrupt, asyncio.CancelledError):
                 error = dog.error or result.error_in_exec
                 record = RunRecord(output=self._comparer.read_output(source, result, error))
@@ -369,7 +370,8 @@ class Guide:
             await asyncio.sleep(AFTERMATH)
             lab.settle()
             record.outcome = measure_outcomes(lab.tape, {cell.id: period})[cell.id]
-        run = EditedRun(cell, self._rewinder.history.list_edits(self.lesson, cell.section), record, start)
+        edits = self._rewinder.history.list_edits(self.lesson, cell.section)
+        run = EditedRun(cell, edits, record, start, self._rewinder.started)
         run.has_timed_out = isinstance(error, TimeoutError | Timeout | Cancelled)
         if question := self._find_question(cell):
             with self._confine(question.check):

@@ -53,8 +53,8 @@ COUNT_LABELS = {
 }
 _ALWAYS_COUNTED = frozenset(("subscribed", "published", "received", "stored"))
 _ALSO = {
-    **dict.fromkeys(("redelivered", "repeated"), "delivered"),
-    **dict.fromkeys(("late ack", "acked again"), "acked"),
+    **dict.fromkeys(("redelivered", "repeated", "also delivered"), "delivered"),
+    **dict.fromkeys(("late ack", "acked again", "void ack"), "acked"),
     "late reply": "replied",
 }
 
