@@ -102,6 +102,18 @@ def test_an_answer_of_one_is_singular_or_left_out(template, sentence):
     assert fill_sentence(template, "21") == template.format(21)
 
 
+def test_figures_that_a_background_publisher_moves_are_not_compared():
+    def compare(*paced):
+        old, new = (
+            record(picture=picture("Stored.", figures={"count": n}), outcome=Outcome(is_paced=is_paced))
+            for n, is_paced in zip((31, 32), paced, strict=True)
+        )
+        return rows(old, new)
+
+    assert compare(False, False) == [("count", "31", "32")]
+    assert compare(True, False) == compare(False, True) == []
+
+
 def test_one_change_is_stated_once():
     old, new = (record(value=n, answer=answer(n), outcome=Outcome(Counter(received=n))) for n in (3, 5))
     card = YourRunCard(new, old)
@@ -158,6 +170,8 @@ def test_counts_that_differ_by_chance_are_left_out():
     assert [d.label for d in compare_counts(old, new)] == ["naks"]
     timeout = (Incident("timeout", Significance.SURPRISE, "Timed out."),)
     assert not compare_counts(*(Outcome(Counter({"late reply": n}), timeout) for n in (1, 2)))
+    idle = (Incident("empty fetch", Significance.ROUTINE, "Got nothing."),)
+    assert not compare_counts(Outcome(), Outcome(Counter({"empty fetch": 1}), idle))
     old, new = (record(outcome=Outcome(Counter(published=n)), is_random=True) for n in (1, 2))
     assert not rows(old, new)
 

@@ -23,7 +23,7 @@ def compare_counts(original: Outcome, yours: Outcome) -> list[Difference]:
     differences, is_paced = [], original.is_paced or yours.is_paced
     for kind in sorted(COUNT_LABELS, key=lambda kind: -ranks.get(kind, 0)):
         lower, higher = sorted((original, yours), key=lambda outcome: outcome.counts[kind])
-        is_idling = kind == "empty fetch" and (kind not in ranks or lower.counts[kind] > 0)
+        is_idling = kind == "empty fetch"  # a worker's pull may expire during any cell
         is_racing = kind in ("replied", "late reply") and "timeout" in ranks  # more may come after the cell
         varies = is_idling or is_racing or (is_paced and lower.counts[kind] > 0)
         if lower.counts[kind] < higher.counts[kind] and lower.is_exact(kind) and not varies:

@@ -63,7 +63,8 @@ def list_differences(
     if yours.has_failed and not original.has_failed:  # the rest would only show that the cell stopped early
         return [each for each in values if each.yours != ABSENT]
     answers = {(original.answer.value, yours.answer.value)} if original.answer and yours.answer else set()
-    figures = [] if yours.is_random else _compare_figures(original.picture, yours.picture)
+    is_chance = yours.is_random or original.outcome.is_paced or yours.outcome.is_paced
+    figures = [] if is_chance else _compare_figures(original.picture, yours.picture)
     figures = [d for d in figures if not any(_is_same_fact(each, d) for each in values)]
     unstated = [d for d in values if (d.original.strip("'"), d.yours.strip("'")) not in answers]
     rows = [*errors, *unstated, *figures]
