@@ -120,16 +120,24 @@ def test_an_earlier_cells_event_is_no_headline_although_the_panes_note_has_chang
     assert "message 2" in card.splitlines()[0] and "1ms" not in card
 
 
+def test_an_earlier_cells_event_is_no_headline_when_the_pane_returns_to_it(learner):
+    page = learner.front_end.sources
+    learner.run("up", "import natslab", "%natslab term J c 1\n%natslab freeze n1\nimport natslab")
+    card = read_card(learner.run("ack", "ack J c 2", "thaw n1"))
+    del page["70-up"], page["70-ack"]
+    assert "n1" in card.splitlines()[0] and "terminated" not in card.splitlines()[0]
+
+
 def test_the_deliveries_of_a_second_consumer_are_counted(learner):
-    second = """%js consumer add J d --pull --defaults
-%js consumer next J d --count 3"""
-    counts = learner.run("ack", "J c 2", f"J c 2\n{second}").your_run["counts"]
+    read_twice = """for name in "de":
+    %js consumer add J {=name} --pull --defaults
+    %js consumer next J {=name} --count 3 --as app"""
+    counts = learner.run("ack", "%natslab ack J c 2", read_twice).your_run["counts"]
     del learner.front_end.sources["70-ack"]
-    assert counts["deliveries"][1] == "3"
+    assert counts["deliveries"][1] == counts["acks"][1] == "6"
 
 
 def test_a_cell_that_writes_a_file_has_no_card(learner):
-    learner.go("file")
     reply = learner.run("file", "1", "2")
     del learner.front_end.sources["70-file"]
     assert "70-file" in reply.edited_cells and not any("Your run" in text for text in reply.texts)
