@@ -98,8 +98,10 @@ def test_background_jobs_stay_with_their_lab(labs, wait_for):
     watch = east.run("server report jetstream --watch 1")
     wait_for(lambda: watch.count >= 2 or watch.trouble)
     assert not watch.trouble
-    with pytest.raises(Timeout, match="routing"):  # the hint for a job in a lab
-        east.run("sub quiet").wait(0.01, count=1)
+    east.run("pub quiet early")
+    east.settle()
+    with pytest.raises(Timeout, match="after"):  # only the tape of its own lab shows that it came too late
+        east.run("sub quiet").wait(0.5, count=1)
 
 
 @pytest.mark.slow

@@ -52,7 +52,7 @@ def test_titled_cells_count_as_the_lessons_own(tmp_path):
         learner.go("publish")
         assert "It saw 3" in run("answer") and "✓" in run("proof")
         learner.run("publish", "--count 3", "--count 5")
-        assert "It saw" not in run("answer") and "✓" not in run("proof")
+        assert "not scored" in run("answer") and "✓" not in run("proof")
         assert learner.own("total") == "5"
 
         # As from Colab, without the id of a cell.

@@ -220,7 +220,7 @@ def test_the_learner_goes_on_past_two_cells_that_start_a_process(learner):
     for _ in range(2):
         assert not any(learner.front_end.run(*edit).error for edit in edits.items())
         learner.go("next")
-        assert "each of your cells" in learner.run("next").error
+        assert "top down" in learner.run("next").error
     assert count_runs(learner) == 4
 
 

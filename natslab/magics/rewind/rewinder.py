@@ -51,7 +51,9 @@ _RUN_THAT_CELL = "Run that cell yourself, and then this one again."
 _RUN_EACH = (
     "Run each of your cells that starts a process yourself, from the top down, and then this one again."
 )
-_RUN_FROM_THERE = "Run the cells yourself, from that one down to this one."
+_RUN_FROM_THERE = (
+    "Run the cells yourself, from that one down to this one. For a callback, begin where it subscribes."
+)
 _PREDICTION = re.compile(r"\s*%%natslab predict\s+([\w-]+)")
 
 
