@@ -65,7 +65,8 @@ class ConsumerFates:
         delivered, read = {e.seq for e in self._deliveries}, {e.seq for e in stream.deliveries}
         missed = {seq: subject for seq, subject in stream.kept.items() if seq not in delivered and subject}
         unwanted = {seq for seq, subject in missed.items() if not record.wants(subject)}
-        sentence = f"{self._label} did not deliver {{messages}} of {clip(stream.name)}."
+        among = f"that {clip(stream.name)} still holds" if stream.removed else f"of {clip(stream.name)}"
+        sentence = f"{self._label} did not deliver {{messages}} {among}."
         wanted = {s for s in set(missed.values()) if any(c.wants(s) for c in stream.records.values())}
         other = {seq for seq in unwanted - read if missed[seq] not in wanted}
         if other and "subject_transform" not in stream.stream.config:

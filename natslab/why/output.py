@@ -30,8 +30,11 @@ _REFUSALS = ("rejected", "conflict", "key exists")
 _TIMEOUTS = ("timeout", "slow reply", "empty fetch", "no_ack", "election")
 _MISSING_KEYS = ("key missing", "key elsewhere")
 _CAUSES_ON_TAPE = {"no-stream-response": ("no responders", "no stream")}
-#: The errors of a lookup -> whether it is that of a consumer
-_LOOKUPS = {"10059": False, "bucket-not-found": False, "10014": True}
+#: The errors of a lookup -> the server's code
+_LOOKUPS = {"10059": "10059", "bucket-not-found": "10059", "10014": "10014"}
+_REQUEST = re.compile(r"H?PUB \S+\.API\.((?:STREAM|CONSUMER)\.\S+) (\S+) ")
+_DELETIONS = ("STREAM.DELETE.", "CONSUMER.DELETE.")  # they only make sure of a fresh start
+_REFUSAL = re.compile(r'(?s)H?MSG (\S+) .*"err_code": ?(\d+)')
 _FAILURE = re.compile(r"(?i)\berr\b|error|exception|fail|fatal|panic|nats:")
 _SUBJECT = re.compile(r'(?:subject: |subscription on ")([^\s",]{1,200})')  # in nats-py and nats.go
 
@@ -143,14 +146,13 @@ def _explain_errors(history: History, report: RunReport, findings: list[Finding]
     texts += [each.cause for each in observed if each.kind == "request failed" and not report.ending]
     known = {match.entry.name for text in texts for match in find_entries(text, is_about_nats=True)}
     explained = {each.topic for each in findings if each.cause}
-    created = {bool(each.consumer) for each in observed if each.kind == "created"}
     for error in sorted(report.errors, key=lambda each: each is not report.ending):
         entry, is_ending = load_entries().get(error.name), error is report.ending
         if entry is None or entry.name in known or (entry.code and explained.intersection(_REFUSALS)):
             continue
         if entry.name == "key-not-found" and explained.intersection(_MISSING_KEYS):
             continue
-        if _LOOKUPS.get(entry.name) in created and not is_ending:
+        if entry.name in _LOOKUPS and not is_ending and _has_created(history, report, _LOOKUPS[entry.name]):
             continue  # the program has looked whether it had to create it
         remedy = build_remedy(entry)
         is_survived = report.code is not None and not is_ending and entry.name != _DROPS
@@ -163,6 +165,28 @@ def _explain_errors(history: History, report: RunReport, findings: list[Finding]
         # Workers time out all day, and the catalogue's text on a timeout says what to do about it.
         cause = "" if error.is_timeout and not is_ending else entry.means
         yield Finding("error", sentence, cause, 0, rank, subjects, (report.client,), remedy=remedy)
+
+
+def _has_created(history: History, report: RunReport, code: str) -> bool:
+    """Return whether a run has created a stream or consumer, and each one that it is known to have missed."""
+    start, end = history.find_run(report.client, report.n)
+    created = [
+        {each.stream.partition("@")[0], each.consumer} - {""}
+        for each in history.observations
+        if start < each.n < end and each.kind == "created" and bool(each.consumer) == (code == "10014")
+    ]
+    requests: dict[str, list[str]] = {}  # the tokens of their subjects, by reply subject
+    for frame in history.list_snaps("frame"):
+        if not start < frame.n < end or str(frame.data.get("client")).partition("+")[0] != report.client:
+            continue
+        text = str(frame.data.get("text"))
+        if (request := _REQUEST.match(text)) and not request[1].startswith(_DELETIONS):
+            requests[request[2]] = request[1].split(".")[2:]
+        elif (refusal := _REFUSAL.match(text)) and refusal[2] == code:
+            asked = requests.get(refusal[1])
+            if asked and not any(names.issubset(asked) for names in created):
+                return False
+    return bool(created)
 
 
 def _find_errors(output: str) -> Iterator[tuple[Entry, str, str]]:

@@ -83,10 +83,10 @@ class StreamFates:
         rereading = {o.consumer for o in observations if (o.kind, o.stream) == ("repeated", self.name)}
         readers: dict[int, dict[str, None]] = {}
         for event in self.deliveries:
-            is_reader = not (event.consumer.startswith(COPYING_CONSUMERS) or event.consumer in rereading)
-            if event.n > self.history.since and is_reader:
+            if event.n > self.history.since and not event.consumer.startswith(COPYING_CONSUMERS):
                 readers.setdefault(event.seq, {})[event.consumer] = None
-        if shared := {seq: names for seq, names in readers.items() if len(names) > 1}:
+        # Those that read again have their own findings, but they count.
+        if shared := {seq: names for seq, names in readers.items() if len(names.keys() - rereading) > 1}:
             names = list(dict.fromkeys(clip(name) for each in shared.values() for name in each))
             count = str(len(names))
             if any(len(each) < len(names) for each in shared.values()):
@@ -94,13 +94,13 @@ class StreamFates:
             sentence = f"{clip(self.name)} delivered {{messages}} through {count} consumers."
             listed = join_names([*names[:4], "others"] if names[4:] else names)
             cause = f"Each consumer has its own position and its own acks ({listed})."
-            if group := self._find_common_group(shared.values()):
+            if group := self._find_common_group(each.keys() - rereading for each in shared.values()):
                 cause += f" The deliver group {clip(group)} shares messages only within one consumer."
             yield self.describe("consumers", sentence, cause, SURPRISE if group else NOTABLE, shared)
 
     def _find_common_group(self, readers: Iterable[Iterable[str]]) -> str:
         """Return a deliver group that got one message from two of its `readers`; else ""."""
-        for names in dict.fromkeys(map(tuple, readers)):
+        for names in dict.fromkeys(tuple(sorted(each)) for each in readers):
             configs = (self.history.configs.get((self.name, name), [(0, {})])[-1][1] for name in names)
             groups = [str(config["deliver_group"]) for config in configs if config.get("deliver_group")]
             if repeated := [group for group in groups if groups.count(group) > 1]:

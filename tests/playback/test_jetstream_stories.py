@@ -91,6 +91,18 @@ def test_a_schedule_bypasses_subscribers_and_ends_itself(run, following, reason)
     assert run.find("removed")[0].reason == reason
 
 
+@pytest.mark.parametrize("client", ["app", ""])
+def test_a_cancelled_schedule_was_not_due(run, client):
+    run.create(subjects=["s", "stop"])
+    run.put(1, headers={"Nats-Schedule": "@every 1s", "Nats-Schedule-Target": "t"})
+    headers = [("Nats-Scheduler", "s"), ("Nats-Schedule-Next", "purge")]
+    run.emit(Pub(id="m", client="app", subject="stop", reply="_INBOX.a", headers=headers))
+    run.emit(Store(stream="S", seq=2, subject="stop", client=client, headers=headers))
+    run.emit(Drop(stream="S", seq=1, why="deleted"))
+    assert run.find("stored")[-1].reason != "due"
+    assert mentions(run.find("removed")[0].cause, "cancelled")
+
+
 def test_a_mirror_removes_only_what_it_had(run):
     run.create(mirror={"name": "ORDERS"})
     run.put(1)

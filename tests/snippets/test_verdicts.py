@@ -178,6 +178,49 @@ def test_a_program_may_look_for_a_stream_before_it_creates_it(is_created, code, 
     assert len(list_problems(*[stream("S")] * is_created, error)) == count
 
 
+@pytest.mark.parametrize(
+    ("asked", "code", "client", "count"),
+    [
+        ("STREAM.INFO.S", 10059, "app", 0),
+        ("STREAM.INFO.T", 10059, "app", 1),
+        ("CONSUMER.INFO.T.c", 10059, "app+2", 1),
+        ("STREAM.INFO.T", 10059, "other", 0),
+        ("STREAM.DELETE.T", 10059, "app", 0),
+        ("CONSUMER.INFO.S.c", 10014, "app", 0),
+        ("CONSUMER.INFO.S.d", 10014, "app", 1),
+    ],
+)
+def test_a_creation_excuses_only_the_lookup_of_the_same_name(asked, code, client, count):
+    texts = f"PUB $JS.API.{asked} _INBOX.a 0\r\n", f'MSG _INBOX.a 1 9\r\n{{"error":{{"err_code":{code}}}}}'
+    frames = [Snap(what="frame", data={"client": client, "text": text}) for text in texts]
+    error = report(f"nats: NotFoundError: code=404 err_code={code}", 0)
+    assert len(list_problems(*frames, stream("S"), consumer(**DURABLE), error)) == count
+
+
+@pytest.mark.parametrize(("sid", "problems"), [(1, []), (2, ["no deliver group"])])
+def test_a_subscription_that_gets_a_limit_is_still_one_subscriber(sid, problems):
+    subs = Sub(client="app", sid=1, subject="out"), Sub(client="app", sid=sid, subject="out", limit=5)
+    events = stream("S"), consumer(deliver_subject="out", **DURABLE), *subs, store("S", 1), deliver(), ack()
+    assert list_problems(*events) == problems
+
+
+def test_a_consumer_that_reads_again_counts_among_the_readers():
+    events = [stream("S"), store("S", 1)]
+    for name, config in ("a", {"durable_name": "a"}), ("b", {}), ("c", {}):
+        fields = MESSAGE | {"consumer": name, "seq": 1, "cseq": 1}
+        events += consumer(name, **config), Deliver(**fields), Ack(**fields, verb="ack", source="acks")
+    answers = {answer.topic: answer for answer in explain(*events)}
+    assert len(list_problems(*events)) == 1 and "3 consumers" in answers["consumers"].sentence
+
+
+@pytest.mark.parametrize("is_removed", [False, True])
+def test_a_count_of_filtered_messages_says_if_it_leaves_removed_ones_out(is_removed):
+    events = [stream("S"), consumer(filter_subject="t", **DURABLE), store("S", 1), store("S", 2)]
+    events += [Drop(stream="S", seq=1, why="max_msgs")] * is_removed
+    (answer,) = (each for each in explain(*events) if each.topic == "filter")
+    assert ("still holds" in answer.sentence) == is_removed
+
+
 def test_a_create_over_a_marker_that_was_only_counted_is_no_refusal():
     key = {"stream": "KV_B", "subject": "$KV.B.k", "client": "app"}
     expected = [("Nats-Expected-Last-Subject-Sequence", "0")]

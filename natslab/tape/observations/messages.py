@@ -28,8 +28,11 @@ def on_subscription(context: Context, event: Sub) -> Iterator[Observation]:
         observation = Observation(kind, actors=credit(event.client), subjects=subjects)
         if event.queue:  # the other members' shares depend on its server
             observation.detail, observation.evidence = clip(event.queue), _name_server(context, event.place)
-        key = f"{event.subject} {event.queue}"
-        remember(context.members, key, context.members.get(key, 0) + (1 if event.state == "open" else -1))
+        key, is_open = f"{event.subject} {event.queue}", event.state == "open"
+        identity = f"{key} {event.client} {event.sid}"
+        if context._counted.get(identity) != is_open:  # one that gets a limit is reported again
+            remember(context._counted, identity, is_open)
+            remember(context.members, key, context.members.get(key, 0) + (1 if is_open else -1))
         yield observation
 
 

@@ -127,9 +127,11 @@ def _follow_schedule(
         target = clip(headers.get("Nats-Schedule-Target", ""))
         observation.reason, observation.evidence = "schedule", f"{target} ({clip(shorten_times(when))})"
     elif subject := headers.get("Nats-Scheduler"):
-        observation.reason, observation.evidence, observation.significance = "due", clip(subject), NOTABLE
         if headers.get("Nats-Schedule-Next") == "purge":
             stream.schedules |= {seq: "" for seq, each in stream.schedules.items() if each == subject}
+            if event.client or any(sent == event.subject for sent, _ in context.unconfirmed.values()):
+                return  # a client cancels a schedule with the same headers
+        observation.reason, observation.evidence, observation.significance = "due", clip(subject), NOTABLE
         observation.others = tuple(
             client
             for pattern, (client, is_open) in context.subscribers.items()

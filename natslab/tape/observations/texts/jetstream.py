@@ -109,7 +109,7 @@ CAUSES = {
     "consumer deleted": "The last consumer that needed {it} was deleted.",
     "deleted": "{They} {were} deleted[ by {others}].",
     "erased": "{They} {were} deleted[ by {others}], and overwritten on disk.",
-    "fired": "A schedule is removed once it has fired for the last time.",
+    "fired": "A schedule is removed once it has fired for the last time, or was cancelled.",
     "purged": "{They} {were} purged.",
     "lost": "{They} {were} missing after the outage. By default, a PubAck does not wait for a disk sync.",
     # deliveries
