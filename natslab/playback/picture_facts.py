@@ -22,7 +22,7 @@ _POLLED_VIEWS = frozenset(("overview", "servers", "trust"))  # they have no data
 
 @dataclass(frozen=True)
 class PictureFacts:
-    """What a view shows at one moment.
+    """The sentences and figures of a view at one moment.
 
     Attributes
     ----------
