@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import json
 import random
-import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
 
 from natslab._util.go_regex import compile_go_regex
+from tests.plugins.missing_programs import require
 
 pytestmark = pytest.mark.filterwarnings("error")
 
@@ -72,7 +72,6 @@ def test_what_cannot_be_translated_is_refused(pattern: str) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.skipif(not shutil.which("go"), reason="go is missing")
 def test_random_expressions_agree_with_go(tmp_path: Path) -> None:
     rng = random.Random(1)
     patterns = ["".join(rng.choices(PARTS.split(), k=rng.randint(1, 6))) for _ in range(4000)]
@@ -80,7 +79,7 @@ def test_random_expressions_agree_with_go(tmp_path: Path) -> None:
     (tmp_path / "main.go").write_text(GO_PROGRAM)
     request = json.dumps({"Patterns": patterns, "Texts": texts}).encode()
     go = subprocess.run(
-        ["go", "run", "main.go"], cwd=tmp_path, input=request, capture_output=True, check=True
+        [require("go"), "run", "main.go"], cwd=tmp_path, input=request, capture_output=True, check=True
     )
     compared = 0
     for pattern, expected in json.loads(go.stdout).items():

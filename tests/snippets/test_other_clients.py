@@ -7,7 +7,6 @@ from pathlib import Path
 import pytest
 
 from natslab import Lab
-from natslab.peers.downloads import find_download
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
@@ -64,8 +63,8 @@ def test_a_socket_to_an_address_from_the_environment_goes_to_the_lab(run, decoy,
     ],
 )
 def test_node_refuses_another_client(run, decoy, code, cause):
-    if "client.cjs" in code and not find_download("node"):
-        pytest.skip("the client is missing: natslab download typescript")
+    if "client.cjs" in code:
+        require("nats.js")
     files = {
         "node_modules/tiny-nats/index.js": NODE_OPENER,
         "client.cjs": "module.exports = require('@nats-io/nats-core').wsconnect;",
