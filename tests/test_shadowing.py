@@ -56,3 +56,13 @@ def test_a_notebook_is_tested_beside_such_files(tmp_path):
     nbformat.write(nbformat.v4.new_notebook(cells=[nbformat.v4.new_code_cell("a = 1")]), tmp_path / "a.ipynb")
     code, output = run(tmp_path, "-P", "-m", "natslab", "test", "a.ipynb")
     assert code == 0 and not (tmp_path / "ran").exists(), output
+
+
+def test_a_file_that_one_tested_notebook_writes_does_not_break_the_next(tmp_path):
+    # Notebooks with and without stored outputs get a run of pytest each, in one folder.
+    output = nbformat.v4.new_output("stream", text="Writing queue.py\n")
+    writer = nbformat.v4.new_code_cell("%%writefile queue.py\n1 / 0", outputs=[output], execution_count=1)
+    for name, cell in {"a.ipynb": writer, "b.ipynb": nbformat.v4.new_code_cell("a = 1")}.items():
+        nbformat.write(nbformat.v4.new_notebook(cells=[cell]), tmp_path / name)
+    code, text = run(tmp_path, "-m", "natslab", "test", "a.ipynb", "b.ipynb")
+    assert code == 0, text
