@@ -201,7 +201,7 @@ bench: $(STAMP) $(NODE_MODULES)  ## run the benchmarks, and compare them with th
 
 docs: $(STAMP)  ## generate the command reference and index, the lists of lessons, capabilities and errors, the glossary and the lessons' copies of the worker
 	$(BIN)/python -m natslab.commands.reference
-	$(BIN)/python -m natslab.learning.reference
+	$(BIN)/python -m natslab.course.lessons.reference
 	$(BIN)/python -m natslab.explain.reference
 	$(BIN)/python -m tests.kit.worker_file
 

@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Any
 import pytest
 
 if TYPE_CHECKING:
-    from natslab.lab import Lab
+    from natslab.runtime.lab import Lab
     from natslab.testing.fixture import Labs
 
 OWN, SESSION = "nats_lab", "nats_lab_session"
@@ -70,7 +70,7 @@ def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool 
     is_nbval = config.getoption("nbval", False) or config.getoption("nbval_lax", False)
     if not is_nbval or not collection_path.name.startswith("lesson-"):
         return None
-    from natslab.authoring import nbval_plugin
+    from natslab.course.authoring import nbval_plugin
 
     return nbval_plugin.is_lesson_folder(collection_path) or None
 
@@ -82,7 +82,7 @@ def pytest_itemcollected(item: Any) -> None:
     files = [path for path in map(Path, item.parent.get_sanitize_files()) if path.is_file()]
     is_mentioned = any("natslab" in cell.source for cell in item.parent.nb.cells if cell.cell_type == "code")
     if is_mentioned or any(b"natslab" in path.read_bytes() for path in files):
-        from natslab.authoring import nbval_plugin
+        from natslab.course.authoring import nbval_plugin
 
         nbval_plugin.adapt_cell(item)
 

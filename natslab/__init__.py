@@ -28,23 +28,23 @@ from natslab.errors import (
 )
 
 if TYPE_CHECKING:
-    from natslab.attached import Attached
     from natslab.auth.grant import AuthRequest, Grant
     from natslab.clients.jsapi import JetStreamError
     from natslab.clients.work import report_ready, sending, working
     from natslab.commands.lab.attach import attach
-    from natslab.faults.explorer import explore
-    from natslab.faults.result import Exploration
-    from natslab.lab import Lab, open
-    from natslab.lab_program import Program
-    from natslab.lab_server import LabServer
     from natslab.playback.recording import Recording
     from natslab.playback.view import View
+    from natslab.runtime.attached import Attached
+    from natslab.runtime.lab import Lab, open
+    from natslab.runtime.program import Program
+    from natslab.runtime.server import LabServer
+    from natslab.runtime.session import Session
+    from natslab.runtime.session import current_lab as current
     from natslab.servers.process.binary import version as server_version
-    from natslab.session import Session
-    from natslab.session import current_lab as current
     from natslab.tape import event as events
     from natslab.tape.subject import matches
+    from natslab.tools.explorer.explorer import explore
+    from natslab.tools.explorer.result import Exploration
 
 __version__ = "0.6.0"
 moved_modules.install()
@@ -60,22 +60,22 @@ __all__ = [
 
 #: Public names that are imported on first use, so that `%load_ext natslab` stays quick: module, attribute.
 _LAZY = {
-    "Attached": ("natslab.attached", "Attached"),
+    "Attached": ("natslab.runtime.attached", "Attached"),
     "AuthRequest": ("natslab.auth.grant", "AuthRequest"),
-    "Exploration": ("natslab.faults.result", "Exploration"),
+    "Exploration": ("natslab.tools.explorer.result", "Exploration"),
     "Grant": ("natslab.auth.grant", "Grant"),
     "JetStreamError": ("natslab.clients.jsapi", "JetStreamError"),
-    "Lab": ("natslab.lab", "Lab"),
-    "LabServer": ("natslab.lab_server", "LabServer"),
-    "Program": ("natslab.lab_program", "Program"),
+    "Lab": ("natslab.runtime.lab", "Lab"),
+    "LabServer": ("natslab.runtime.server", "LabServer"),
+    "Program": ("natslab.runtime.program", "Program"),
     "Recording": ("natslab.playback.recording", "Recording"),
-    "Session": ("natslab.session", "Session"),
+    "Session": ("natslab.runtime.session", "Session"),
     "View": ("natslab.playback.view", "View"),
     "attach": ("natslab.commands.lab.attach", "attach"),
-    "current": ("natslab.lab", "current"),
-    "explore": ("natslab.faults.explorer", "explore"),
+    "current": ("natslab.runtime.lab", "current"),
+    "explore": ("natslab.tools.explorer.explorer", "explore"),
     "matches": ("natslab.tape.subject", "matches"),
-    "open": ("natslab.lab", "open"),
+    "open": ("natslab.runtime.lab", "open"),
     "report_ready": ("natslab.clients.work", "report_ready"),
     "sending": ("natslab.clients.work", "sending"),
     "server_version": ("natslab.servers.process.binary", "version"),

@@ -14,8 +14,8 @@ from hypothesis.internal.conjecture import providers
 
 from natslab import Lab  # as people do: it says what a click does
 from natslab._patches import lazy_imports
-from natslab.authoring.kernels import pytest_configure  # noqa: F401  kernels use Unix sockets
 from natslab.commands.common.flags import ENVIRONMENT
+from natslab.course.authoring.kernels import pytest_configure  # noqa: F401  kernels use Unix sockets
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config.topology import single

@@ -1,8 +1,8 @@
 """Force `if` conditions of natslab to false, one at a time, and report whether a test notices.
 
-    python -m tests.mutations --seed 7 --count 40            a sample of the whole package
-    python -m tests.mutations --count 10 natslab/bench       a sample of a folder or file
-    python -m tests.mutations natslab/lab.py:120 natslab/lab.py:131 --tests 'tests/lab -k settle'
+    python -m tests.mutations --seed 7 --count 40             a sample of the whole package
+    python -m tests.mutations --count 10 natslab/tools/bench  a sample of a folder or file
+    python -m tests.mutations natslab/loop.py:120 natslab/loop.py:131 --tests 'tests/test_loop.py -k cancel'
 
 Without --tests, the data of `make coverage` selects the tests that entered the condition's body, so it must
 come from the same source. The mutations are made in a temporary copy of the project.

@@ -13,19 +13,19 @@ from tests.test_layers import FILES
 EXEMPT = {
     "natslab._util.files",
     "natslab._util.varying",  # appends to the temporary file of a notebook test
-    "natslab.authoring.masks",  # creates that file
-    "natslab.faults.workspace",  # copies into the temporary folder of a run
-    "natslab.magics.fence.preload.sitecustomize",  # appends to a log in the lab's temporary folder
-    "natslab.magics.rewind.lesson_files",  # exclusive creation, so that a backup never replaces a file
+    "natslab.course.authoring.masks",  # creates that file
+    "natslab.tools.explorer.workspace",  # copies into the temporary folder of a run
+    "natslab.course.fence.preload.sitecustomize",  # appends to a log in the lab's temporary folder
+    "natslab.course.rewind.lesson_files",  # exclusive creation, so that a backup never replaces a file
     "natslab.servers.process.supervisor_child",  # exclusive creation
-    "natslab.snippets.children",  # exclusive creation, in a snippet's temporary folder
-    "natslab.snippets.redirection",  # empties those files
+    "natslab.tools.snippets.children",  # exclusive creation, in a snippet's temporary folder
+    "natslab.tools.snippets.redirection",  # empties those files
     "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
     "natslab.playback.spill",  # likewise
     # These fill locked folders in the cache, which count only once they are marked as complete.
-    "natslab.snippets.cache",
+    "natslab.tools.snippets.cache",
     *(
-        f"natslab.snippets.languages.{name}"
+        f"natslab.tools.snippets.languages.{name}"
         for name in ("csharp", "go", "java", "node.analysis", "rust", "rust.patching", "rust.projects")
     ),
 }

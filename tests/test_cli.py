@@ -20,10 +20,10 @@ import psutil
 import pytest
 from nbclient import NotebookClient
 
-from natslab.authoring.execute import static_page
-from natslab.authoring.kernels import jupyter_server_config
+from natslab.course.authoring.execute import static_page
+from natslab.course.authoring.kernels import jupyter_server_config
+from natslab.course.lessons.lessons import lay_out, shipped
 from natslab.errors import CommandError
-from natslab.learning.lessons import lay_out, shipped
 from natslab.loop import run
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process.ports import free_port

@@ -20,8 +20,8 @@ from natslab._util import plugins
 from natslab.cli import nats_command
 from natslab.commands import parse, reference
 from natslab.commands.run import Command, Script
+from natslab.course.lessons import reference as course_reference
 from natslab.errors import CommandError
-from natslab.learning import reference as course_reference
 from natslab.views import _contract as views
 from tests import manual
 from tests.extend import examples

@@ -6,14 +6,14 @@ import re
 
 import pytest
 
-from natslab import server_extension
 from natslab._system import paths
 from natslab._util.times import from_unix_time
 from natslab.auth import store
 from natslab.commands.common import stored_context
-from natslab.deployment.importing.files import read_servers
+from natslab.course import server_extension
+from natslab.course.lessons.work_archive import INDEX, pack_work, unpack_work
 from natslab.errors import CommandError, LabError
-from natslab.learning.work_archive import INDEX, pack_work, unpack_work
+from natslab.operations.deployment.importing.files import read_servers
 from natslab.servers.config import tenancy, topology
 from tests.kit.systems import IS_WINDOWS, posix_only
 from tests.learning.test_work import MARKER, hand_out, restore, zipped

@@ -7,13 +7,13 @@ from click.testing import CliRunner
 
 from natslab import CommandError, Session
 from natslab._util.generated import add_checksum, choose_path
-from natslab.challenges.definition import find_challenge
 from natslab.cli import main
 from natslab.cli.export import prepare_run
 from natslab.commands import parse
 from natslab.commands.common import stored_context
 from natslab.commands.common.folders import write_files
-from natslab.metrics import folder as metrics_folder
+from natslab.course.challenges.definition import find_challenge
+from natslab.operations.metrics import folder as metrics_folder
 from tests.kit.systems import needs_links
 
 

@@ -10,48 +10,98 @@ from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
 ROOT = Path(__file__).parents[1] / "natslab"
+#: Folders whose packages are layers of their own.
+GROUPS = {"course", "operations", "tools"}
+#: From the lowest layer to the highest. Packages in one line may import each other, but not in a cycle.
 ORDER = [
-    "_patches _system _util errors",
-    "explain",
-    "learning",
-    "server_extension",
+    "_compat _patches _system _util errors",
     "loop",
-    "bench",
+    "explain",
     "drawing",
     "auth",
     "clients",
     "servers",
-    "deployment peers",
     "tape",
-    "doctor",
     "sources",
     "views why",
     "frontend",
     "playback",
-    "metrics",
-    "attached lab lab_program lab_server session",
-    "faults snippets",
-    "challenges checks exercises playground",
-    "classroom",
+    "operations.deployment",
+    "operations.doctor",
+    "operations.survey",
+    "operations.metrics",
+    "runtime",
+    "tools.bench",
+    "tools.peers",
+    "tools.explorer tools.snippets",
     "commands",
+    "course.lessons",
+    "course.server_extension",
+    "course.challenges course.crash_tests course.playground course.practice_systems",
+    "course.classroom",
+    "course.commands",
+    "course.fence",
+    "course.rewind",
+    "course.authoring",
     "magics",
+    "__init__ __main__ cli extend testing",
 ]
 LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
-# Entry points, which may use everything.
-TOP = {"__init__", "__main__", "_compat", "authoring", "cli", "extend", "testing"}
 # Lower layers that a layer still must not import.
 FORBIDDEN = {
+    "explain": {"loop"},
     "drawing": {"loop"},
     "auth": {"drawing"},
     "clients": {"drawing"},
     "servers": {"drawing"},
-    "deployment": {"drawing"},
-    "tape": {"auth", "clients", "servers", "deployment", "drawing"},
-    "doctor": {"auth", "clients", "servers", "deployment", "drawing"},
+    "tape": {"auth", "clients", "servers", "drawing"},
     "sources": {"drawing"},
-    "why": {"auth", "clients", "servers", "deployment", "doctor", "sources"},
-    "views": {"auth", "clients", "servers", "deployment", "doctor", "sources"},
-    "playback": {"auth", "clients", "servers", "deployment", "doctor", "sources"},
+    "why": {"auth", "clients", "servers", "sources"},
+    "views": {"auth", "clients", "servers", "sources"},
+    "playback": {"auth", "clients", "servers", "sources"},
+    "operations.deployment": {"drawing"},
+    "operations.doctor": {"auth", "clients", "servers", "drawing", "operations.deployment"},
+    "operations.survey": {"drawing"},
+    "course.lessons": {"loop"},
+    "course.server_extension": {"loop"},
+}
+# The highest layer outside its group that a package may import, if it must stay independent of the rest.
+CEILINGS = {
+    "operations.deployment": "servers",
+    "operations.doctor": "tape",
+    "operations.survey": "sources",
+    "tools.bench": "explain",
+    "tools.peers": "servers",
+    "course.lessons": "explain",
+    "course.server_extension": "explain",
+}
+# Every import that points upwards, by the importing module.
+EXCEPTIONS = {
+    # A diagnosis links to the lessons that teach its subject.
+    "commands.diagnose.doctor": {"course.commands.lessons"},
+    "commands.diagnose.explain": {"course.commands.lessons", "course.lessons.search"},
+    "commands.diagnose.explain_results": {
+        "course.commands.search",
+        "course.lessons.lessons",
+        "course.lessons.search",
+    },
+    "commands.diagnose.why": {"course.commands.lessons", "course.commands.search"},
+    "why.remedies": {"course.lessons.lessons"},
+    # `restart` also restarts the playground's clients.
+    "commands.lab.faults": {"course.playground.crew"},
+    # Nothing imports this module, which only serves programs written for release 0.1.
+    "_compat.labs": {"runtime.session"},
+    # These read the version, which is in natslab/__init__.py.
+    "commands.backup.editing": {"__init__"},
+    "tape.tape": {"__init__"},
+    # It finds the package's folder.
+    "course.commands.own_run": {"__init__"},
+    # Learners read this code, so it uses the public names.
+    "course.playground.apps": {"__init__"},
+    # The check of a what-if question may use the name `natslab`.
+    "course.rewind.guide": {"__init__"},
+    # `Lab.run` runs a command.
+    "runtime.lab": {"__init__"},
 }
 
 FILES = {
@@ -96,22 +146,35 @@ def find_cycle(graph: Mapping[str, set[str]]) -> list[str]:
     return []
 
 
-def test_modules_import_only_lower_layers() -> None:
-    assert [problem for path in FILES.values() for problem in forbidden_imports(path)] == []
+def short_name(module: str) -> str:
+    return module.partition(".")[2] or "__init__"
 
 
-def forbidden_imports(path: Path) -> Iterator[str]:
-    relative = path.relative_to(ROOT).with_suffix("")
-    own = relative.parts[0]
-    if own in TOP:
-        return
-    assert own in LAYER, f"{own} is missing from ORDER"
-    for module in imports(path):
-        other = module.split(".")[1] if "." in module else "__init__"
-        if other == "__init__" or LAYER.get(other) == LAYER[own]:
-            continue
-        if other in TOP or LAYER[other] > LAYER[own] or other in FORBIDDEN.get(own, set()):
-            yield f"{relative} imports {module}"
+def layer_of(name: str) -> str:
+    parts = name.split(".")
+    return ".".join(parts[: 2 if parts[0] in GROUPS else 1])
+
+
+def is_allowed(importer: str, imported: str) -> bool:
+    """Whether the rules, without their exceptions, let one layer import another."""
+    if LAYER[imported] > LAYER[importer] or imported in FORBIDDEN.get(importer, ()):
+        return False
+    is_same_group = importer.split(".")[0] == imported.split(".")[0]
+    return is_same_group or LAYER[imported] <= LAYER[CEILINGS.get(importer, importer)]
+
+
+def test_modules_import_only_lower_layers_apart_from_the_exceptions() -> None:
+    violations: dict[str, set[str]] = {}
+    for module, path in FILES.items():
+        own = short_name(module)
+        for other in map(short_name, imports(path)):
+            if not is_allowed(layer_of(own), layer_of(other)):
+                violations.setdefault(own, set()).add(other)
+    assert violations == EXCEPTIONS
+
+
+def test_every_package_has_a_layer() -> None:
+    assert {layer_of(short_name(module)) for module in FILES} - GROUPS == LAYER.keys()
 
 
 def test_no_import_cycle_between_modules() -> None:
@@ -132,7 +195,7 @@ def folder(module: str) -> str:
 
 
 def test_checks_detect_imports_and_cycles() -> None:
-    assert imports(ROOT / "lab.py") >= {"natslab.tape.tape", "natslab.loop"}
+    assert imports(ROOT / "runtime" / "lab.py") >= {"natslab.tape.tape", "natslab.loop"}
     assert len(find_cycle({"a": {"b"}, "b": {"c"}, "c": {"a"}, "d": {"a"}})) == 4
 
 

@@ -20,14 +20,14 @@ from tests.kit.standalone import Standalone
 
 FEATURES = [value for value in vars(nats_py).values() if isinstance(value, nats_py.Feature)]
 #: It runs in the user's interpreter, which may not have natslab, and tolerates each missing name.
-EXEMPT = "snippets/redirect.py"
+EXEMPT = "tools/snippets/redirect.py"
 #: Names that are natslab's own in these files, or another library's.
 NAMESAKES = {
     "_patches/comms.py": {"_closed"},
     "clients/client.py": {"_deliver"},
     "clients/js_responses.py": {"_client"},
-    "faults/scenario_driver.py": {"_client"},
-    "lab.py": {"_close"},
+    "tools/explorer/scenario_driver.py": {"_client"},
+    "runtime/lab.py": {"_close"},
     "servers/cluster/fleet.py": {"_start"},
 }
 

@@ -9,7 +9,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from natslab import lab
+from natslab.runtime import lab
 from tests.plugins import timers
 
 ROOT = Path(__file__).parents[1]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 import natslab
-from natslab.learning.editions import source_of
+from natslab.course.lessons.editions import source_of
 from tests.released.checks import read_json
 from website import api
 

@@ -7,7 +7,7 @@ import urllib.request
 
 import pytest
 
-from natslab.learning import course
+from natslab.course.lessons import course
 from tests.browser.jupyter import running
 from tests.learning.test_work import SAMPLE
 

@@ -15,11 +15,11 @@ import pytest
 from bs4 import BeautifulSoup
 from markdown_it import MarkdownIt
 
-from natslab.authoring.skeleton import write_skeleton
+from natslab.course.authoring.skeleton import write_skeleton
+from natslab.course.lessons import notebook_file
+from natslab.course.lessons.lessons import catalogue, shipped
+from natslab.course.lessons.search import Index, read_lesson, split_excerpt
 from natslab.errors import CommandError
-from natslab.learning import notebook_file
-from natslab.learning.lessons import catalogue, shipped
-from natslab.learning.search import Index, read_lesson, split_excerpt
 from tests.learning.test_search import ODD_QUESTIONS, QUESTIONS
 from tests.manual import ROOT
 from tests.plugins.missing_programs import require
@@ -99,7 +99,9 @@ def test_reference_shows_no_internal_module_or_attribute(built: Path) -> None:
     assert "natslab.servers" not in signature("security", "natslab.servers.config.server.User")
     assert "natslab.events.Pub" in signature("events", "natslab.tape.event.Pub")
     assert "factory" not in signature("events", "natslab.tape.event.Pub")
-    assert "natslab.peers.redis.start_redis" in signature("checks", "natslab.peers.redis.start_redis")
+    assert "natslab.tools.peers.redis.start_redis" in signature(
+        "checks", "natslab.tools.peers.redis.start_redis"
+    )
     assert "stopped_labs" not in read_page(built, "api/lab.html").article.text
 
 

@@ -17,7 +17,7 @@ from typing import Any
 import pytest
 
 from natslab.commands import parse
-from natslab.lab import Lab, current
+from natslab.runtime.lab import Lab, current
 
 pytestmark = pytest.mark.slow
 
@@ -307,8 +307,8 @@ def test_dry_run_exit_code_reports_changes(nats: Nats) -> None:
 def test_pub_imports_no_heavy_modules(nats: Nats) -> None:
     """Importing all of natslab takes too long for a command that sends one message."""
     heavy = {
-        "IPython", "anywidget", "yaml", "nbformat", "nats.js.api", "natslab.lab",
-        "natslab.authoring.execute", "natslab.playback", "natslab.views", "natslab.sources.monitor",
+        "IPython", "anywidget", "yaml", "nbformat", "nats.js.api", "natslab.runtime.lab",
+        "natslab.course.authoring.execute", "natslab.playback", "natslab.views", "natslab.sources.monitor",
         "natslab.commands.stream", "natslab.commands.jobs.job",
     }  # fmt: skip
     code = (

@@ -9,8 +9,8 @@ from pathlib import Path
 import click
 from sphinx.cmd.build import build_main
 
+from natslab.course.lessons.lessons import match_lessons
 from natslab.errors import CommandError, NatslabError
-from natslab.learning.lessons import match_lessons
 from website import front_page, links, search, sources
 from website.playground_recording import Story, load_story, record_story, save_story
 from website.recordings import RecordingCache

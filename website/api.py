@@ -18,11 +18,12 @@ _PAGES = {
         "natslab.Session: target activate close",
         "natslab.clients.client.Client: publish_many gather store sync push sever",
         "natslab.servers.cluster.configuring.Configured:", "natslab.servers.cluster.upgrading.Upgraded:",
-        "natslab.servers.process.server.LogLine:", "natslab.deployment.importing.definition.Change:",
+        "natslab.servers.process.server.LogLine:",
+        "natslab.operations.deployment.importing.definition.Change:",
         "natslab.servers.cluster.endpoints.WebSocket: url port tls connect",
         "natslab.servers.cluster.endpoints.Mqtt: url port tls connect",
-        "natslab.metrics.Metrics: url token speed rules firing text samples tune wait rule_file dashboard "
-        "close",
+        "natslab.operations.metrics.Metrics: url token speed rules firing text samples tune wait "
+        "rule_file dashboard close",
     ],
     ("commands", "Commands and their results"): [
         "natslab.commands.parse", "natslab.commands.Command",
@@ -48,17 +49,18 @@ _PAGES = {
     ("testing", "Tests and faults"): [
         "natslab.testing.plugin.nats_lab", "natslab.testing.plugin.nats_url",
         "natslab.testing.plugin.nats_lab_session", "natslab.explore", "natslab.Exploration",
-        "natslab.faults.result.Finding", "natslab.testing.drill",
+        "natslab.tools.explorer.result.Finding", "natslab.testing.drill",
     ],
     ("checks", "Lessons and challenges"): [
-        "natslab.checks", "natslab.challenges.attempt.Attempt", "natslab.challenges.attempt.Undecided",
-        "natslab.challenges.workloads", "natslab.exercises.shop.Shop", "natslab.peers.catalogue.find",
-        "natslab.peers.redis.start_redis", "natslab.peers.rabbitmq.start_rabbitmq",
-        "natslab.peers.broker.Broker: url wait stop",
+        "natslab.course.crash_tests", "natslab.course.challenges.attempt.Attempt",
+        "natslab.course.challenges.attempt.Undecided", "natslab.course.challenges.workloads",
+        "natslab.course.practice_systems.shop.Shop", "natslab.tools.peers.catalogue.find",
+        "natslab.tools.peers.redis.start_redis", "natslab.tools.peers.rabbitmq.start_rabbitmq",
+        "natslab.tools.peers.broker.Broker: url wait stop",
     ],
     ("playground", "The playground and work reports"): [
-        "natslab.playground.playground.Playground: lab goals level stop", "natslab.playground.panel.Goal:",
-        "natslab.working", "natslab.sending", "natslab.report_ready",
+        "natslab.course.playground.playground.Playground: lab goals level stop",
+        "natslab.course.playground.panel.Goal:", "natslab.working", "natslab.sending", "natslab.report_ready",
     ],
     ("extend", "Extensions"): ["natslab.extend"],
     ("events", "Events"): ["natslab.events"],
@@ -72,8 +74,8 @@ _PAGES = {
 
 #: Users call the constructors of these classes. natslab creates the others, so their arguments are not shown.
 _CONSTRUCTED = {
-    "natslab.Grant", "natslab.exercises.shop.Shop", "natslab.extend.Finding", "natslab.extend.Table",
-    "natslab.testing.drill.Drill",
+    "natslab.Grant", "natslab.course.practice_systems.shop.Shop", "natslab.extend.Finding",
+    "natslab.extend.Table", "natslab.testing.drill.Drill",
 }  # fmt: skip
 
 #: What to write before a name in place of its module: the path to import it by, or nothing for a fixture.
@@ -81,8 +83,8 @@ _PREFIXES = {"natslab.tape.event": "natslab.events.", "natslab.testing.plugin": 
 #: Users only receive objects of these classes, so their modules are not public.
 _RECEIVED_FROM = (
     "natslab.auth", "natslab.clients", "natslab.commands.common", "natslab.commands.jobs",
-    "natslab.deployment", "natslab.faults", "natslab.metrics", "natslab.peers.broker", "natslab.playback",
-    "natslab.playground", "natslab.servers", "natslab.sources", "natslab.tape.tape",
+    "natslab.course.playground", "natslab.operations", "natslab.playback", "natslab.servers",
+    "natslab.sources", "natslab.tape.tape", "natslab.tools.explorer", "natslab.tools.peers.broker",
 )  # fmt: skip
 
 _INTERNAL_SECTION = re.compile(r"^Internal\n-+\n(?:.+\n?)*", re.MULTILINE)

@@ -7,9 +7,9 @@ import re
 from pathlib import PurePosixPath
 from typing import Any
 
-from natslab.authoring.lesson_html import LessonLayout
-from natslab.authoring.lesson_recording import LessonRecording
-from natslab.learning.what_if import find_questions
+from natslab.course.authoring.lesson_html import LessonLayout
+from natslab.course.authoring.lesson_recording import LessonRecording
+from natslab.course.lessons.what_if import find_questions
 
 _TITLE = re.compile(r"^# ", re.MULTILINE)
 _SUFFIXES = {"image/svg+xml": "svg", "image/png": "png", "image/jpeg": "jpg"}

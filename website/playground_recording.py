@@ -15,13 +15,13 @@ import msgspec
 from msgspec.structs import replace
 
 from natslab._util.files import write_atomic
+from natslab.course.playground.orders import GROUP, STREAM, OrderBook
+from natslab.course.playground.playground import Playground
+from natslab.course.playground.view import create_flow_player
 from natslab.drawing.scene import NARROW, WIDTH
 from natslab.errors import CommandError
-from natslab.lab import Lab
 from natslab.playback.scene_diff import SceneEncoder
-from natslab.playground.orders import GROUP, STREAM, OrderBook
-from natslab.playground.playground import Playground
-from natslab.playground.view import create_flow_player
+from natslab.runtime.lab import Lab
 from natslab.tape.tape import Tape
 from natslab.tape.work import Job
 from natslab.views import flow

@@ -17,11 +17,11 @@ import msgspec
 import natslab
 from natslab._util.files import write_atomic
 from natslab._util.text import pluralize
-from natslab.authoring import execute, lesson_recording, nbval_marks
-from natslab.authoring.lesson_recording import LessonRecording
+from natslab.course.authoring import execute, lesson_recording, nbval_marks
+from natslab.course.authoring.lesson_recording import LessonRecording
+from natslab.course.lessons import notebook_file, what_if
+from natslab.course.lessons.notebook_file import source_of, tags_of
 from natslab.errors import CommandError
-from natslab.learning import notebook_file, what_if
-from natslab.learning.notebook_file import source_of, tags_of
 
 CELL_TIMEOUT = 300  # seconds
 

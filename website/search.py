@@ -9,8 +9,8 @@ from importlib.resources import files
 from pathlib import Path
 from typing import Any
 
-from natslab.learning import notebook_file, outline
-from natslab.learning.search import Index, read_lesson
+from natslab.course.lessons import notebook_file, outline
+from natslab.course.lessons.search import Index, read_lesson
 
 INDEX_FILE = "_static/lesson-index.js"  # a script, because a page that was opened from disk may not fetch
 

@@ -8,9 +8,9 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
 
+from natslab.course.lessons import notebook_file
+from natslab.course.lessons.outline import Lesson, build_outline
 from natslab.errors import CommandError
-from natslab.learning import notebook_file
-from natslab.learning.outline import Lesson, build_outline
 from natslab.playback import html_page
 from website import api, front_page
 from website.lesson_page import LessonPage

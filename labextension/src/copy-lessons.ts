@@ -12,7 +12,7 @@ import type { IWorkbench } from './tokens';
 export const LESSONS_FOLDER = 'natslab-lessons';
 // Files that the user has changed there are kept.
 const COPY_CODE = `from pathlib import Path
-from natslab.learning.lessons import lay_out, shipped
+from natslab.course.lessons.lessons import lay_out, shipped
 lay_out(shipped(), Path("${LESSONS_FOLDER}"))`;
 
 /** Copy the lessons into LESSONS_FOLDER with a temporary kernel; reject with the kernel's error text on failure. */

@@ -5,7 +5,7 @@ from __future__ import annotations
 from operator import attrgetter
 from typing import Any
 
-from natslab.session import current_lab, current_session
+from natslab.runtime.session import current_lab, current_session
 
 current = current_lab
 

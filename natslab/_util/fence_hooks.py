@@ -1,4 +1,4 @@
-"""The points at which natslab's own classes consult a lesson's fence; see `natslab.magics.fence`."""
+"""The points at which natslab's own classes consult a lesson's fence; see `natslab.course.fence`."""
 
 from __future__ import annotations
 

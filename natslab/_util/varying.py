@@ -1,7 +1,7 @@
 """Record the lines of natslab's own text that vary between runs, for a notebook test to mask.
 
 Printed text has no metadata, so a kernel under test appends these lines to a file, which
-`natslab.authoring.masks` reads. Outside a test, nothing is recorded.
+`natslab.course.authoring.masks` reads. Outside a test, nothing is recorded.
 """
 
 from __future__ import annotations

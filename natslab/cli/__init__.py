@@ -15,10 +15,10 @@ from natslab._patches import lazy_aiohttp, lazy_imports
 from natslab._system.terminal import detect_closed_pipe, is_root, prepare_output
 from natslab._util import plugins
 from natslab._util.escaping import escape_controls, escape_line
-from natslab.authoring import commands as authoring
 from natslab.cli.export import default_output, export, run
 from natslab.cli.handout import handout
 from natslab.cli.work import choose_folder, folder_option, work
+from natslab.course.authoring import commands as authoring
 from natslab.errors import Cancelled, CommandError, NatslabError, render
 
 if TYPE_CHECKING:
@@ -139,8 +139,8 @@ def lab(folder: Path, browser: bool, jupyter: tuple[str, ...]) -> None:
     from jupyter_core.paths import jupyter_runtime_dir
 
     from natslab._util.files import write_atomic
-    from natslab.authoring.kernels import jupyter_server_config
-    from natslab.learning.lessons import describe_outdated, lay_out, shipped
+    from natslab.course.authoring.kernels import jupyter_server_config
+    from natslab.course.lessons.lessons import describe_outdated, lay_out, shipped
 
     _require_module("jupyterlab", "JupyterLab", "lab")
     folder = folder.expanduser().absolute()
@@ -199,7 +199,7 @@ def search(question: tuple[str, ...], limit: int, as_json: bool, folder: Path | 
 
     Without a folder of lessons, all of natslab's lessons are searched.
     """
-    from natslab.commands.learning.search import find_lessons
+    from natslab.course.commands.search import find_lessons
 
     if folder and not os.path.isdir(choose_folder(folder)):
         raise CommandError(f"{folder} is not a folder.", "Specify a folder of lessons, or omit --folder.")
@@ -274,7 +274,7 @@ def test(
     wrong solutions that you provided.
     """
     _require_module("nbval", "nbval", "ci")
-    from natslab.authoring.nbval_runner import run_notebook_tests
+    from natslab.course.authoring.nbval_runner import run_notebook_tests
 
     sys.exit(run_notebook_tests(notebooks, timeout, jobs, junit, verbose, retry))
 
@@ -290,8 +290,8 @@ def progress(folders: tuple[Path, ...]) -> None:
     Pass one folder of lessons per learner, or the zip files from "Download my work".
     """
     from natslab._util.escaping import one_line
-    from natslab.commands.learning.roster_report import format_report
-    from natslab.learning import roster
+    from natslab.course.commands.roster_report import format_report
+    from natslab.course.lessons import roster
 
     learners = roster.read_roster(folders)
     click.echo(escape_controls(format_report(learners)))
@@ -314,8 +314,8 @@ def summary(lessons: tuple[Path, ...], output: Path | None) -> None:
     Specify lesson numbers, notebooks or a folder. By default, all lessons are included.
     """
     from natslab._util.text import pluralize
-    from natslab.learning.lessons import find_notebook, in_course_order, shipped
-    from natslab.learning.summary import write_summary
+    from natslab.course.lessons.lessons import find_notebook, in_course_order, shipped
+    from natslab.course.lessons.summary import write_summary
 
     chosen = []
     for lesson in lessons or (shipped(),):

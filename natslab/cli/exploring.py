@@ -14,12 +14,12 @@ import click
 
 from natslab import frontend
 from natslab._util.escaping import escape_controls, escape_line
-from natslab.challenges.grade import Grade
 from natslab.commands import parse
 from natslab.commands.common.results import Help, Result
 from natslab.commands.lab.explore import Comparison
+from natslab.course.challenges.grade import Grade
 from natslab.errors import LabError, NatslabError, render
-from natslab.faults.result import EXIT_CODES, Exploration, Interrupted
+from natslab.tools.explorer.result import EXIT_CODES, Exploration, Interrupted
 
 
 def main(name: str, words: Sequence[str]) -> int:

@@ -27,7 +27,7 @@ def run(notebook: Path, output: Path | None, timeout: int) -> None:
 
     A lesson can be specified by its file name alone: natslab run 01-publish-subscribe.ipynb
     """
-    from natslab.authoring import execute
+    from natslab.course.authoring import execute
 
     path, output = prepare_run(notebook, output)
     result = execute.run_to_html(path, output, timeout)
@@ -54,7 +54,7 @@ def export(notebook: Path, output: Path | None, timeout: int, theme: str, what_i
     natslab export 01-publish-subscribe.ipynb
     """
     from natslab._util.text import pluralize
-    from natslab.authoring.lesson_export import export_notebook
+    from natslab.course.authoring.lesson_export import export_notebook
 
     path, output = prepare_run(notebook, output)
     result = export_notebook(path, output, timeout, theme, what_if=what_if)
@@ -86,7 +86,7 @@ def prepare_run(notebook: Path, output: Path | None) -> tuple[Path, Path]:
     The output defaults to NAME.html in the working directory. Raises CommandError if its folder is missing.
     """
     from natslab import frontend
-    from natslab.learning.lessons import find_notebook
+    from natslab.course.lessons.lessons import find_notebook
     from natslab.magics.waiting import ProgressLine
 
     frontend.use(frontend.Frontend(show_progress=ProgressLine(None)))

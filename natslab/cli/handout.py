@@ -8,7 +8,7 @@ from pathlib import Path
 import click
 
 from natslab._util.escaping import escape_line
-from natslab.authoring.commands import fail_with
+from natslab.course.authoring.commands import fail_with
 
 
 @click.command()
@@ -34,8 +34,8 @@ def handout(folder: Path, destination: Path, include: tuple[str, ...]) -> None:
     are never replaced or removed.
     """
     from natslab._util.text import pluralize
-    from natslab.learning.clean_folder import write_handout
-    from natslab.learning.lessons import lesson_names
+    from natslab.course.lessons.clean_folder import write_handout
+    from natslab.course.lessons.lessons import lesson_names
 
     folder, destination = (Path(os.path.expanduser(path)) for path in (folder, destination))
     report = write_handout(folder, destination, include)

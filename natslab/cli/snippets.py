@@ -18,7 +18,7 @@ from natslab.commands import parse
 from natslab.commands.common.results import Help
 from natslab.errors import NatslabError
 from natslab.magics.waiting import ProgressLine
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 
 
 def main(words: Sequence[str], command: str = "snippet") -> int:

@@ -27,9 +27,9 @@ def work() -> None:
 def save(file: Path, folder: Path | None) -> None:
     """Write your work to a zip file, as "Download my work" does. An existing FILE is kept as mine-1-FILE."""
     from natslab._util.files import rewriting
+    from natslab.course.lessons.lessons import backup_path
+    from natslab.course.lessons.work_archive import describe_upload_limit, pack_work
     from natslab.errors import CommandError
-    from natslab.learning.lessons import backup_path
-    from natslab.learning.work_archive import describe_upload_limit, pack_work
 
     if file.suffix.lower() != ".zip":
         raise CommandError(f"{file} does not end in .zip.", "For example, run: natslab work save my-work.zip")
@@ -54,8 +54,8 @@ def save(file: Path, folder: Path | None) -> None:
 @folder_option
 def restore(file: Path, folder: Path | None) -> None:
     """Restore your work from a zip file. Progress is merged, and replaced work is saved in a copy."""
-    from natslab.learning.restoring import restore_work
-    from natslab.learning.work_archive import read_work
+    from natslab.course.lessons.restoring import restore_work
+    from natslab.course.lessons.work_archive import read_work
 
     omitted: list[str] = []
     result = restore_work(read_work(file, omitted), choose_folder(folder), omitted)
@@ -67,7 +67,7 @@ def restore(file: Path, folder: Path | None) -> None:
 
 def choose_folder(folder: Path | None) -> Path:
     """Return the folder that `--folder` names, or its default."""
-    from natslab.learning import outline
+    from natslab.course.lessons import outline
 
     if folder:
         return Path(os.path.expanduser(folder))  # Path.expanduser raises for an unknown user

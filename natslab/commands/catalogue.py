@@ -26,6 +26,8 @@ _LISTED_FIRST = {
     JS: (*JETSTREAM_GROUPS, "apply"),
 }  # fmt: skip
 
+#: The packages whose modules declare the built-in commands.
+_PACKAGES = ("natslab.commands", "natslab.course.commands")
 INDEX_FILE = Path(__file__).with_name("index.json")
 _load_lock = threading.RLock()
 _loaded_groups: set[Group] = set()
@@ -67,9 +69,7 @@ def declaring_modules(group: Group, name: str = "") -> list[str]:
     Without a name, return all of the group's modules. Nothing is imported.
     """
     modules = _read_index().get(group.path, {})
-    return [
-        f"{__package__}.{module}" for module, names in modules.items() if not name or name in names.split()
-    ]
+    return [f"natslab.{module}" for module, names in modules.items() if not name or name in names.split()]
 
 
 def list_builtin_names(group: Group) -> list[str]:
@@ -88,8 +88,9 @@ def build_index() -> str:
     """Import every command module, and return the text that `index.json` should have."""
     import pkgutil
 
-    for module in pkgutil.walk_packages([str(INDEX_FILE.parent)], f"{__package__}."):
-        importlib.import_module(module.name)
+    for package in map(importlib.import_module, _PACKAGES):
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+            importlib.import_module(module.name)
     index: dict[str, dict[str, str]] = {}
     groups = [NATS, NATSLAB]
     for group in groups:  # grows while it is read
@@ -97,7 +98,7 @@ def build_index() -> str:
         for name, command in sorted(group.commands.items()):
             if isinstance(command, Group):
                 groups.append(command)
-            key = command.module.removeprefix(f"{__package__}.")
+            key = command.module.removeprefix("natslab.")
             modules[key] = " ".join([*modules.get(key, "").split(), name, *command.aliases])
     return json.dumps(index, indent=1, sort_keys=True) + "\n"
 

@@ -23,7 +23,7 @@ from natslab.commands.jetstream.info import Info
 from natslab.commands.jetstream.qualified_names import select_account
 from natslab.commands.jetstream.unreachable import staleness_note
 from natslab.errors import Cancelled, ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 
 if TYPE_CHECKING:
     from natslab.servers.process.server import StateChange

@@ -14,9 +14,9 @@ from natslab._util.escaping import one_line
 from natslab._util.plugins import RULES, Guard
 from natslab._util.redaction import redact
 from natslab._util.text import format_int, join_names, natural_key
-from natslab.doctor import findings
-from natslab.doctor.reports import Entry, Key, PollResult
 from natslab.extend._registration import Registration
+from natslab.operations.doctor import findings
+from natslab.operations.doctor.reports import Entry, Key, PollResult
 from natslab.tape import overview
 
 _MAX_TEXT = 500  # characters of a message or of advice

@@ -12,8 +12,8 @@ from natslab.magics import display
 
 if TYPE_CHECKING:
     from natslab.commands.run import Command
-    from natslab.lab import Lab
     from natslab.magics.job_card import JobCard
+    from natslab.runtime.lab import Lab
 
 STARTED = "Started a local nats-server. It stops with this kernel."
 VIEW_REMARK = "This live view follows your commands. To show it in another cell, run: %natslab view flow"
@@ -68,7 +68,7 @@ class CellCommands:
     def _run_with_lab(self, command: Command) -> Any:
         from natslab.commands.lab.implicit import describe_ignored_server, start_first_lab
         from natslab.errors import LabError
-        from natslab.session import DEFAULT_SESSION, current_session
+        from natslab.runtime.session import DEFAULT_SESSION, current_session
 
         try:
             return command.run()
@@ -86,7 +86,7 @@ class CellCommands:
     def _show_view(self) -> None:
         """Show the lab's flow view in the running cell, unless a pane or the cell itself will show a view."""
         from natslab import frontend
-        from natslab.session import DEFAULT_SESSION
+        from natslab.runtime.session import DEFAULT_SESSION
 
         request, lab = self._get_request(), DEFAULT_SESSION.lab
         self._viewed = None
@@ -103,7 +103,7 @@ class CellCommands:
     def _renew_view(self) -> None:
         """Show the view again if a new run of its cell has cleared it, or its lab has been replaced."""
         from natslab import frontend
-        from natslab.session import DEFAULT_SESSION
+        from natslab.runtime.session import DEFAULT_SESSION
 
         request_id = self._get_request().get("header", {}).get("msg_id")
         is_cleared = (

@@ -70,7 +70,7 @@ class OutputRecorder:
         """Give the lab's tape the output of the cell in IPython's ExecutionResult."""
         self.stop()
         # No import, which could deadlock with the warm-up thread: without a session there is no lab.
-        session = getattr(sys.modules.get("natslab.session"), "DEFAULT_SESSION", None)
+        session = getattr(sys.modules.get("natslab.runtime.session"), "DEFAULT_SESSION", None)
         if result is None or session is None or session.lab is None:
             return
         source, tape = remove_title(result.info.raw_cell).strip(), session.lab.tape

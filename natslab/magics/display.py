@@ -66,11 +66,11 @@ def _mark_as_shown(result: Any) -> None:
     """Forget the deferred warnings that are part of a displayed value."""
     if not _unshown:
         return
-    from natslab.challenges.grade import Grade
+    from natslab.commands.common.card import Card
     from natslab.commands.common.results import Result
     from natslab.commands.lab.browser import Chat
-    from natslab.commands.learning.card import Card
-    from natslab.faults.result import Exploration
+    from natslab.course.challenges.grade import Grade
+    from natslab.tools.explorer.result import Exploration
 
     if isinstance(result, Exploration | Grade) or (
         isinstance(result, Result)

@@ -10,8 +10,8 @@ from typing import Any
 from natslab._patches.comms import use_subshell
 from natslab._util.escaping import one_line
 from natslab._util.text import inflect
+from natslab.commands.common.card import Card
 from natslab.commands.jobs.job import Handle, Replies, Report
-from natslab.commands.learning.card import Card
 from natslab.errors import Timeout
 from natslab.loop import loop, run
 

@@ -39,7 +39,7 @@ _LOCAL_HOSTS = ("localhost", "127.0.0.1")
 _REFUSED = re.compile(rf"\[(Errno {errno.ECONNREFUSED}|WinError 1225)\]")
 _DEFAULT_PORT = 4222
 #: The only modules of natslab that are on the stack when the user's own code connects.
-_PASS_THROUGH = (__name__, "natslab.magics.rewind.", "natslab.clients.")
+_PASS_THROUGH = (__name__, "natslab.course.rewind.", "natslab.clients.")
 
 #: The obstacles that a cell may still get a hint for. A task keeps the set of the cell that started it.
 _pending: ContextVar[set[str]] = ContextVar("natslab.obstacles")
@@ -134,7 +134,7 @@ class ObstacleHints:
             return
         self._prepare()
         from natslab.clients.instrumented import InstrumentedClient
-        from natslab.session import DEFAULT_SESSION
+        from natslab.runtime.session import DEFAULT_SESSION
 
         is_observed = isinstance(client, InstrumentedClient)
         if type(client).__module__.startswith("natslab.") and not is_observed:

@@ -20,6 +20,9 @@ from IPython.core.magic import needs_local_scope, no_var_expand
 from natslab._util import cell_titles
 from natslab._util.js_commands import is_own_js_command
 from natslab._util.shadowing import reject_shadowing
+from natslab.course.rewind.boundaries import ConclusionWatcher
+from natslab.course.rewind.hook import RewindHook
+from natslab.course.rewind.shell import Shell
 from natslab.magics import display, interrupts
 from natslab.magics.asserts import AssertExplainer
 from natslab.magics.cell_commands import CellCommands
@@ -27,9 +30,6 @@ from natslab.magics.cell_output import OutputRecorder
 from natslab.magics.needs import NEEDS_LINE, NeedsTransformer
 from natslab.magics.obstacles import ObstacleHints
 from natslab.magics.proofs import PROOF_LINE, ProofTransformer
-from natslab.magics.rewind.boundaries import ConclusionWatcher
-from natslab.magics.rewind.hook import RewindHook
-from natslab.magics.rewind.shell import Shell
 
 if TYPE_CHECKING:
     from natslab.magics.panel.comm_targets import CommTargets
@@ -310,7 +310,7 @@ class Loaded:
     def _explain_timeout(self, error: TimeoutError) -> None:
         """Add the line that waited, and what is known of the lab, to a cell's error."""
         self._wait_for_warm_up()
-        from natslab.magics.rewind.timeouts import explain_timeout
+        from natslab.course.rewind.timeouts import explain_timeout
 
         guide = self.rewinds.load_guide()
         is_learners = guide is not None and guide.lesson.is_lesson and not guide.lesson.is_authors
@@ -359,7 +359,7 @@ class Loaded:
             binary.find()
             for command in ("natslab up", "sub a", "pub a b"):
                 parse(command)  # click builds much of its state on first use
-            from natslab.commands.learning import attendance
+            from natslab.course.commands import attendance
 
             self._imported.set()  # rejoining a class can take seconds
             attendance.resume()
@@ -374,7 +374,7 @@ class Loaded:
         import natslab.commands  # noqa: F401
         from natslab import frontend
         from natslab.magics.waiting import ProgressLine
-        from natslab.session import DEFAULT_SESSION
+        from natslab.runtime.session import DEFAULT_SESSION
 
         if _loaded is self:
             DEFAULT_SESSION.namespace = lambda: self.ip.user_ns
@@ -460,7 +460,7 @@ class Loaded:
         self.rewinds.uninstall()
         from natslab import frontend
         from natslab.clients.instrumented import Instrumentation
-        from natslab.session import DEFAULT_SESSION
+        from natslab.runtime.session import DEFAULT_SESSION
 
         DEFAULT_SESSION.state(Instrumentation).uninstall()
         DEFAULT_SESSION.namespace, DEFAULT_SESSION.cells = None, list
@@ -544,9 +544,9 @@ def run_action(command: str) -> Any:
     An escaped `{=` in a name is restored first. A command that changes the lab is noted in `LatestClicks`.
     """
     from natslab._util.text import ESCAPED_BRACE
-    from natslab.commands.learning.interference import LatestClicks
     from natslab.commands.run import Command, parse
-    from natslab.session import current_session
+    from natslab.course.commands.interference import LatestClicks
+    from natslab.runtime.session import current_session
 
     session, parsed = current_session(), parse(command.replace(ESCAPED_BRACE, "{="), python=False)
     lab = None if session.remote else session.lab

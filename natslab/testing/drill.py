@@ -20,7 +20,7 @@ from natslab._util.varying import mark_varying
 from natslab.clients.subject import check_subject
 from natslab.commands.common.results import Text
 from natslab.errors import ClientError, NatslabError
-from natslab.session import current_lab
+from natslab.runtime.session import current_lab
 
 T = TypeVar("T")
 

@@ -17,7 +17,7 @@ from _natslab_pytest import OWN, SESSION, URL_TAG, list_fixtures, uses_url
 from natslab import Lab
 from natslab._patches import pytest_internals
 from natslab.errors import NatslabError
-from natslab.lab_program import Program
+from natslab.runtime.program import Program
 from natslab.tape.event import Conn
 from natslab.testing import evidence
 from natslab.testing.options import (

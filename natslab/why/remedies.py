@@ -6,8 +6,8 @@ import tomllib
 from pathlib import Path
 from typing import NamedTuple
 
+from natslab.course.lessons import lessons
 from natslab.explain.catalogue import Entry, find_lesson
-from natslab.learning import lessons
 
 MAX_CAUSES = 2  # of an error
 

@@ -196,7 +196,7 @@ def test_doctor_fails_when_it_cannot_see_the_streams(tmp_path):
 
 
 def test_second_poll_runs_early_and_automatically(shop, monkeypatch):
-    monkeypatch.setattr("natslab.sources.survey.source.SECOND_POLL_DELAY", 0.2)
+    monkeypatch.setattr("natslab.operations.survey.source.SECOND_POLL_DELAY", 0.2)
     run(troubles.no_limits(shop))
     there = shop.attach(every=3600)
     until(lambda: any(entry.before for entry in there.survey.latest.streams.values()))

@@ -8,7 +8,7 @@ import pytest
 import natslab
 from natslab.errors import ClientError, CommandError, LabError, Timeout
 from natslab.loop import run
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.attached import troubles
 from tests.kit.foreign import PASSWORD, go, until
 from tests.kit.ports import closed_port
@@ -113,7 +113,7 @@ def test_metrics_prints_series_and_rules_and_writes_config(shop, snapshot):
 
 
 def test_the_doctor_suggests_a_sample_and_takes_it(shop, monkeypatch):
-    monkeypatch.setattr("natslab.doctor.clients.MIN_SPAN", 0.001)
+    monkeypatch.setattr("natslab.operations.doctor.clients.MIN_SPAN", 0.001)
     run(troubles.never_answered(shop))
 
     async def click():
@@ -142,7 +142,7 @@ def test_server_commands_report_a_missing_meta_leader(deployment, snapshot):
 
 
 def test_the_next_step_for_a_server_uses_the_system_context(deployment, monkeypatch):
-    monkeypatch.setattr("natslab.doctor.servers.RESTART_GRACE", 0.2)
+    monkeypatch.setattr("natslab.operations.doctor.servers.RESTART_GRACE", 0.2)
     deployment.start("e1", deployment.cluster("e1", "e2"))
     for name, user in (("prod", "app"), ("prod-sys", "admin")):
         go(f"context add {name} --server {deployment.url(user)}")

@@ -16,7 +16,7 @@ from natslab.clients.workload import ignore
 from natslab.commands.common.registry import NATS
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.sources.survey.observer import Observer
+from natslab.operations.survey.observer import Observer
 from natslab.views._contract import list_views as view_names
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.refusals import refused

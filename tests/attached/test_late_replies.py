@@ -7,10 +7,10 @@ import signal
 
 import pytest
 
-from natslab.doctor import leaks
-from natslab.doctor.reports import PollResult
 from natslab.loop import run
-from natslab.sources.survey import jetstream, paging
+from natslab.operations.doctor import leaks
+from natslab.operations.doctor.reports import PollResult
+from natslab.operations.survey import jetstream, paging
 from tests.attached.test_harmless import (
     SMALL_PAYLOAD,
     assert_no_link_closed,

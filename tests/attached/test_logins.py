@@ -19,8 +19,8 @@ from natslab import ClientError, Lab
 from natslab.auth import claims
 from natslab.auth.logins.refusal import LoginRefused
 from natslab.commands.common import login_files, stored_context
+from natslab.operations.survey.observer import Observer
 from natslab.servers.process.ports import free_port
-from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import PASSWORD, Foreign, go, until
 from tests.kit.streams import refusal
 from tests.kit.wording import mentions

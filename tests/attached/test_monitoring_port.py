@@ -11,7 +11,7 @@ from natslab.clients.address import parse_monitoring_addresses
 from natslab.clients.http_get import PORT_HINT, ResponseTooLarge
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
-from natslab.sources.survey import monitoring_ports
+from natslab.operations.survey import monitoring_ports
 from tests.kit.foreign import go
 from tests.kit.monitored import web_server
 from tests.kit.ports import closed_port

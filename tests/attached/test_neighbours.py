@@ -4,9 +4,9 @@ import signal
 
 import pytest
 
-from natslab.doctor import backlog, clients, consumers, limits, servers
-from natslab.doctor.reports import WINDOW, Entry
 from natslab.loop import run
+from natslab.operations.doctor import backlog, clients, consumers, limits, servers
+from natslab.operations.doctor.reports import WINDOW, Entry
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until
 from tests.kit.waiting import TIMEOUT

@@ -9,8 +9,8 @@ import pytest
 
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.session import current_session
-from natslab.sources.survey import clients, traces
+from natslab.operations.survey import clients, traces
+from natslab.runtime.session import current_session
 from natslab.tape.event import Conn, Pub, Sub
 from natslab.views._contract import load_view
 from tests.kit.foreign import PASSWORD, Foreign, go, quiet, until

@@ -11,9 +11,9 @@ from nats.js.api import Placement
 
 from natslab import Lab
 from natslab.clients.workload import Workload
-from natslab.doctor import limits, replication, servers
 from natslab.loop import run
-from natslab.sources.survey import connections
+from natslab.operations.doctor import limits, replication, servers
+from natslab.operations.survey import connections
 from natslab.views import overview
 from tests.attached import troubles
 from tests.kit.foreign import Foreign, go, until

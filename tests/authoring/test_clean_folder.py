@@ -12,9 +12,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.learning import course, lessons, progress
-from natslab.learning.clean_folder import RECORD, write_handout
-from natslab.learning.editions import GAP
+from natslab.course.lessons import course, lessons, progress
+from natslab.course.lessons.clean_folder import RECORD, write_handout
+from natslab.course.lessons.editions import GAP
 from tests.authoring.conftest import Typed
 from tests.kit.systems import posix_only
 

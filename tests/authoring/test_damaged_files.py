@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.learning import course, lessons
+from natslab.course.lessons import course, lessons
 from tests.authoring.conftest import Typed
 from tests.kit.disk import full_disk, snapshot
 from tests.kit.systems import posix_only

@@ -10,8 +10,8 @@ import nbformat
 import pytest
 
 from natslab.commands import parse
-from natslab.learning import course, lessons, progress
-from natslab.learning.editions import GAP
+from natslab.course.lessons import course, lessons, progress
+from natslab.course.lessons.editions import GAP
 from tests.authoring.conftest import Typed
 from tests.kit.systems import posix_only
 from tests.kit.wording import mentions, stable

@@ -11,15 +11,15 @@ import pytest
 from bs4 import BeautifulSoup
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
 
-from natslab.authoring import lesson_recording
-from natslab.authoring.lesson_export import export_notebook
-from natslab.authoring.lesson_html import LessonLayout
-from natslab.authoring.lesson_recording import LessonRecording, Run
-from natslab.commands.learning.comparison.output import CellOutput
-from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord
-from natslab.commands.learning.your_run import YourRunCard
-from natslab.learning import lessons, notebook_file
-from natslab.learning.what_if import find_questions
+from natslab.course.authoring import lesson_recording
+from natslab.course.authoring.lesson_export import export_notebook
+from natslab.course.authoring.lesson_html import LessonLayout
+from natslab.course.authoring.lesson_recording import LessonRecording, Run
+from natslab.course.commands.comparison.output import CellOutput
+from natslab.course.commands.comparison.runs import MeasuredAnswer, RunRecord
+from natslab.course.commands.your_run import YourRunCard
+from natslab.course.lessons import lessons, notebook_file
+from natslab.course.lessons.what_if import find_questions
 from natslab.playback.picture_facts import PictureFacts
 
 QUESTIONS = """\

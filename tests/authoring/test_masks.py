@@ -7,7 +7,7 @@ import pytest
 from nbformat.v4 import new_code_cell, new_notebook, new_output
 
 from natslab._util.varying import mark_varying
-from natslab.authoring.masks import open_masks
+from natslab.course.authoring.masks import open_masks
 
 SVG = '<svg class="natslab" data-view="raft"><svg></svg>{}</svg>'
 TABLE = '<table class="natslab" data-view="raft">{}</table>'

@@ -8,8 +8,8 @@ from xml.etree import ElementTree
 import nbformat
 import pytest
 
-from natslab.authoring import execute, outputs
-from natslab.learning import again, progress
+from natslab.course.authoring import execute, outputs
+from natslab.course.lessons import again, progress
 from tests.authoring.conftest import Typed
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks, run

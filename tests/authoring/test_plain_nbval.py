@@ -12,8 +12,8 @@ import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 from packaging.requirements import Requirement
 
-from natslab.authoring import outputs
-from natslab.learning.lessons import shipped
+from natslab.course.authoring import outputs
+from natslab.course.lessons.lessons import shipped
 from tests.kit.checkout import ROOT
 
 pytestmark = pytest.mark.slow

@@ -8,9 +8,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.commands.learning.lessons import current_edition
-from natslab.learning import course, editions, lessons, notebook_file, outline, progress
-from natslab.learning.sections import cut_sections, sections
+from natslab.course.commands.lessons import current_edition
+from natslab.course.lessons import course, editions, lessons, notebook_file, outline, progress
+from natslab.course.lessons.sections import cut_sections, sections
 from tests.authoring.conftest import Typed
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks

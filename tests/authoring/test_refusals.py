@@ -8,7 +8,7 @@ import nbformat
 import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 
-from natslab.learning import lessons, progress
+from natslab.course.lessons import lessons, progress
 from tests.kit.wording import mentions, stable
 
 BET = "%%natslab predict twice\nHow many?\n- 1\n- 2"

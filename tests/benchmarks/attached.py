@@ -22,8 +22,8 @@ import nats
 
 import natslab
 from natslab import loop
-from natslab.sources.survey.collector import CONFIG_TTL
-from natslab.sources.survey.source import POLL_INTERVAL
+from natslab.operations.survey.collector import CONFIG_TTL
+from natslab.operations.survey.source import POLL_INTERVAL
 from natslab.tape.journal import encode_event
 from natslab.views._contract import list_views
 from tests.benchmarks.measure import Row, at_most, child, middle

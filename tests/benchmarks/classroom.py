@@ -14,11 +14,11 @@ import tempfile
 import time
 from pathlib import Path
 
-from natslab.classroom.learner import Learner
-from natslab.classroom.ticket import Ticket
-from natslab.classroom.ticket import write as write_ticket
-from natslab.commands.learning.class_cards import VOTES_ACTION
-from natslab.learning import bets
+from natslab.course.classroom.learner import Learner
+from natslab.course.classroom.ticket import Ticket
+from natslab.course.classroom.ticket import write as write_ticket
+from natslab.course.commands.class_cards import VOTES_ACTION
+from natslab.course.lessons import bets
 from natslab.loop import loop
 from natslab.loop import run as run_on_loop
 from tests.benchmarks.measure import ROOT, Row, at_most, environment

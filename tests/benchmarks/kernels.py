@@ -9,7 +9,7 @@ from collections.abc import Iterator, Sequence
 from jupyter_client.blocking.client import BlockingKernelClient
 from jupyter_client.manager import KernelManager
 
-from natslab.authoring.kernels import kernel_config
+from natslab.course.authoring.kernels import kernel_config
 
 
 @contextlib.contextmanager

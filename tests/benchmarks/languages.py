@@ -15,7 +15,7 @@ from typing import NamedTuple
 from urllib.parse import urlsplit
 
 from natslab import Lab
-from natslab.peers.downloads import find_download
+from natslab.tools.peers.downloads import find_download
 from tests.benchmarks.measure import Row, at_most, interleaved, middle
 
 REPEATS = 5

@@ -10,7 +10,7 @@ import time
 from pathlib import Path
 
 import natslab
-from natslab.faults.result import Exploration
+from natslab.tools.explorer.result import Exploration
 from tests.benchmarks.measure import Row, at_least, at_most, environment, interleaved, middle, ratio
 from tests.programs.samples import PAIRS
 

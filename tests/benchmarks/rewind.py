@@ -6,8 +6,8 @@ import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from natslab.learning import lessons
-from natslab.learning.rewinding import ONLY_STOPS
+from natslab.course.lessons import lessons
+from natslab.course.lessons.rewinding import ONLY_STOPS
 from tests.benchmarks.measure import Row, at_most
 from tests.kit.front_end import open_lesson
 

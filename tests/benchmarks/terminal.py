@@ -6,7 +6,7 @@ import subprocess
 import sys
 import time
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.benchmarks.measure import Row, at_most, environment, interleaved, middle, ratio
 
 REPEATS = 15

@@ -8,8 +8,8 @@ import time
 import psutil
 from playwright.sync_api import sync_playwright
 
-from natslab.learning import lessons
-from natslab.learning.sections import cut_sections
+from natslab.course.lessons import lessons
+from natslab.course.lessons.sections import cut_sections
 from tests.browser.hub import running_hub
 from tests.browser.jupyter import FLAGS, next_notebook
 from tests.kit.workshop import CUTS

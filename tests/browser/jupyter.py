@@ -22,7 +22,7 @@ from typing import Any
 import nbformat
 from playwright.sync_api import Browser, Error, Page
 
-from natslab.authoring.kernels import jupyter_server_config
+from natslab.course.authoring.kernels import jupyter_server_config
 
 LESSONS = Path(__file__).parents[2] / "notebooks"
 FLAGS = [

@@ -18,9 +18,9 @@ import nbformat
 from nbval.plugin import coalesce_streams
 from playwright.sync_api import Browser, sync_playwright
 
-from natslab.authoring.masks import Masks, open_masks
-from natslab.authoring.outputs import run_lesson, write_notebook
 from natslab.commands.doctor import find_chromium
+from natslab.course.authoring.masks import Masks, open_masks
+from natslab.course.authoring.outputs import run_lesson, write_notebook
 from tests import manual
 from tests.browser.animation import animation
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running

@@ -5,7 +5,7 @@ import json
 
 from playwright.sync_api import expect
 
-from natslab.learning.editions import learner_edition
+from natslab.course.lessons.editions import learner_edition
 from tests.browser.jupyter import LESSONS, close_notebook, open_notebook
 
 LAPTOP, MONITOR = (1366, 768), (1920, 1080)

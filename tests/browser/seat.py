@@ -4,7 +4,7 @@ import json
 
 from playwright.sync_api import expect
 
-from natslab.learning import bets, editions, lessons
+from natslab.course.lessons import bets, editions, lessons
 from tests.browser.jupyter import next_notebook, open_notebook
 from tests.browser.reader import ACTIVE, CARD, CELL_TIMEOUT, ERRORS, FINISHED, LAPTOP
 

@@ -7,8 +7,8 @@ from collections.abc import Callable
 import pytest
 from playwright.sync_api import expect
 
-from natslab.learning import progress
-from natslab.learning.progress import Record
+from natslab.course.lessons import progress
+from natslab.course.lessons.progress import Record
 from tests.browser.jupyter import READY, Jupyter, Notebook
 
 BET = "%%natslab predict copies\nHow many copies leave the server?\n- 1\n- 5"

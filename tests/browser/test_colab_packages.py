@@ -16,8 +16,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from natslab.authoring.kernels import jupyter_server_config
-from natslab.learning import lessons
+from natslab.course.authoring.kernels import jupyter_server_config
+from natslab.course.lessons import lessons
 from natslab.servers.process.ports import free_port
 from tests.browser import without_pane
 from tests.browser.jupyter import OURS, Jupyter

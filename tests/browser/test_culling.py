@@ -25,7 +25,7 @@ presence.PROBE_AFTER, presence.PROBE_TIMEOUT = 1, 3
 import natslab
 client = await natslab.current().connect("clock")"""
 CARD = """import asyncio, time
-from natslab.commands.learning.card import Card
+from natslab.commands.common.card import Card
 class Clock(Card):
     def text(self): return "clock"
     def html(self, live): return f"<p>{time.time()}</p>"

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from natslab.learning.editions import learner_edition
+from natslab.course.lessons.editions import learner_edition
 from tests.browser import firefox
 from tests.browser.jupyter import LESSONS, running
 

@@ -20,7 +20,7 @@ from urllib.parse import urlsplit
 import pytest
 from playwright.sync_api import Browser, Page, Route, expect
 
-from natslab.learning.lessons import catalogue
+from natslab.course.lessons.lessons import catalogue
 from tests.browser.site_layout import find_problems
 from tests.manual import ROOT
 from website import front_page

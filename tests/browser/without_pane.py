@@ -4,7 +4,7 @@ from urllib.parse import unquote
 
 from playwright.sync_api import expect
 
-from natslab.learning.editions import learner_edition
+from natslab.course.lessons.editions import learner_edition
 from tests.kit.waiting import wait_until
 
 NAME = "00-no-pane.ipynb"  # lesson 00 gets no cell for review questions

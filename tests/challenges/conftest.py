@@ -2,7 +2,7 @@ import shutil
 
 import pytest
 
-from natslab.learning import course
+from natslab.course.lessons import course
 from tests.kit.capstones import DATA
 
 

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from natslab.challenges.grader import check_challenge
 from natslab.commands import parse
-from natslab.learning import editions, progress
+from natslab.course.challenges.grader import check_challenge
+from natslab.course.lessons import editions, progress
 from tests.kit.capstones import CHALLENGES, DATA, Solution, read_capstone, read_reference, solutions_of
 
 pytestmark = pytest.mark.timeout(900)

@@ -9,11 +9,11 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from natslab._system.commands import split_line
-from natslab.challenges import definition
 from natslab.commands import parse
+from natslab.course.challenges import definition
 from natslab.errors import CommandError
-from natslab.faults.schedules import most_varied
 from natslab.servers.programs.messages import Fault
+from natslab.tools.explorer.schedules import most_varied
 from tests.kit.capstones import DATA
 from tests.kit.systems import posix_only
 from tests.kit.wording import mentions
@@ -151,5 +151,6 @@ def test_deleted_working_directory_is_explained(tmp_path, monkeypatch, command):
 
 @pytest.mark.slow
 def test_predictions_and_tasks_do_not_import_the_explorer():
-    code = "import sys, natslab.commands.learning.lessons; sys.exit('natslab.faults.explorer' in sys.modules)"
+    explorer = "natslab.tools.explorer.explorer"
+    code = f"import sys, natslab.course.commands.lessons; sys.exit({explorer!r} in sys.modules)"
     subprocess.run([sys.executable, "-c", code], check=True)

@@ -11,15 +11,15 @@ from nats.aio.msg import Msg
 from nats.errors import NoRespondersError
 
 import natslab
-from natslab.challenges import definition, workloads
-from natslab.challenges.grader import check_challenge
 from natslab.cli import main
 from natslab.commands import parse
-from natslab.commands.learning.roster_report import format_report
+from natslab.course.challenges import definition, workloads
+from natslab.course.challenges.grader import check_challenge
+from natslab.course.commands.roster_report import format_report
+from natslab.course.lessons import progress, roster
 from natslab.errors import CommandError
-from natslab.faults import search
-from natslab.faults.scenario import Scenario
-from natslab.learning import progress, roster
+from natslab.tools.explorer import search
+from natslab.tools.explorer.scenario import Scenario
 from tests.kit.capstones import Solution
 from tests.kit.waiting import TIMEOUT
 

@@ -5,9 +5,9 @@ import tomllib
 
 import pytest
 
-from natslab.challenges.grader import check_challenge
 from natslab.commands import parse
-from natslab.learning.languages import NAMES
+from natslab.course.challenges.grader import check_challenge
+from natslab.course.lessons.languages import NAMES
 from tests.kit.capstones import CHALLENGES, DATA
 from tests.kit.starters import TOOLS, build_starter
 

@@ -8,9 +8,9 @@ from pathlib import Path
 import psutil
 import pytest
 
-from natslab.challenges import definition, time_limit
-from natslab.challenges.grader import check_challenge
-from natslab.faults.explorer import TIMEOUT as RUN_TIMEOUT
+from natslab.course.challenges import definition, time_limit
+from natslab.course.challenges.grader import check_challenge
+from natslab.tools.explorer.explorer import TIMEOUT as RUN_TIMEOUT
 from tests.kit.waiting import wait_until
 
 JUDGE = """\

@@ -7,7 +7,7 @@ import time
 from collections.abc import Callable
 
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.clusters import ask
 
 LONG = (0.3, 1.0, 3.0, 7.0)  # fault durations in seconds; the longer ones allow an election

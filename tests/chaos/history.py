@@ -14,7 +14,7 @@ from nats.js.api import AckPolicy, ConsumerConfig
 from natslab.clients.client import Client
 from natslab.clients.jsapi import JetStreamError
 from natslab.errors import NatslabError, NoResponders, Timeout
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import End, Event, Pub, Store
 from tests.kit.waiting import TIMEOUT
 

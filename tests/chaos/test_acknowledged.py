@@ -16,8 +16,8 @@ import nats.errors
 import pytest
 
 from natslab.errors import NatslabError
-from natslab.lab import Lab
 from natslab.loop import loop, run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import End, Event, Leader, Link, Mark, Server, Store
 from tests.chaos.chaos import Chaos
 from tests.chaos.history import Publisher, contents, explained, judge

@@ -10,7 +10,7 @@ import pytest
 from hypothesis import strategies as st
 from hypothesis.stateful import rule
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.clusters import ask, led, remove, soon
 from tests.lab.test_consumer_model import Consumers, play
 

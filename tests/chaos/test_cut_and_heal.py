@@ -13,8 +13,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import loop, run
+from natslab.runtime.lab import Lab
 from tests.kit.clusters import Group, agrees, led, tcp_ports
 from tests.kit.waiting import TIMEOUT
 

@@ -9,15 +9,15 @@ import time
 
 import pytest
 
-from natslab.classroom import member, protocol, ticket
-from natslab.classroom import teacher as teacher_module
-from natslab.classroom.learner import Learner
-from natslab.commands.learning import attendance, bet
-from natslab.commands.learning.attendance import run_pushed_fault
-from natslab.learning import bets
+from natslab.course.classroom import member, protocol, ticket
+from natslab.course.classroom import teacher as teacher_module
+from natslab.course.classroom.learner import Learner
+from natslab.course.commands import attendance, bet
+from natslab.course.commands.attendance import run_pushed_fault
+from natslab.course.lessons import bets
 from natslab.loop import run
+from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
-from natslab.session import current_session
 from tests.kit.foreign import go, until
 
 BET = "How many copies?\n- 1\n- 5"

@@ -10,21 +10,21 @@ import nats
 import pytest
 
 from natslab import Lab
-from natslab.classroom import protocol, ticket
-from natslab.classroom.member import Member
-from natslab.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
-from natslab.classroom.roster import Roster
-from natslab.classroom.teacher import Teacher
-from natslab.commands.learning import attendance
-from natslab.commands.learning.class_cards import VOTES_ACTION, ClassCard
-from natslab.commands.learning.interference import find_interference
+from natslab.course.classroom import protocol, ticket
+from natslab.course.classroom.member import Member
+from natslab.course.classroom.protocol import FROM_TEACHER, Closed, Fault, Report, Vote
+from natslab.course.classroom.roster import Roster
+from natslab.course.classroom.teacher import Teacher
+from natslab.course.commands import attendance
+from natslab.course.commands.class_cards import VOTES_ACTION, ClassCard
+from natslab.course.commands.interference import find_interference
+from natslab.course.lessons import bets
 from natslab.drawing.pen import label
 from natslab.drawing.scene import Scene
 from natslab.errors import LabError, NatslabError
-from natslab.learning import bets
 from natslab.loop import loop, run
+from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
-from natslab.session import current_session
 from tests.classroom.conftest import BET
 from tests.kit.foreign import Foreign, go, quiet, until
 from tests.kit.wording import mentions, stable

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from natslab.classroom.protocol import MAX_NAME_LENGTH
-from natslab.commands.learning import attendance
+from natslab.course.classroom.protocol import MAX_NAME_LENGTH
+from natslab.course.commands import attendance
 from natslab.errors import LabError
 from tests.kit.foreign import until
 from tests.kit.ports import closed_port

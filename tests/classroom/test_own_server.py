@@ -13,19 +13,19 @@ import pytest
 
 from natslab._system.signals import Signal
 from natslab.auth import keys
-from natslab.classroom import remote, ticket
-from natslab.classroom import teacher as teacher_module
-from natslab.classroom.credentials import default_key_path
-from natslab.classroom.learner import Learner
-from natslab.classroom.protocol import FROM_LEARNERS, FROM_TEACHER, Closed, Fault, Report, Vote
-from natslab.commands.learning import attendance
-from natslab.learning import bets
+from natslab.course.classroom import remote, ticket
+from natslab.course.classroom import teacher as teacher_module
+from natslab.course.classroom.credentials import default_key_path
+from natslab.course.classroom.learner import Learner
+from natslab.course.classroom.protocol import FROM_LEARNERS, FROM_TEACHER, Closed, Fault, Report, Vote
+from natslab.course.commands import attendance
+from natslab.course.lessons import bets
 from natslab.loop import run
+from natslab.runtime.session import Session
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
 from natslab.servers.process.ports import free_port
 from natslab.servers.tls.signing import Authority
-from natslab.session import Session
 from tests.classroom.conftest import BET
 from tests.classroom.own_servers import OwnServers
 from tests.kit.foreign import go, until
@@ -213,7 +213,7 @@ def test_open_and_join_name_what_is_missing(configure, monkeypatch):
     for command in (other.open_command, servers.open_command.replace(str(servers.key), str(other.key))):
         assert mentions(refusal(command), "class close")
     go("natslab class close")
-    monkeypatch.setattr("natslab.classroom.learner._JOIN_TIMEOUT", 0.3)
+    monkeypatch.setattr("natslab.course.classroom.learner._JOIN_TIMEOUT", 0.3)
     joining = card.line.replace("ca.pem", str(servers.ca)).replace("YOUR-NAME", "early")
     assert mentions(refusal(joining), "teacher")
     assert attendance.current_member() is None

@@ -10,9 +10,9 @@ import pytest
 from jupyter_client.manager import start_new_kernel
 
 from natslab import Lab
-from natslab.classroom.protocol import FROM_LEARNERS, Report, Vote
-from natslab.classroom.ticket import ticket_path
-from natslab.commands.learning import attendance
+from natslab.course.classroom.protocol import FROM_LEARNERS, Report, Vote
+from natslab.course.classroom.ticket import ticket_path
+from natslab.course.commands import attendance
 from natslab.errors import LabError
 from natslab.loop import run
 from natslab.servers.process.ports import free_port

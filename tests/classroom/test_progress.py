@@ -8,16 +8,16 @@ import time
 import msgspec
 import pytest
 
-from natslab.classroom import overview, protocol
-from natslab.classroom.overview import FINISHED, NOT_BEGUN, OFFLINE, STUCK, TRIED, UNCHECKED, UNKNOWN
-from natslab.classroom.progress_reader import ProgressReader
-from natslab.classroom.protocol import Report
-from natslab.classroom.roster import Roster
-from natslab.classroom.roster_file import RosterFile
-from natslab.commands.learning.class_cards import ClassCard
-from natslab.commands.learning.class_overview import Overview
-from natslab.learning import progress
-from natslab.learning.progress import Record
+from natslab.course.classroom import overview, protocol
+from natslab.course.classroom.overview import FINISHED, NOT_BEGUN, OFFLINE, STUCK, TRIED, UNCHECKED, UNKNOWN
+from natslab.course.classroom.progress_reader import ProgressReader
+from natslab.course.classroom.protocol import Report
+from natslab.course.classroom.roster import Roster
+from natslab.course.classroom.roster_file import RosterFile
+from natslab.course.commands.class_cards import ClassCard
+from natslab.course.commands.class_overview import Overview
+from natslab.course.lessons import progress
+from natslab.course.lessons.progress import Record
 from natslab.loop import run
 from tests.kit.foreign import go, until
 

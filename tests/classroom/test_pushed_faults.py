@@ -6,9 +6,9 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.authoring.front_end import open_as_learner
-from natslab.commands.learning.class_cards import NAME_PLACEHOLDER, ClassCard
-from natslab.learning import progress
+from natslab.course.authoring.front_end import open_as_learner
+from natslab.course.commands.class_cards import NAME_PLACEHOLDER, ClassCard
+from natslab.course.lessons import progress
 from tests.kit.foreign import go, until
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions
@@ -30,7 +30,7 @@ while not pathlib.Path("proceed").exists():
 }
 # Short pauses, a sign that a fault has arrived, and a record of what the lesson's client logs.
 PREPARE = """import logging
-from natslab.commands.learning import pushed_faults
+from natslab.course.commands import pushed_faults
 faults = pushed_faults.PushedFaults
 faults.postpone.__defaults__ = (0.2,)
 faults.inject = lambda *args, inject=faults.inject: (pathlib.Path("arrived").touch(), inject(*args))

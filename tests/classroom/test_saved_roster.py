@@ -6,11 +6,11 @@ import msgspec
 import pytest
 
 from natslab._system.files import read_mode
-from natslab.classroom import ticket
-from natslab.classroom.protocol import Report, Vote
-from natslab.classroom.roster import Roster
-from natslab.classroom.roster_file import RosterFile
-from natslab.commands.learning.class_cards import ClassCard
+from natslab.course.classroom import ticket
+from natslab.course.classroom.protocol import Report, Vote
+from natslab.course.classroom.roster import Roster
+from natslab.course.classroom.roster_file import RosterFile
+from natslab.course.commands.class_cards import ClassCard
 from natslab.loop import run
 from tests.kit.foreign import until
 

@@ -14,9 +14,9 @@ from pathlib import Path
 import pytest
 
 from natslab._system.files import EXECUTABLE_SUFFIX
-from natslab.peers.downloads import find_download
-from natslab.snippets import cache
-from natslab.snippets.languages.rust.projects import Project, get_target_folder
+from natslab.tools.peers.downloads import find_download
+from natslab.tools.snippets import cache
+from natslab.tools.snippets.languages.rust.projects import Project, get_target_folder
 from tests.clients.relay import Relay
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.plugins.missing_programs import require

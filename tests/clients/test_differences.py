@@ -10,7 +10,7 @@ import nats
 import nbformat
 import pytest
 
-from natslab.learning.lessons import shipped
+from natslab.course.lessons.lessons import shipped
 from tests.clients.probing import SOURCES
 from tests.kit.waiting import TIMEOUT
 

@@ -5,14 +5,14 @@ from random import Random
 import pytest
 
 from natslab import Lab
-from natslab.doctor import servers
+from natslab.course.practice_systems.clinic import diseases
+from natslab.course.practice_systems.clinic import patient as patients
+from natslab.course.practice_systems.clinic.diseases import DISEASES, Plan, disease_of
+from natslab.course.practice_systems.clinic.patient import Patient
 from natslab.errors import NatslabError
-from natslab.exercises.clinic import diseases
-from natslab.exercises.clinic import patient as patients
-from natslab.exercises.clinic.diseases import DISEASES, Plan, disease_of
-from natslab.exercises.clinic.patient import Patient
 from natslab.loop import run
-from natslab.session import current_session
+from natslab.operations.doctor import servers
+from natslab.runtime.session import current_session
 from natslab.tape.event import Mark
 from tests.clinic.reference import diagnose
 from tests.kit.foreign import go, until

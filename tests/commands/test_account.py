@@ -11,7 +11,7 @@ import trustme
 
 from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import all_refused, refused
 from tests.kit.standalone import Standalone
 from tests.kit.streams import Bench, go

@@ -16,7 +16,7 @@ from natslab.clients.jsapi import JetStreamError
 from natslab.commands.deploy import server_rules
 from natslab.commands.deploy.nack_resources import parse_resources
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.foreign import Foreign
 from tests.kit.nack import EVERY_FIELD, resource, resources
 from tests.kit.refusals import refused

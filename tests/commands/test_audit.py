@@ -12,7 +12,7 @@ import pytest
 from natslab.commands.audit.checks import CHECKS
 from natslab.commands.common import capture
 from natslab.errors import CommandError, NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.process.ports import free_port
 from tests.kit.foreign import Foreign, until
 from tests.kit.refusals import all_refused, refused

@@ -11,7 +11,7 @@ import pytest
 from natslab.clients.jsapi import Api
 from natslab.commands.stream.backup import DATA, META
 from natslab.errors import CommandError, ServerError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message
 from tests.kit.streams import Bench, refusal
 from tests.kit.waiting import TIMEOUT

@@ -15,15 +15,15 @@ from pathlib import Path
 import nkeys
 import pytest
 
-from natslab.bench.meter import WINDOW, Meter
 from natslab.commands.bench import picture, storing
 from natslab.commands.bench.running import BenchJob
 from natslab.drawing.scene import walk
 from natslab.drawing.svg import unknown_classes
 from natslab.errors import Cancelled, ClientError, CommandError, NatslabError, Timeout
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.process import binary
 from natslab.tape.event import Store
+from natslab.tools.bench.meter import WINDOW, Meter
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, refusal
 from tests.kit.streams import go as run

@@ -7,13 +7,13 @@ import json
 import pytest
 
 from natslab import frontend
-from natslab.bench import replies
-from natslab.bench.meter import WINDOW, Meter
-from natslab.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
 from natslab.commands.bench import consuming, csv_file, picture
 from natslab.drawing.scene import Text, walk
 from natslab.errors import ClientError
 from natslab.tape.event import Snap
+from natslab.tools.bench import replies
+from natslab.tools.bench.meter import WINDOW, Meter
+from natslab.tools.bench.raw_client import BenchError, Message, RawClient, ReadTimeout
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.standalone import Standalone

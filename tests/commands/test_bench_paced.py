@@ -6,9 +6,9 @@ import json
 
 import pytest
 
-from natslab.bench.replies import ACK
 from natslab.clients.direct_get import parse_time
 from natslab.loop import run
+from natslab.tools.bench.replies import ACK
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.streams import Bench
 from tests.kit.streams import go as run_line

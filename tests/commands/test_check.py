@@ -8,7 +8,7 @@ import pytest
 
 import natslab
 from natslab.commands import parse
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.wording import mentions
 
 

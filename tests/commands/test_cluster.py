@@ -22,9 +22,9 @@ from natslab.errors import (
     NoResponders,
     Timeout,
 )
-from natslab.lab import Lab
 from natslab.loop import run
 from natslab.magics.editor.complete import complete
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Snap, Store
 from tests.kit.lost_quorum import lose_quorum
 from tests.kit.refusals import all_refused, by_role, refused

@@ -13,10 +13,10 @@ from hypothesis import strategies as st
 from natslab.commands.common import stored_context
 from natslab.commands.run import parse
 from natslab.errors import LabError
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import current_lab
 from natslab.servers.config import syntax
-from natslab.session import current_lab
 from tests.kit.foreign import until
 from tests.kit.refusals import refused
 from tests.kit.waiting import TIMEOUT

@@ -29,7 +29,7 @@ from natslab.commands.jetstream.config_schema import (
     read_config_file,
 )
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 
 

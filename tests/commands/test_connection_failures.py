@@ -20,7 +20,7 @@ from natslab.commands.common.results import Text
 from natslab.commands.jobs.pull import Pull, send_ack
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, LabError, Timeout
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.foreign import Foreign
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, raises

@@ -10,7 +10,7 @@ import pytest
 from natslab.clients.jsapi import JetStreamError
 from natslab.commands.consumer.config_flags import patterns_overlap
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 from tests.kit.wording import mentions, stable

@@ -13,7 +13,7 @@ from natslab import frontend
 from natslab.cli import nats_command
 from natslab.commands.common import stored_context
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Bench, go
 from tests.kit.systems import posix_only

@@ -20,8 +20,8 @@ from natslab.errors import (
     NoResponders,
     ServerError,
 )
-from natslab.lab import Lab
-from natslab.session import current_session
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import current_session
 from tests.kit.ports import closed_port
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

@@ -12,8 +12,8 @@ import pytest
 from natslab.clients.js_publish import PubAck
 from natslab.clients.jsapi import Api
 from natslab.errors import ClientError, CommandError, NoResponders
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 

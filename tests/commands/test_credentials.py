@@ -23,9 +23,9 @@ from natslab.clients.connection import BaseClient
 from natslab.commands.run import parse
 from natslab.errors import ClientError
 from natslab.loop import run
+from natslab.runtime.session import current_session
 from natslab.servers.config.trust import Trust
 from natslab.servers.process.ports import free_port
-from natslab.session import current_session
 from tests.commands.test_socks import proxy  # noqa: F401
 from tests.kit.foreign import quiet, until
 from tests.kit.ports import closed_port

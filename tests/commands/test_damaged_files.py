@@ -9,7 +9,7 @@ import pytest
 
 from natslab.commands import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.disk import full_disk
 from tests.kit.disk import snapshot as folder_contents
 from tests.kit.refusals import assert_message, raises

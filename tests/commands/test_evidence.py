@@ -9,10 +9,10 @@ from typing import Any
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.learning import evidence
-from natslab.commands.learning.bet import AnswerCard
-from natslab.lab import Lab
-from natslab.session import current_session
+from natslab.course.commands import evidence
+from natslab.course.commands.bet import AnswerCard
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import current_session
 from tests.kit.streams import Bench
 from tests.kit.waiting import TIMEOUT
 

@@ -20,7 +20,7 @@ import yaml
 from natslab.auth import keys
 from natslab.commands.deploy.nack_fields import CONNECTION, CONTROL, KINDS
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.config import syntax
 from natslab.servers.config.server import WATCHED
 from natslab.servers.process import binary

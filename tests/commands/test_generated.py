@@ -16,7 +16,7 @@ from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.commands.run import Command
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 
 load_all()
 VERBS = [

@@ -17,7 +17,7 @@ from natslab.commands import parse
 from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

@@ -12,8 +12,8 @@ import pytest
 
 from natslab.commands import parse
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError
-from natslab.lab import Lab, current
-from natslab.session import current_session
+from natslab.runtime.lab import Lab, current
+from natslab.runtime.session import current_session
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import Later, go
@@ -302,7 +302,7 @@ def test_the_doctor_without_a_lab_shows_only_the_machine() -> None:
 
 
 def test_the_doctor_takes_a_sample_in_the_lab(lab: Lab, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("natslab.sources.survey.sample.DEFAULT_COUNT", 2)
+    monkeypatch.setattr("natslab.operations.survey.sample.DEFAULT_COUNT", 2)
     go("sub orders.new")
     doctor = Later(lambda: go("natslab doctor --sample"))
     until(lambda: go("pub orders.nwe x") and lab.survey.overview.findings)

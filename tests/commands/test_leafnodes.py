@@ -8,7 +8,7 @@ import pytest
 
 from natslab.commands.common.quorum import SEPARATE_SYSTEM
 from natslab.errors import CommandError, NoResponders
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions

@@ -11,7 +11,7 @@ import pytest
 
 from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

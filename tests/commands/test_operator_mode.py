@@ -12,7 +12,7 @@ import pytest
 
 from natslab import Lab
 from natslab.errors import CommandError, LabError, NatslabError
-from natslab.session import current_lab, current_session
+from natslab.runtime.session import current_lab, current_session
 from natslab.tape.event import Raft
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal

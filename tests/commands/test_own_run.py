@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.commands.learning import own_run
+from natslab.course.commands import own_run
 
 FOREVER = """\
 import os, time
@@ -21,7 +21,7 @@ while True:
 """
 OWNER = """\
 import sys, time
-from natslab.commands.learning import own_run
+from natslab.course.commands import own_run
 own_run.start_run(sys.argv[1])
 time.sleep(60)
 """

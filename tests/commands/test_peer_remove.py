@@ -6,8 +6,8 @@ import pytest
 
 from natslab.clients.jsapi import JetStreamError
 from natslab.errors import CommandError
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.foreign import until
 from tests.kit.refusals import by_role, refused
 from tests.kit.streams import go

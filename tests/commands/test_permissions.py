@@ -10,7 +10,7 @@ import pytest
 
 from natslab.auth.grant import Grant
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.foreign import PASSWORD, Foreign
 from tests.kit.refusals import all_refused
 from tests.kit.streams import Bench

@@ -17,7 +17,7 @@ from natslab.errors import (
     NatslabError,
     NoResponders,
 )
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench
 from tests.kit.waiting import TIMEOUT

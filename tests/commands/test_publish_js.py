@@ -14,8 +14,8 @@ import pytest
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.subject import MAX_LENGTH
 from natslab.errors import ClientError, CommandError, NoResponders
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape import event
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal

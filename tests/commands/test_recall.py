@@ -9,12 +9,12 @@ from pathlib import Path
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.learning import own_run
-from natslab.commands.learning.recall import RecallCard, RecallQuestion
+from natslab.course.commands import own_run
+from natslab.course.commands.recall import RecallCard, RecallQuestion
+from natslab.course.lessons import editions, lessons, notebook_file, progress
+from natslab.course.lessons.progress import Record
 from natslab.errors import CommandError
-from natslab.learning import editions, lessons, notebook_file, progress
-from natslab.learning.progress import Record
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.refusals import assert_message, raises
 from tests.kit.wording import mentions, stable
 

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 import pytest
 
 from natslab.errors import ClientError, CommandError, LabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.testing.drill import Drill, compare, stored, until
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal

@@ -13,7 +13,7 @@ import pytest
 from natslab.commands.common import login_files
 from natslab.commands.jetstream.config_schema import CONSUMER, STREAM, parse_config, read_config_file
 from natslab.errors import ClientError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Mark
 from natslab.tape.tape import Tape
 from tests.kit.refusals import assert_message, cases, raises

@@ -5,8 +5,8 @@ from __future__ import annotations
 import pytest
 
 from natslab.errors import CommandError, NatslabError, Timeout
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions

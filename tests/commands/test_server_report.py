@@ -13,8 +13,8 @@ import pytest
 
 from natslab.commands.server.request import Answers
 from natslab.errors import ClientError, CommandError, NatslabError
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.foreign import until
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go, refusal

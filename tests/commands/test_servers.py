@@ -9,11 +9,11 @@ import pytest
 
 import natslab
 from natslab import frontend
-from natslab.authoring.masks import open_masks
+from natslab.course.authoring.masks import open_masks
 from natslab.errors import NatslabError, Timeout
-from natslab.lab import Lab
 from natslab.magics.editor.complete import complete
-from natslab.session import current_session
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import current_session
 from natslab.tape import event
 from tests.kit.refusals import all_refused, by_role, refused
 from tests.kit.streams import go

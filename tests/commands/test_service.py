@@ -6,7 +6,7 @@ import pytest
 from nats.micro import add_service
 from nats.micro.request import Request
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases
 from tests.kit.streams import Bench, refusal
 

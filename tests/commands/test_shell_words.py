@@ -14,7 +14,7 @@ from hypothesis import strategies as st
 from natslab._util.text import command
 from natslab.commands.common import shell_words
 from natslab.errors import CommandError
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.refusals import cases, raises
 
 DOCUMENTED = Path(__file__).parents[1] / "data" / "documented-commands.txt"

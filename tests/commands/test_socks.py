@@ -10,8 +10,8 @@ from urllib.parse import urlsplit
 import pytest
 
 from natslab.errors import ClientError
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.ports import closed_port
 from tests.kit.refusals import refused
 from tests.kit.streams import Bench

@@ -13,7 +13,7 @@ import pytest
 from natslab.clients.jsapi import JetStreamError
 from natslab.commands.jetstream.info import Change, StreamInfo, diff_configs
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.commands.stored_messages import publish
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench, refusal

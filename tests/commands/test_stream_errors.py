@@ -16,7 +16,7 @@ from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.errors import ClientError, CommandError, ServerError
 from natslab.explain.catalogue import find_code, list_codes
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.commands.stored_messages import publish
 from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench, refusal

@@ -17,7 +17,7 @@ from natslab.errors import (
     ServerError,
     Timeout,
 )
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.commands.programs import UPPER
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.streams import Bench

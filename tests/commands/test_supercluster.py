@@ -8,9 +8,9 @@ import pytest
 
 from natslab.clients.jsapi import JetStreamError
 from natslab.errors import ClientError, LabError, NatslabError
-from natslab.lab import Lab
 from natslab.loop import run
 from natslab.magics.editor.complete import complete
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions

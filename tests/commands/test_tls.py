@@ -12,7 +12,7 @@ from cryptography import x509
 
 from natslab import Lab
 from natslab.errors import ClientError, LabError, ServerError
-from natslab.session import current_lab
+from natslab.runtime.session import current_lab
 from natslab.tape.event import Raft, Snap
 from tests.kit.agreeing import agree
 from tests.kit.foreign import until

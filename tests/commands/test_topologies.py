@@ -10,8 +10,8 @@ import pytest
 
 import natslab
 from natslab.errors import CommandError, LabError, NatslabError
+from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
-from natslab.session import current_session
 from tests.kit.refusals import refused
 from tests.kit.streams import go
 

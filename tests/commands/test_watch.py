@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import all_refused
 from tests.kit.streams import Bench
 

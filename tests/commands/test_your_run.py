@@ -6,15 +6,15 @@ from collections import Counter
 import pytest
 
 from natslab.commands.common.results import Rows, Text
-from natslab.commands.learning.comparison.outcome import Incident, Outcome
-from natslab.commands.learning.comparison.outcome_diff import compare_counts
-from natslab.commands.learning.comparison.output import read_output
-from natslab.commands.learning.comparison.output_diff import compare_lines
-from natslab.commands.learning.comparison.runs import MeasuredAnswer, RunRecord, list_differences
-from natslab.commands.learning.your_run import YourRunCard
-from natslab.learning.answer_validity import fill_sentence, fits_edits
-from natslab.learning.lesson_cells import LessonCell
-from natslab.magics.rewind.notes import name_work
+from natslab.course.commands.comparison.outcome import Incident, Outcome
+from natslab.course.commands.comparison.outcome_diff import compare_counts
+from natslab.course.commands.comparison.output import read_output
+from natslab.course.commands.comparison.output_diff import compare_lines
+from natslab.course.commands.comparison.runs import MeasuredAnswer, RunRecord, list_differences
+from natslab.course.commands.your_run import YourRunCard
+from natslab.course.lessons.answer_validity import fill_sentence, fits_edits
+from natslab.course.lessons.lesson_cells import LessonCell
+from natslab.course.rewind.notes import name_work
 from natslab.playback.picture_facts import PictureFacts
 from natslab.tape.observations import Significance
 

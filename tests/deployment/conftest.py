@@ -4,7 +4,7 @@ import textwrap
 import pytest
 
 from natslab import Lab
-from natslab.deployment.importing.importer import import_files
+from natslab.operations.deployment.importing.importer import import_files
 from natslab.servers.config.topology import single
 
 

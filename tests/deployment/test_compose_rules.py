@@ -9,9 +9,9 @@ import pytest
 
 from natslab._util.expansion import Budget
 from natslab._util.files import load_yaml
-from natslab.deployment.importing.compose import Project
-from natslab.deployment.importing.yaml_scalars import Loader
 from natslab.errors import LabError
+from natslab.operations.deployment.importing.compose import Project
+from natslab.operations.deployment.importing.yaml_scalars import Loader
 from tests.kit.wording import mentions
 from tests.plugins.missing_programs import require
 

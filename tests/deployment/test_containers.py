@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from natslab._util.expansion import Budget
-from natslab.deployment.importing.dockerfile import read_dockerfile
-from natslab.deployment.importing.shell import ShellWords, UnsupportedSyntax
 from natslab.errors import LabError
+from natslab.operations.deployment.importing.dockerfile import read_dockerfile
+from natslab.operations.deployment.importing.shell import ShellWords, UnsupportedSyntax
 from tests.deployment.test_files import compose
 
 ETC, ROOT = "/etc/nats/nats-server.conf", "/nats-server.conf"

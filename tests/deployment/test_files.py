@@ -8,9 +8,9 @@ import pytest
 import yaml
 
 from natslab import Lab
-from natslab.deployment.importing.definition import NOT_IN_LAB
-from natslab.deployment.importing.flags import parse_flags
 from natslab.errors import LabError
+from natslab.operations.deployment.importing.definition import NOT_IN_LAB
+from natslab.operations.deployment.importing.flags import parse_flags
 from natslab.servers.process import binary
 
 pytestmark = pytest.mark.live

@@ -8,9 +8,9 @@ import subprocess
 
 import pytest
 
-from natslab.deployment.importing.flags import apply_flags, parse_flags
-from natslab.deployment.importing.reading import WOULD_NOT_START
 from natslab.errors import LabError
+from natslab.operations.deployment.importing.flags import apply_flags, parse_flags
+from natslab.operations.deployment.importing.reading import WOULD_NOT_START
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
 

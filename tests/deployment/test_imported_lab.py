@@ -12,7 +12,7 @@ import natslab
 from natslab import Lab
 from natslab._system.connections import sockets_of
 from natslab.errors import CommandError, LabError, NatslabError, ServerError
-from natslab.session import Session
+from natslab.runtime.session import Session
 from natslab.tape.event import Raft, Snap
 from tests.kit.nack import resource, resources
 from tests.kit.waiting import wait_until

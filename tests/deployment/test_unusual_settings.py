@@ -3,8 +3,8 @@
 import pytest
 import yaml
 
-from natslab.deployment.importing.flags import apply_flags, parse_flags
 from natslab.errors import LabError
+from natslab.operations.deployment.importing.flags import apply_flags, parse_flags
 from natslab.servers.config import syntax
 from tests.deployment.test_files import compose, settings_of
 from tests.kit.refusals import raises

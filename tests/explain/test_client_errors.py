@@ -20,9 +20,9 @@ from natslab.commands.common.client_errors import translate_error
 from natslab.explain.catalogue import load_entries
 from natslab.explain.log_summary import LogSummary
 from natslab.explain.matching import find_entries
-from natslab.peers import catalogue
 from natslab.servers.process.ports import free_port
 from natslab.servers.tls.signing import Authority
+from natslab.tools.peers import catalogue
 from tests.kit.ports import closed_port
 from tests.kit.standalone import Standalone
 from tests.kit.waiting import TIMEOUT, wait_until

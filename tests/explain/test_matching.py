@@ -7,12 +7,12 @@ import shlex
 import pytest
 
 from natslab.commands import parse
+from natslab.course.lessons import lessons, notebook_file
+from natslab.course.lessons.passages import plain_text
+from natslab.course.lessons.sections import sections
 from natslab.explain import catalogue, reference
 from natslab.explain.catalogue import find_lesson
 from natslab.explain.matching import Patterns, find_entries, make_skeleton
-from natslab.learning import lessons, notebook_file
-from natslab.learning.passages import plain_text
-from natslab.learning.sections import sections
 from tests.manual import ROOT
 
 ENTRIES = catalogue.load_entries()

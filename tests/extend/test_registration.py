@@ -59,4 +59,6 @@ def test_every_public_name_is_documented():
 def test_import_loads_no_client_commands_or_plugins():
     code = "import sys, natslab.extend; print(*sys.modules)"
     loaded = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout
-    assert not {"nats", "click", "natslab.commands", "natslab.lab", "importlib.metadata"} & {*loaded.split()}
+    assert not {"nats", "click", "natslab.commands", "natslab.runtime.lab", "importlib.metadata"} & {
+        *loaded.split()
+    }

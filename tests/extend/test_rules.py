@@ -11,7 +11,7 @@ import pytest
 
 import natslab
 from natslab import extend
-from natslab.sources.survey import connections
+from natslab.operations.survey import connections
 from tests.extend.examples import RULE, define
 from tests.kit.deployment import Deployment
 from tests.kit.foreign import PASSWORD

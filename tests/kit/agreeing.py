@@ -5,8 +5,8 @@ from __future__ import annotations
 from typing import Any
 
 from natslab.clients.jsapi import Api
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.why.consumers import ConsumerFates
 from natslab.why.history import History
 from natslab.why.streams import StreamFates

@@ -22,9 +22,9 @@ from pathlib import Path
 
 import nbformat
 
-from natslab.challenges.definition import BUILTIN, Challenge, list_challenges
-from natslab.challenges.grader import check_challenge
-from natslab.learning.lessons import shipped
+from natslab.course.challenges.definition import BUILTIN, Challenge, list_challenges
+from natslab.course.challenges.grader import check_challenge
+from natslab.course.lessons.lessons import shipped
 
 CHALLENGES = list_challenges(BUILTIN, [])
 SOLUTIONS = Path(__file__).parents[1] / "challenges" / "solutions"

@@ -12,8 +12,8 @@ from typing import Any
 
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.errors import NatslabError, NoResponders, Timeout
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Ack, Deliver, Event, Snap, Store
 from tests.kit.agreeing import agree
 from tests.kit.streams import Bench

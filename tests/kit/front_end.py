@@ -2,8 +2,8 @@
 
 import re
 
-from natslab.authoring.front_end import open_as_learner
-from natslab.learning import editions, lessons, marks, notebook_file
+from natslab.course.authoring.front_end import open_as_learner
+from natslab.course.lessons import editions, lessons, marks, notebook_file
 
 TIMEOUT = 300  # seconds for a cell and its rewind
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import subprocess
 from pathlib import Path
 
-from natslab.authoring.skeleton import write_skeleton
+from natslab.course.authoring.skeleton import write_skeleton
 from tests.manual import ROOT
 from tests.test_site import build
 

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 from natslab.commands import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.config.server import LEARNER
 from tests.kit.waiting import wait_until
 

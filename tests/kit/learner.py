@@ -12,9 +12,9 @@ import nbformat
 from jupyter_client import KernelManager
 from nbclient import NotebookClient
 
-from natslab.authoring import nbval_marks
-from natslab.learning import bets, editions, lessons
-from natslab.learning.sections import sections
+from natslab.course.authoring import nbval_marks
+from natslab.course.lessons import bets, editions, lessons
+from natslab.course.lessons.sections import sections
 
 WIDGET = "application/vnd.jupyter.widget-view+json"
 

@@ -2,8 +2,8 @@
 
 import sys
 
-from natslab.authoring.questions import try_questions
-from natslab.learning import lessons, notebook_file
+from natslab.course.authoring.questions import try_questions
+from natslab.course.lessons import lessons, notebook_file
 
 if __name__ == "__main__":
     failed = False

@@ -15,8 +15,8 @@ import nats.errors
 import nats.js.errors
 
 from natslab.clients.client import Client
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.config.server import LEARNER
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Server, Snap, Store
 from natslab.tape.tape import Tape

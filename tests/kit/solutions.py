@@ -16,9 +16,9 @@ from pathlib import Path
 
 import nbformat
 
-from natslab.authoring.attempts import Attempt, find_attempts
-from natslab.learning.editions import find_exercises
-from natslab.learning.lessons import shipped
+from natslab.course.authoring.attempts import Attempt, find_attempts
+from natslab.course.lessons.editions import find_exercises
+from natslab.course.lessons.lessons import shipped
 
 FOLDER = Path(__file__).parents[1] / "notebooks" / "solutions"
 #: Every attempt starts a kernel, so only these tasks get all of theirs outside `make soak`.

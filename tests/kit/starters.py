@@ -6,8 +6,8 @@ import shutil
 import subprocess
 from pathlib import Path
 
-from natslab.challenges.definition import BUILTIN, find_challenge
-from natslab.snippets import cache
+from natslab.course.challenges.definition import BUILTIN, find_challenge
+from natslab.tools.snippets import cache
 from tests.plugins.missing_programs import require
 
 TOOLS = {"go": "go", "typescript": "node", "java": "mvn", "rust": "cargo"}

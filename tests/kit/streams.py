@@ -12,7 +12,7 @@ import pytest
 from natslab.clients.jsapi import Api
 from natslab.commands import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 
 _numbers = itertools.count(1)
 

@@ -1,7 +1,7 @@
 """A lab with two tenants: ann in SHOP, bob in BILLING."""
 
 from natslab import Lab
-from natslab.session import current_lab
+from natslab.runtime.session import current_lab
 from tests.kit.streams import go
 
 

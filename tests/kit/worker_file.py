@@ -6,8 +6,8 @@ import re
 
 import nbformat
 
-from natslab.learning import editions
-from natslab.learning.lessons import shipped
+from natslab.course.lessons import editions
+from natslab.course.lessons.lessons import shipped
 
 SAVES_WORKER = re.compile(r"%%writefile lesson-\d\d/worker\.py\n")
 LABEL = "Save worker.py from lesson 53"

@@ -10,8 +10,8 @@ from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-from natslab.learning import editions, lessons, planning, progress
-from natslab.learning.sections import cut_sections, sections
+from natslab.course.lessons import editions, lessons, planning, progress
+from natslab.course.lessons.sections import cut_sections, sections
 from tests.kit.learner import Learner
 
 PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")

@@ -25,8 +25,8 @@ from hypothesis.stateful import (
 )
 from nats.aio.msg import Msg
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Ack
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT

@@ -9,10 +9,10 @@ from typing import Any
 import msgspec
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
 from natslab.playback.player import Player
 from natslab.playback.stage_protocol import MAX_DELTA_SIZE, MAX_SCENE_SIZE, PERIOD, FrameSender
+from natslab.runtime.lab import Lab
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT
 

@@ -8,8 +8,8 @@ from collections.abc import Callable
 import nats.errors
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import loop, run
+from natslab.runtime.lab import Lab
 from tests.kit.agreeing import agree, call
 from tests.kit.waiting import TIMEOUT, wait_until
 

@@ -11,7 +11,7 @@ import pytest
 
 import natslab
 from natslab.errors import CommandError, LabError, ServerError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.waiting import TIMEOUT
 
 pytestmark = pytest.mark.lab(fresh=True)

@@ -6,8 +6,8 @@ import random
 
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from tests.kit.agreeing import agree_everywhere, call
 from tests.kit.waiting import TIMEOUT, wait_until
 

@@ -8,8 +8,8 @@ from collections import defaultdict
 
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.why.accounting import Accounting
 from natslab.why.answers import ask
 from natslab.why.history import History

@@ -10,10 +10,10 @@ import pytest
 import natslab
 from natslab import CommandError, Lab, LabError, NoResponders, Session, Timeout
 from natslab.commands.common.context import Context
-from natslab.exercises.shop import Shop
+from natslab.course.practice_systems.shop import Shop
+from natslab.runtime.session import DEFAULT_SESSION, current_session
 from natslab.servers.config.topology import LabOptions, Topology
 from natslab.servers.process.ports import free_port
-from natslab.session import DEFAULT_SESSION, current_session
 from tests.kit.streams import go
 
 pytestmark = pytest.mark.live

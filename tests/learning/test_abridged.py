@@ -2,10 +2,10 @@
 
 import json
 
-from natslab.authoring import handout
-from natslab.learning import progress
-from natslab.learning.abridged import abridge_lessons
-from natslab.learning.sections import sections
+from natslab.course.authoring import handout
+from natslab.course.lessons import progress
+from natslab.course.lessons.abridged import abridge_lessons
+from natslab.course.lessons.sections import sections
 
 
 def test_only_lessons_that_were_begun_or_added_are_abridged(tmp_path):

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from natslab.course.lessons import again
 from natslab.errors import CommandError
-from natslab.learning import again
 from tests.kit.wording import stable
 
 CELL = (

@@ -6,12 +6,12 @@ import ast
 
 import pytest
 
-from natslab.authoring.masks import open_masks
-from natslab.commands.learning.bet import AnswerCard, BetCard
-from natslab.commands.learning.task import TaskCard
+from natslab.course.authoring.masks import open_masks
+from natslab.course.commands.bet import AnswerCard, BetCard
+from natslab.course.commands.task import TaskCard
+from natslab.course.lessons import bets
+from natslab.course.lessons.tasks import Task, Verdict
 from natslab.errors import CommandError
-from natslab.learning import bets
-from natslab.learning.tasks import Task, Verdict
 from tests.kit.wording import mentions
 
 COPIES = (

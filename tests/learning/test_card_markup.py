@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab.commands.learning import card
+from natslab.commands.common import card
 
 
 @pytest.mark.parametrize(

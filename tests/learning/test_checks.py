@@ -6,7 +6,7 @@ import textwrap
 import nats
 import pytest
 
-from natslab import checks
+from natslab.course import crash_tests
 from tests.kit.waiting import TIMEOUT
 
 IMPORTS = (
@@ -49,8 +49,12 @@ def cell(source, **names):
 @pytest.mark.parametrize("kind", MEMORIES)
 def test_restart_empties_the_memory(kind):
     original = cell(MEMORIES[kind])["first"]
-    first, second = checks.restart(original), checks.restart(original)
-    assert [first(), first(), second(), checks.restart(original)(), original()] == [True, False, *[True] * 3]
+    first, second = crash_tests.restart(original), crash_tests.restart(original)
+    assert [first(), first(), second(), crash_tests.restart(original)(), original()] == [
+        True,
+        False,
+        *[True] * 3,
+    ]
 
 
 def test_restart_keeps_the_outside_world_and_one_memory_for_a_process(tmp_path):
@@ -70,7 +74,7 @@ def test_restart_keeps_the_outside_world_and_one_memory_for_a_process(tmp_path):
         path=tmp_path / "db",
     )
     for count in 1, 2:
-        write, read = checks.restart((names["write"], names["read"]), keep=[names["send_mail"]])
+        write, read = crash_tests.restart((names["write"], names["read"]), keep=[names["send_mail"]])
         write()
         assert read() == (1, count, names["Refused"], names["Colour"].RED)
     assert names["mails"] == [1, 1] and not names["drafts"]
@@ -79,7 +83,7 @@ def test_restart_keeps_the_outside_world_and_one_memory_for_a_process(tmp_path):
 def test_function_from_a_file_that_ipython_has_run_is_restarted_too():
     names = cell(MEMORIES["set"])
     del names["__name__"]  # as %run does
-    assert [checks.restart(names["first"])() for _ in range(2)] == [True, True]
+    assert [crash_tests.restart(names["first"])() for _ in range(2)] == [True, True]
 
 
 def run_with_js(lab, test):
@@ -115,16 +119,16 @@ def test_crash_strikes_around_every_step(lab, body, counts):
         marked, stored, points = set(), set(), []
 
         def mark(key):
-            checks.step("marked it")
+            crash_tests.step("marked it")
             marked.add(key)
 
         source = "seen = set()\nasync def forward(key):\n" + textwrap.indent(body, "    ")
         forward = cell(source, js=js, mark=mark)["forward"]
-        for crash in checks.crashes():
+        for crash in crash_tests.crashes():
             await js.purge_stream("OUT")
-            await crash(checks.restart(forward)(key := str(crash.number)))
+            await crash(crash_tests.restart(forward)(key := str(crash.number)))
             if key not in marked:
-                await asyncio.wait_for(checks.restart(forward)(key), TIMEOUT)
+                await asyncio.wait_for(crash_tests.restart(forward)(key), TIMEOUT)
             await js.publish("out", b"last")
             stored.add((await js.stream_info("OUT")).state.messages - 1)
             points.append((crash.struck, crash.point))
@@ -143,7 +147,7 @@ def test_each_message_of_a_labs_own_client_is_one_step(lab):
             await nc.publish("out")
             await nc.publish("$JS.ACK.JOBS.crew.1.1.1.1.0")
 
-        for crash in checks.crashes():
+        for crash in crash_tests.crashes():
             await crash(send())
             points.append(crash.point)
         await nc.close()
@@ -162,11 +166,11 @@ def test_crash_rolls_back_an_open_transaction(tmp_path):
             step("committed")
             db.commit()
     """
-    names = cell(source, path=tmp_path / "db", step=checks.step)
+    names = cell(source, path=tmp_path / "db", step=crash_tests.step)
 
     async def main():
-        await next(checks.crashes())(checks.restart(names["write"])())
-        await checks.restart(names["write"])()
+        await next(crash_tests.crashes())(crash_tests.restart(names["write"])())
+        await crash_tests.restart(names["write"])()
 
     asyncio.run(main())
     assert names["db"].execute("select count(*) from t").fetchone() == (1,)
@@ -199,9 +203,9 @@ def test_other_writer_acts_before_every_step(lab, body, winners):
         kv = await js.create_key_value(bucket="SEATS")
         source = "lock = asyncio.Lock()\nasync def book(key):\n" + textwrap.indent(body, "    ")
         book, results = cell(source, kv=kv)["book"], []
-        for interleave in checks.interleavings():
+        for interleave in crash_tests.interleavings():
             key = f"seat{interleave.number}"
-            results.append(await interleave(checks.restart(book)(key), checks.restart(book)(key)))
+            results.append(await interleave(crash_tests.restart(book)(key), crash_tests.restart(book)(key)))
         return results
 
     results = run_with_js(lab, test)
@@ -209,13 +213,13 @@ def test_other_writer_acts_before_every_step(lab, body, winners):
     assert (results[0], results[-1]) == ([False, True], [True, False])
 
 
-@pytest.mark.parametrize("points", [checks.crashes, checks.interleavings])
+@pytest.mark.parametrize("points", [crash_tests.crashes, crash_tests.interleavings])
 def test_errors_and_hangs_reach_the_check(points):
     async def fail():
         raise KeyError
 
     async def run(coroutine):
-        others = [asyncio.sleep(0)] if points is checks.interleavings else []
+        others = [asyncio.sleep(0)] if points is crash_tests.interleavings else []
         await next(points(timeout=0.1))(coroutine, *others)
 
     async def main():

@@ -8,10 +8,10 @@ from typing import Any
 
 import pytest
 
+from natslab.course.lessons import bets, editions, lessons
+from natslab.course.lessons.notebook_file import title_of
+from natslab.course.lessons.sections import sections
 from natslab.errors import CommandError
-from natslab.learning import bets, editions, lessons
-from natslab.learning.notebook_file import title_of
-from natslab.learning.sections import sections
 
 SOLVED = "x = 1\n    ### BEGIN SOLUTION\n    %nats pub a b\n    ### END SOLUTION\ny = 2"
 

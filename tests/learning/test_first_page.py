@@ -5,8 +5,8 @@ import shutil
 
 import pytest
 
-from natslab.learning import course, progress
-from natslab.learning.lessons import lay_out, opens_on_course, shipped
+from natslab.course.lessons import course, progress
+from natslab.course.lessons.lessons import lay_out, opens_on_course, shipped
 
 LESSON = "00-meet-the-lab.ipynb"
 

@@ -11,12 +11,12 @@ import pytest
 import natslab
 from natslab import events
 from natslab.commands import parse
-from natslab.commands.learning.tape_check import list_checks
+from natslab.course.commands.tape_check import list_checks
+from natslab.course.lessons import languages, lessons, notebook_file
+from natslab.course.lessons.lesson_cells import role_of
+from natslab.course.lessons.lessons import shipped
+from natslab.course.lessons.sections import sections
 from natslab.errors import CommandError
-from natslab.learning import languages, lessons, notebook_file
-from natslab.learning.lesson_cells import role_of
-from natslab.learning.lessons import shipped
-from natslab.learning.sections import sections
 from tests.kit.starters import build_starter
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.plugins.missing_programs import require

@@ -4,13 +4,13 @@ import shutil
 
 import pytest
 
-from natslab.authoring.masks import open_masks
 from natslab.commands import parse
-from natslab.commands.learning import bet, task
+from natslab.course.authoring.masks import open_masks
+from natslab.course.commands import bet, task
+from natslab.course.lessons import editions, lessons, progress
 from natslab.errors import CommandError
-from natslab.learning import editions, lessons, progress
 from natslab.magics.register import run_action
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
 

@@ -7,9 +7,9 @@ import os
 import pytest
 from nbformat.v4 import new_markdown_cell, new_notebook
 
-from natslab.learning.editions import learner_edition
-from natslab.learning.lesson_copy import LessonCopy
-from natslab.learning.lesson_page import LessonPage
+from natslab.course.lessons.editions import learner_edition
+from natslab.course.lessons.lesson_copy import LessonCopy
+from natslab.course.lessons.lesson_page import LessonPage
 from tests.learning.test_rewinding import code, heading
 
 TOOLS = """PRICE = 3

@@ -10,9 +10,9 @@ from typing import Any
 
 import pytest
 
+from natslab.course.lessons import editions, marks
+from natslab.course.lessons.sections import with_minutes
 from natslab.errors import CommandError
-from natslab.learning import editions, marks
-from natslab.learning.sections import with_minutes
 
 KINDS = ["SOLUTION", "HIDDEN TESTS", "MARK SCHEME"]
 SOLVED = "# BEGIN SOLUTION\nx = 1\n# END SOLUTION"

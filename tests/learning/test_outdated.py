@@ -10,12 +10,12 @@ import pytest
 from click.testing import CliRunner
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.authoring.handout import hand_out
 from natslab.cli import main
 from natslab.commands import parse
-from natslab.commands.learning import bet, task
-from natslab.learning import lessons, progress
-from natslab.session import current_session
+from natslab.course.authoring.handout import hand_out
+from natslab.course.commands import bet, task
+from natslab.course.lessons import lessons, progress
+from natslab.runtime.session import current_session
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions
 

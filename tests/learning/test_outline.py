@@ -7,8 +7,8 @@ from itertools import pairwise
 import msgspec
 import pytest
 
-from natslab.authoring import handout, skeleton
-from natslab.learning import lessons, outline, reference, roster
+from natslab.course.authoring import handout, skeleton
+from natslab.course.lessons import lessons, outline, reference, roster
 
 COURSE = reference.shipped_outline()
 BY_FILE = {lesson.file: lesson for lesson in COURSE.lessons}

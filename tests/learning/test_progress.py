@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
+from natslab.course.lessons import progress
+from natslab.course.lessons.progress import FILE, Record
 from natslab.errors import CommandError
-from natslab.learning import progress
-from natslab.learning.progress import FILE, Record
 
 
 def bet(right: bool, name: str = "copies") -> Record:

@@ -5,10 +5,10 @@ import json
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.learning.destinations import list_destinations
-from natslab.learning.editions import learner_edition
-from natslab.learning.lesson_copy import LessonCopy
-from natslab.learning.rewinding import History, Run, plan_start
+from natslab.course.lessons.destinations import list_destinations
+from natslab.course.lessons.editions import learner_edition
+from natslab.course.lessons.lesson_copy import LessonCopy
+from natslab.course.lessons.rewinding import History, Run, plan_start
 
 
 def code(name, source="pass", **metadata):

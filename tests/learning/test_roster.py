@@ -10,8 +10,8 @@ import pytest
 from click.testing import CliRunner
 
 from natslab.cli import main
-from natslab.learning import editions, progress
-from natslab.learning.lessons import read_author_edition, resolve_lesson, shipped
+from natslab.course.lessons import editions, progress
+from natslab.course.lessons.lessons import read_author_edition, resolve_lesson, shipped
 from tests.kit.wording import mentions
 
 PAGE = (Path(__file__).parents[2] / "docs" / "teaching.md").read_text(encoding="utf-8")

@@ -12,11 +12,11 @@ from IPython.core.inputtransformer2 import TransformerManager
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output, new_raw_cell
 
 from natslab import cli
-from natslab.authoring import handout, skeleton
 from natslab.commands import parse
+from natslab.course.authoring import handout, skeleton
+from natslab.course.lessons import course
+from natslab.course.lessons.search import Index, read_lesson, search, split_excerpt
 from natslab.errors import CommandError
-from natslab.learning import course
-from natslab.learning.search import Index, read_lesson, search, split_excerpt
 from natslab.magics.register import CellTransformer
 
 #: Questions, and the lessons that answer them.

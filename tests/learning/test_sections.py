@@ -6,7 +6,7 @@ import json
 from pathlib import Path
 from typing import Any
 
-from natslab.learning import editions, lessons, outdated, sections
+from natslab.course.lessons import editions, lessons, outdated, sections
 
 
 def cell(kind: str, source: str, *tags: str) -> dict[str, Any]:

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.learning.task import TaskCard, _judge_when_settled
+from natslab.course.commands.task import TaskCard, _judge_when_settled
+from natslab.course.lessons import tasks
+from natslab.course.lessons.editions import GAP
 from natslab.errors import CommandError, LabError
-from natslab.learning import tasks
-from natslab.learning.editions import GAP
 
 CHECK = "assert radio.count == 1, 'the radio is silent'\n# done: it speaks\n# hint: one\n# hint: two"
 
@@ -101,7 +101,7 @@ def test_failing_check_is_repeated_less_and_less_often(lab, monkeypatch):
     clock = SimpleNamespace(
         monotonic=lambda: sum(pauses), sleep=lambda seconds: pauses.append(seconds + 1e-6)
     )
-    monkeypatch.setattr("natslab.commands.learning.task.time", clock)
+    monkeypatch.setattr("natslab.course.commands.task.time", clock)
     task = tasks.parse_task("late", "assert arrived(), 'nothing has arrived'")
     verdict = _judge_when_settled(task, {"arrived": lambda: attempts.append(sum(pauses))})
     gaps = [round(later - earlier, 2) for earlier, later in pairwise(sorted(set(attempts)))]

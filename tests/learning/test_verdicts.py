@@ -3,8 +3,8 @@
 import pytest
 
 from natslab import events
-from natslab.commands.learning.tape_check import list_checks
-from natslab.learning.lessons import shipped
+from natslab.course.commands.tape_check import list_checks
+from natslab.course.lessons.lessons import shipped
 from tests.kit.front_end import open_lesson
 
 CHECKS = list_checks()

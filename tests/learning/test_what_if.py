@@ -6,9 +6,9 @@ import random
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
+from natslab.course.lessons import editions, what_if
+from natslab.course.lessons.sections import sections
 from natslab.errors import CommandError
-from natslab.learning import editions, what_if
-from natslab.learning.sections import sections
 
 CHECK = "\n<!--\nassert sub.count == 2\n# result: Two arrive.\n-->\n"
 QUESTION = f"**What if** it is sent twice?\n\n```diff\n- --count 1\n+ --count 2\n+ print(1)\n```\n{CHECK}"

@@ -13,17 +13,17 @@ from urllib.parse import quote
 import pytest
 from click.testing import CliRunner
 
-from natslab import server_extension
 from natslab._util.files import write_atomic
 from natslab.auth import keys
-from natslab.classroom.remote import parse_servers
-from natslab.classroom.server_config import server_files
 from natslab.cli import main
+from natslab.course import server_extension
+from natslab.course.classroom.remote import parse_servers
+from natslab.course.classroom.server_config import server_files
+from natslab.course.lessons import course, lessons, notebook_file, outline, progress, roster, work_archive
+from natslab.course.lessons.progress import Record
+from natslab.course.lessons.restoring import restore_work
+from natslab.course.lessons.work_archive import INDEX, pack_work, unpack_work
 from natslab.errors import CommandError
-from natslab.learning import course, lessons, notebook_file, outline, progress, roster, work_archive
-from natslab.learning.progress import Record
-from natslab.learning.restoring import restore_work
-from natslab.learning.work_archive import INDEX, pack_work, unpack_work
 from tests.kit.disk import full_disk
 from tests.kit.systems import needs_links, posix_only
 

@@ -5,8 +5,8 @@ import json
 import pytest
 
 from natslab._util.cell_titles import PICTURE, add_title
-from natslab.authoring.front_end import open_copy
-from natslab.learning import editions
+from natslab.course.authoring.front_end import open_copy
+from natslab.course.lessons import editions
 from natslab.magics.editor.lines import find_commands
 from natslab.playback.lesson_picture import MIME
 from tests.kit.waiting import TIMEOUT
@@ -57,7 +57,9 @@ def test_titled_cells_count_as_the_lessons_own(tmp_path):
 
         # As from Colab, without the id of a cell.
         learner.front_end.client.execute_interactive(sources["70-bet"], timeout=TIMEOUT)
-        assert learner.own("natslab.session.DEFAULT_SESSION.cells()[-2][:17]") == "'%%natslab predict'"
+        assert (
+            learner.own("natslab.runtime.session.DEFAULT_SESSION.cells()[-2][:17]") == "'%%natslab predict'"
+        )
 
 
 @pytest.mark.slow

@@ -3,7 +3,7 @@
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.learning import editions
+from natslab.course.lessons import editions
 from tests.magics.test_rewind import NAME, opened
 
 pytestmark = pytest.mark.slow

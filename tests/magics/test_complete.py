@@ -9,9 +9,9 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.commands import parse
-from natslab.lab import Lab
 from natslab.magics import register
 from natslab.magics.editor.complete import complete, split_last_word, split_magic
+from natslab.runtime.lab import Lab
 from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
 

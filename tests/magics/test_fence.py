@@ -7,7 +7,7 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 from natslab import Lab
-from natslab.learning import editions
+from natslab.course.lessons import editions
 from tests.magics.test_rewind import NAME, opened
 from tests.plugins.missing_programs import require
 
@@ -100,7 +100,7 @@ def kernel(tmp_path_factory, theirs):
 
 @pytest.fixture
 def learner(kernel, theirs):
-    kernel.own("natslab.session.DEFAULT_SESSION.close()\nos.environ['TARGET'] = URL")
+    kernel.own("natslab.runtime.session.DEFAULT_SESSION.close()\nos.environ['TARGET'] = URL")
     kernel.go("tools", "act")
     theirs.run("stream purge HITS -f")
     return kernel
@@ -363,7 +363,7 @@ def test_a_new_kernel_tells_the_lessons_files_from_the_learners(tmp_path):
 @pytest.mark.skipif(sys.platform == "win32", reason="it limits the size of files")
 def test_a_backup_that_cannot_be_written_leaves_nothing(tmp_path):
     code = """import pathlib, resource
-from natslab.magics.rewind.lesson_files import back_up
+from natslab.course.rewind.lesson_files import back_up
 resource.setrlimit(resource.RLIMIT_FSIZE, (0, 0))
 back_up(pathlib.Path("mine"), "a.py", b"x")"""
     process = subprocess.run([sys.executable, "-c", code], cwd=tmp_path, capture_output=True, text=True)

@@ -11,7 +11,7 @@ from natslab.commands import parse
 from natslab.errors import LabError, NatslabError
 from natslab.magics import register
 from natslab.magics.cell_commands import STARTED
-from natslab.session import DEFAULT_SESSION
+from natslab.runtime.session import DEFAULT_SESSION
 from tests.kit.shell import ipython
 from tests.kit.wording import mentions
 

@@ -40,7 +40,10 @@ def list_views(shared_kernel):
             views += [data[MIME]["view"]] if MIME in (data := message["content"].get("data", {})) else []
 
     yield run
-    run("%natslab down\nimport natslab.session\nnatslab.session.DEFAULT_SESSION.has_had_lab = False", "end")
+    run(
+        "%natslab down\nfrom natslab.runtime import session\nsession.DEFAULT_SESSION.has_had_lab = False",
+        "end",
+    )
 
 
 def test_the_view_is_shown_once_and_again_when_it_is_cleared_or_outdated(list_views):

@@ -51,7 +51,7 @@ for cell in sys.argv[1:]:
     shell.run_cell(cell).raise_error()
 """
 LOAD = "%load_ext natslab"
-IMPORT = "import sys; assert sys.modules['natslab.commands.learning.attendance'].resume"  # the last to load
+IMPORT = "import sys; assert sys.modules['natslab.course.commands.attendance'].resume"  # the last to load
 
 
 @pytest.mark.parametrize("cells", [[f"{LOAD}\n{IMPORT}"], [LOAD, IMPORT]], ids=["same cell", "next cell"])

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from natslab._util.missing_packages import suggest_installation
-from natslab.commands.learning.proof import Proof
+from natslab.course.commands.proof import Proof
 from natslab.errors import NotProved
 from natslab.magics import asserts
 

@@ -9,9 +9,9 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.commands import parse
-from natslab.commands.learning.needs import Section
+from natslab.course.commands.needs import Section
 from natslab.errors import CommandError, ServerError
-from natslab.peers import catalogue, rabbitmq
+from natslab.tools.peers import catalogue, rabbitmq
 from tests.kit.shell import ipython
 
 pytestmark = pytest.mark.live

@@ -11,7 +11,7 @@ import pytest
 from jupyter_client.manager import KernelManager
 
 from natslab import Lab
-from natslab.authoring.kernels import kernel_config
+from natslab.course.authoring.kernels import kernel_config
 from tests.kit.ports import ISOLATED, closed_port, has_namespaces
 from tests.kit.waiting import TIMEOUT
 from tests.kit.wording import mentions

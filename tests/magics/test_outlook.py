@@ -4,7 +4,7 @@ import itertools
 
 import pytest
 
-from natslab.magics.rewind.outlook import Outlook
+from natslab.course.rewind.outlook import Outlook
 from natslab.tape.event import Ack, Deliver, End, Leader, Link, Pub, Recv, Server, Snap, Store
 from natslab.tape.tape import Tape
 from tests.kit.wording import mentions

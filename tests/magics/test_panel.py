@@ -21,12 +21,12 @@ import natslab
 from natslab import frontend
 from natslab.commands import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
 from natslab.loop import loop, run
 from natslab.magics.panel import comm_targets
 from natslab.magics.panel.comm_targets import CommTargets
 from natslab.magics.panel.session import PanelSession
 from natslab.playback.view import MIME
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Leader, Quorum, Snap
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions

@@ -16,9 +16,9 @@ from IPython.utils.capture import capture_output
 
 import natslab
 from natslab.errors import CommandError, NoResponders
-from natslab.lab import current
 from natslab.magics import register
-from natslab.session import current_session
+from natslab.runtime.lab import current
+from natslab.runtime.session import current_session
 from tests.kit.shell import WITHOUT_HISTORY, ipython
 
 pytestmark = pytest.mark.live
@@ -254,7 +254,7 @@ def test_loading_imports_neither_client_nor_commands() -> None:
         ip = InteractiveShell.instance()
         threading.Thread.start = lambda self: None  # nothing in the background
         ip.run_line_magic("load_ext", "natslab")
-        heavy = {"nats", "click", "anywidget", "yaml", "msgspec", "natslab.lab", "natslab.commands"}
+        heavy = {"nats", "click", "anywidget", "yaml", "msgspec", "natslab.runtime.lab", "natslab.commands"}
         print("heavy", sorted(heavy & set(sys.modules)))
         """
     )

@@ -10,9 +10,9 @@ from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
 from natslab import Lab
 from natslab._util.text import format_int
-from natslab.authoring.front_end import open_copy
-from natslab.authoring.questions import try_questions
-from natslab.learning import editions, progress
+from natslab.course.authoring.front_end import open_copy
+from natslab.course.authoring.questions import try_questions
+from natslab.course.lessons import editions, progress
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.kit.wording import mentions
 
@@ -161,7 +161,7 @@ def test_a_skipped_prediction_does_not_fail_its_result(learner):
 def test_an_interrupt_between_the_steps_of_a_run_does_not_end_the_kernel(learner):
     learner.go("file", "workers")
     learner.own(
-        "import signal\nfrom natslab.magics.rewind.rewinder import Rewinder\n"
+        "import signal\nfrom natslab.course.rewind.rewinder import Rewinder\n"
         "Rewinder.ask_skipped_predictions = lambda *_: signal.raise_signal(signal.SIGINT)"
     )
     assert learner.run("workers").error.startswith("Cancelled")  # which has no traceback
@@ -346,7 +346,7 @@ def test_the_learners_store_and_attached_system_are_left_alone(learner, tmp_path
     with Lab.start() as theirs:
         learner.own(f"%natslab down\n%natslab attach {theirs.url} --name theirs")
         learner.go("file")
-        assert learner.own("natslab.session.DEFAULT_SESSION.attached.name") == "'theirs'"
+        assert learner.own("natslab.runtime.session.DEFAULT_SESSION.attached.name") == "'theirs'"
 
 
 def test_a_solution_is_repeated_unless_it_names_a_server(learner):

@@ -3,10 +3,10 @@
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
-from natslab.commands.learning import stopped_lab
+from natslab.course.commands import stopped_lab
+from natslab.course.lessons import editions, lessons
 from natslab.errors import LabError
-from natslab.learning import editions, lessons
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 from tests.kit.shell import ipython
 
 pytestmark = pytest.mark.slow

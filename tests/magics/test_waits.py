@@ -3,8 +3,8 @@
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.authoring.front_end import open_as_learner
-from natslab.authoring.questions import try_questions
+from natslab.course.authoring.front_end import open_as_learner
+from natslab.course.authoring.questions import try_questions
 from tests.kit.front_end import TIMEOUT, open_lesson
 from tests.kit.wording import mentions
 

@@ -9,8 +9,8 @@ import time
 import pytest
 
 import natslab
-from natslab.metrics.scraping.promql import leaves
-from natslab.metrics.scraping.rules import RULES
+from natslab.operations.metrics.scraping.promql import leaves
+from natslab.operations.metrics.scraping.rules import RULES
 from natslab.tape.event import Snap
 from natslab.views import alerts
 from tests.kit.foreign import go, until

@@ -7,11 +7,11 @@ import pytest
 from nats.js.api import StreamSource
 
 from natslab.loop import run
-from natslab.metrics.scraping import exporter, surveyor
-from natslab.metrics.scraping.reports import Report, poll_attached
-from natslab.metrics.scraping.samples import Sample, format_exposition, group_samples
+from natslab.operations.metrics.scraping import exporter, surveyor
+from natslab.operations.metrics.scraping.reports import Report, poll_attached
+from natslab.operations.metrics.scraping.samples import Sample, format_exposition, group_samples
+from natslab.operations.survey.observer import Observer
 from natslab.servers.process.ports import free_port
-from natslab.sources.survey.observer import Observer
 from tests.kit.foreign import Foreign, go, until
 
 

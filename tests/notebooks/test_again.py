@@ -9,10 +9,10 @@ from pathlib import Path
 import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
-from natslab.authoring.review_questions import check_variants, find_reviewed_bets
-from natslab.commands.learning import own_run
-from natslab.learning import again
-from natslab.learning.lessons import shipped
+from natslab.course.authoring.review_questions import check_variants, find_reviewed_bets
+from natslab.course.commands import own_run
+from natslab.course.lessons import again
+from natslab.course.lessons.lessons import shipped
 from tests.kit.shell import ipython
 
 LESSONS = [

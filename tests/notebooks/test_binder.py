@@ -10,7 +10,7 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.learning import lessons, progress
+from natslab.course.lessons import lessons, progress
 from tests.kit import workshop
 from tests.kit.checkout import copy_checkout
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from natslab.authoring.attempts import RAISED, task_cells
-from natslab.learning.lessons import shipped
+from natslab.course.authoring.attempts import RAISED, task_cells
+from natslab.course.lessons.lessons import shipped
 from tests.kit.solutions import FOLDER, QUICK, TASKS, solutions_of
 
 LESSONS = [path for path in sorted(shipped().glob("*.ipynb")) if "-capstone-" not in path.name]

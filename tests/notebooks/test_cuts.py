@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab.learning import editions, lessons
-from natslab.learning.sections import sections
+from natslab.course.lessons import editions, lessons
+from natslab.course.lessons.sections import sections
 from tests.kit.learner import Learner
 
 

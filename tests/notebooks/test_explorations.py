@@ -3,9 +3,9 @@
 import nbformat
 import pytest
 
-from natslab.authoring import outputs
-from natslab.learning.editions import RECALL, find_exercises, learner_edition, source_of, tags_of
-from natslab.learning.lessons import shipped
+from natslab.course.authoring import outputs
+from natslab.course.lessons.editions import RECALL, find_exercises, learner_edition, source_of, tags_of
+from natslab.course.lessons.lessons import shipped
 
 EXPLORATION = "exploration"  # the tag of a cell that raises unless every schedule holds
 WITH_PROGRAMS = [

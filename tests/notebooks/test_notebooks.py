@@ -13,9 +13,9 @@ from pathlib import Path
 import nbformat
 import pytest
 
-from natslab.learning import editions, outline
-from natslab.learning.lessons import catalogue
-from natslab.learning.sections import sections
+from natslab.course.lessons import editions, outline
+from natslab.course.lessons.lessons import catalogue
+from natslab.course.lessons.sections import sections
 
 LESSONS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
 #: A capstone has stages instead of predictions, proofs and pictures; see tests/challenges.

@@ -15,9 +15,9 @@ import nbformat
 import pytest
 from nbclient import NotebookClient
 
-from natslab.authoring import kernels, nbval_marks
-from natslab.learning import editions
-from natslab.learning.lessons import shipped
+from natslab.course.authoring import kernels, nbval_marks
+from natslab.course.lessons import editions
+from natslab.course.lessons.lessons import shipped
 
 PAUSE, BREAK = 35, 360  # seconds: beyond the default ack wait; beyond the duplicate window and three pings
 BATCH_SIZE = 8

@@ -5,9 +5,9 @@ import time
 
 import pytest
 
-from natslab.authoring.questions import try_questions
-from natslab.learning import lessons, notebook_file
-from natslab.learning.what_if import find_questions
+from natslab.course.authoring.questions import try_questions
+from natslab.course.lessons import lessons, notebook_file
+from natslab.course.lessons.what_if import find_questions
 from tests.kit.front_end import TIMEOUT, change_a_number, find_faults, list_solutions, list_steps, open_lesson
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_kernels")]

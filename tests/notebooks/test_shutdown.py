@@ -9,7 +9,7 @@ from collections.abc import Callable
 import nbformat
 import pytest
 
-from natslab.learning.lessons import shipped
+from natslab.course.lessons.lessons import shipped
 from tests.kit.streams import Bench
 
 HANDLER = """async def handle(job):

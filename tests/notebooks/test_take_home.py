@@ -19,7 +19,7 @@ from IPython.core.inputtransformer2 import TransformerManager
 from nats.aio.msg import Msg
 
 from natslab.commands.run import parse
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 
 
 def load_lesson_code(lesson: str, **given: Any) -> dict[str, Any]:

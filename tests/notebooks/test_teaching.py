@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab.authoring.attempts import Attempt
-from natslab.learning import editions
+from natslab.course.authoring.attempts import Attempt
+from natslab.course.lessons import editions
 from tests.kit.solutions import TASKS, attempts_of
 
 LESSONS = sorted({path for path, _ in TASKS})

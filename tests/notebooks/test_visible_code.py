@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from natslab.learning import editions, outline
+from natslab.course.lessons import editions, outline
 from tests.notebooks.test_notebooks import LESSONS, read
 
 MAX_SHARE = 0.03

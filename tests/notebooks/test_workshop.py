@@ -9,9 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from natslab.authoring.workshop import prepare_folder
-from natslab.learning import notebook_file, outline, what_if
-from natslab.learning.sections import WHAT_IF_TIME
+from natslab.course.authoring.workshop import prepare_folder
+from natslab.course.lessons import notebook_file, outline, what_if
+from natslab.course.lessons.sections import WHAT_IF_TIME
 from tests.kit import workshop
 
 

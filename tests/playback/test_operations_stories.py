@@ -6,7 +6,7 @@ import msgspec
 import pytest
 
 from natslab._util.user_secrets import Secrets
-from natslab.metrics.scraping.rules import RULES
+from natslab.operations.metrics.scraping.rules import RULES
 from natslab.playback.player import Player
 from natslab.playback.steps import MAX_STEPS, _condense, find_steps
 from natslab.servers.programs.output import Output

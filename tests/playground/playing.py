@@ -5,8 +5,8 @@ from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
 import natslab
-from natslab.playground import apps
-from natslab.playground.playground import Playground
+from natslab.course.playground import apps
+from natslab.course.playground.playground import Playground
 from tests.kit.waiting import TIMEOUT, wait_until
 
 #: A cluster can need several elections, each of up to 9 s, and then has to catch up.

@@ -9,9 +9,9 @@ from collections import Counter
 
 import pytest
 
-from natslab.playground import page
-from natslab.playground.levels import MAX_STORED
-from natslab.playground.playground import TAPE_SIZE
+from natslab.course.playground import page
+from natslab.course.playground.levels import MAX_STORED
+from natslab.course.playground.playground import TAPE_SIZE
 from tests.kit.waiting import wait_until
 from tests.playground.playing import get_counts, playing, use, wait
 

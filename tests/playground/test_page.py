@@ -5,9 +5,9 @@ import itertools
 
 import pytest
 
+from natslab.course.playground import page
+from natslab.course.playground.playground import Playground
 from natslab.loop import run
-from natslab.playground import page
-from natslab.playground.playground import Playground
 from tests.kit.waiting import wait_until
 
 pytestmark = pytest.mark.slow

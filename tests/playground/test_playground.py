@@ -9,8 +9,8 @@ import nbformat
 import pytest
 
 from natslab import CommandError, Lab, LabError
-from natslab.playground import playground as engine
-from natslab.playground.view import create_player
+from natslab.course.playground import playground as engine
+from natslab.course.playground.view import create_player
 from natslab.tape.event import Pub
 from natslab.why.history import History
 from tests.kit.waiting import wait_until
@@ -199,7 +199,7 @@ def test_heal_is_offered_until_a_servers_links_are_whole():
 
 
 def test_discarded_orders_are_counted_although_nothing_happens_afterwards(monkeypatch):
-    monkeypatch.setattr("natslab.playground.levels.MAX_STORED", 3)
+    monkeypatch.setattr("natslab.course.playground.levels.MAX_STORED", 3)
     with playing(3) as playground:
 
         def count_stored():

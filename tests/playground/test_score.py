@@ -4,10 +4,10 @@ import json
 
 import pytest
 
-from natslab.learning import lessons
-from natslab.playground.levels import LEVELS
-from natslab.playground.orders import MAX_ORDERS
-from natslab.playground.score import Score
+from natslab.course.lessons import lessons
+from natslab.course.playground.levels import LEVELS
+from natslab.course.playground.orders import MAX_ORDERS
+from natslab.course.playground.score import Score
 from natslab.tape.event import (
     Ack,
     Conn,

@@ -10,8 +10,8 @@ from collections import Counter
 import nats
 import pytest
 
+from natslab.course.playground import levels
 from natslab.loop import run
-from natslab.playground import levels
 from tests.playground.playing import (
     get_controls,
     get_counts,

@@ -1,6 +1,6 @@
 """The playground's own signs on the timeline."""
 
-from natslab.playground.score import LOSS_GAP
+from natslab.course.playground.score import LOSS_GAP
 from natslab.tape.event import Mark
 from tests.playground.test_score import Game
 

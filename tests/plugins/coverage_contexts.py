@@ -37,8 +37,8 @@ os.write, socket.socket.sendall = save_before(os.write), save_before(socket.sock
 def pytest_configure():
     if "COVERAGE_PROCESS_START" not in os.environ:
         return
-    from natslab.bench import processes
     from natslab.servers.process import helper, supervisor
+    from natslab.tools.bench import processes
 
     supervisor._CHILD_CODE = START + supervisor._CHILD_CODE
     helper._CODE = START + SAVE_PERIODICALLY + helper._CODE

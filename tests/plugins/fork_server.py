@@ -16,9 +16,9 @@ import threading
 
 MODULES = (
     "ipykernel.kernelapp", "natslab.magics.register", "natslab.playback.card", "natslab.playback.view",
-    "natslab.magics.rewind.guide", "ipykernel.debugger", "IPython.core.debugger", "sqlite3",
+    "natslab.course.rewind.guide", "ipykernel.debugger", "IPython.core.debugger", "sqlite3",
 )  # fmt: skip
-PACKAGES = ("natslab.commands", "natslab.views")  # with all their modules
+PACKAGES = ("natslab.commands", "natslab.course.commands", "natslab.views")  # with all their modules
 
 
 def load_shared():

@@ -17,8 +17,8 @@ import pytest
 
 from natslab import frontend
 from natslab.commands.jobs import job
-from natslab.commands.learning import attendance
-from natslab.session import current_session
+from natslab.course.commands import attendance
+from natslab.runtime.session import current_session
 
 GRACE = 10.0  # seconds for a process or thread that is already ending
 #: natslab's event loop, its supervisor and the thread pools of asyncio last as long as the process.

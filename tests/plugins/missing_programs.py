@@ -14,7 +14,7 @@ from typing import NamedTuple
 import pytest
 
 from natslab.commands.doctor import find_chromium
-from natslab.peers import catalogue
+from natslab.tools.peers import catalogue
 from tests.plugins import tiers
 
 NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"

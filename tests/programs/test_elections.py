@@ -3,13 +3,13 @@
 import msgspec
 import pytest
 
-from natslab.faults import consumers as consumers_module
-from natslab.faults.consumers import Consumers
-from natslab.faults.jetstream import request_api
-from natslab.faults.scenario_driver import ScenarioDriver
-from natslab.faults.tracker import Tracker
 from natslab.loop import run
 from natslab.servers.programs.messages import Fault, Step, Struck
+from natslab.tools.explorer import consumers as consumers_module
+from natslab.tools.explorer.consumers import Consumers
+from natslab.tools.explorer.jetstream import request_api
+from natslab.tools.explorer.scenario_driver import ScenarioDriver
+from natslab.tools.explorer.tracker import Tracker
 from tests.kit.waiting import wait_until
 from tests.programs.samples import PULL, RECORD
 

@@ -17,16 +17,16 @@ import pytest
 import natslab
 from natslab import CommandError, LabError
 from natslab.cli import exploring
-from natslab.faults import cluster_faults
-from natslab.faults.consumers import Consumers
-from natslab.faults.labs import LabSupply
-from natslab.faults.plan import Outcome
-from natslab.faults.result import Exploration
-from natslab.faults.scenario import ScenarioThread
-from natslab.faults.tracker import Tracker
 from natslab.loop import run as run_on_loop
 from natslab.servers.programs.messages import Fault, Step, Struck
 from natslab.tape.tape import Tape
+from natslab.tools.explorer import cluster_faults
+from natslab.tools.explorer.consumers import Consumers
+from natslab.tools.explorer.labs import LabSupply
+from natslab.tools.explorer.plan import Outcome
+from natslab.tools.explorer.result import Exploration
+from natslab.tools.explorer.scenario import ScenarioThread
+from natslab.tools.explorer.tracker import Tracker
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
@@ -351,7 +351,7 @@ def test_note_names_why_the_search_stopped_early(explore, monkeypatch, status, b
         points = [Step(1.0, "worker", 1, "ack", "", count) for count in (1, 2)]
         return Outcome(schedule, status if schedule else "held", points=points, tape=Tape())
 
-    monkeypatch.setattr("natslab.faults.search.run_schedule", run_schedule)
+    monkeypatch.setattr("natslab.tools.explorer.search.run_schedule", run_schedule)
     result = explore(budget=budget)
     assert result.untried == untried and len(result.notes) == len(causes)
     assert [word for word in ("budget", "undecided") if mentions(result.notes, word)] == causes
@@ -396,7 +396,7 @@ def test_failure_that_repeats_is_preferred(explore, monkeypatch, exhaustive, num
         points = [Step(1.0, "worker", 1, "ack", "", 1)]
         return Outcome(schedule, next(statuses, "held"), points=points, tape=Tape())
 
-    monkeypatch.setattr("natslab.faults.search.run_schedule", run_schedule)
+    monkeypatch.setattr("natslab.tools.explorer.search.run_schedule", run_schedule)
     assert [failure.number for failure in explore(all=exhaustive).failures] == numbers
 
 
@@ -555,7 +555,7 @@ def test_leader_fault_at_a_publish_strikes_the_stream_that_stores_it(nats_lab):
 
 def test_none_selects_the_scenarios_faults_and_ignored_subjects(explore, monkeypatch):
     plans = []
-    monkeypatch.setattr("natslab.faults.explorer.search", lambda plan, *_, **__: plans.append(plan))
+    monkeypatch.setattr("natslab.tools.explorer.explorer.search", lambda plan, *_, **__: plans.append(plan))
     explore(more='IGNORE = ["beat"]', faults=None, ignore=None)
     natslab.explore(command="python worker.py", workload="true", faults=None)
     assert [list(plan.settings.faults) for plan in plans] == [

@@ -185,7 +185,7 @@ def test_both_labs_are_kept(nats_lab_session, nats_lab): assert nats_lab is nats
 def test_projects_own_nats_url_starts_no_lab(tmp_path):
     (tmp_path / "test_mine.py").write_text(
         "import pytest, sys\n@pytest.fixture\ndef nats_url(): return 'mine'\n"
-        "def test(nats_url): assert nats_url == 'mine' and 'natslab.lab' not in sys.modules"
+        "def test(nats_url): assert nats_url == 'mine' and 'natslab.runtime.lab' not in sys.modules"
     )
     assert "1 passed" in run_pytest(tmp_path)
 

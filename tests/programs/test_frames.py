@@ -6,10 +6,10 @@ from hypothesis import strategies as st
 
 from natslab.clients.meter import Tally
 from natslab.errors import CommandError
-from natslab.faults.schedules import derive_faults, format_schedule, parse_schedule
 from natslab.servers.programs.frames import MAX_LINE, Frame, FrameSplitter
 from natslab.servers.programs.injector import Injector, stable_subject
 from natslab.servers.programs.messages import Step
+from natslab.tools.explorer.schedules import derive_faults, format_schedule, parse_schedule
 
 PAYLOADS = st.lists(st.sampled_from([b"a", b"\r\n", b"PUB a 1\r\n", b"\xff", b" "]), max_size=5).map(b"".join)
 

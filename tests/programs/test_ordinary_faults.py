@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab.faults import services, stalls
+from natslab.tools.explorer import services, stalls
 from tests.kit.wording import mentions
 from tests.programs.samples import PULL, RECORD, labels
 
@@ -39,7 +39,7 @@ SHORT = 6  # seconds, for --timeout
 @pytest.fixture(autouse=True)
 def little_patience(monkeypatch):
     monkeypatch.setattr(stalls, "MIN_PATIENCE", 1.0)
-    monkeypatch.setattr("natslab.faults.run.MIN_PATIENCE", 1.0)
+    monkeypatch.setattr("natslab.tools.explorer.run.MIN_PATIENCE", 1.0)
 
 
 @pytest.mark.parametrize("schedule", ["restart idle 1", "restart delivery jobs 1"])
@@ -105,7 +105,7 @@ def test_worker_that_only_reports_progress_is_undecided(explore):
 
 @pytest.mark.parametrize(("does_harm", "verdict"), [(True, "broken"), (False, "undecided")])
 def test_endless_traffic_after_a_fault_does_not_hide_a_wrong_result(explore, monkeypatch, does_harm, verdict):
-    monkeypatch.setattr("natslab.faults.run.QUIET", 1.0)
+    monkeypatch.setattr("natslab.tools.explorer.run.QUIET", 1.0)
     floods = f"""
 async def handle(msg):
     {RECORD}

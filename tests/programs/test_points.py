@@ -5,11 +5,11 @@ import re
 
 import pytest
 
-from natslab.faults.schedules import derive_faults, format_schedule, parse_schedule
-from natslab.faults.shapes import Shapes, find_fixed_subjects, is_surplus_retry
 from natslab.servers.programs.conversation import parse_pull
 from natslab.servers.programs.injector import Injector
 from natslab.servers.programs.messages import Fault, Step
+from natslab.tools.explorer.schedules import derive_faults, format_schedule, parse_schedule
+from natslab.tools.explorer.shapes import Shapes, find_fixed_subjects, is_surplus_retry
 from tests.kit.wording import mentions
 from tests.programs.samples import PULL, RECORD, labels
 
@@ -127,7 +127,7 @@ await nc.subscribe("go", cb=handle)
 
 @pytest.mark.slow
 def test_point_that_is_never_struck_prevents_a_pass(explore, tmp_path, monkeypatch):
-    monkeypatch.setattr("natslab.faults.search.ATTEMPTS", 2)
+    monkeypatch.setattr("natslab.tools.explorer.search.ATTEMPTS", 2)
     only_once = f"""
 async def handle(msg):
     await nc.publish("always")

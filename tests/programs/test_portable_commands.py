@@ -8,11 +8,11 @@ from pathlib import Path
 
 import pytest
 
-from natslab.faults.includes import find_includes
-from natslab.faults.replay import Replay, join_for_windows
-from natslab.faults.schedules import parse_schedule
-from natslab.faults.workspace import isolate
 from natslab.servers.programs.launch import Launch
+from natslab.tools.explorer.includes import find_includes
+from natslab.tools.explorer.replay import Replay, join_for_windows
+from natslab.tools.explorer.schedules import parse_schedule
+from natslab.tools.explorer.workspace import isolate
 
 WORDS = [
     "$NATS_URL", "a dir\\", "C:\\x\\y.py", "jobs.>", "a&b|c^d", "it's", "",

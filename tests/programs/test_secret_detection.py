@@ -6,8 +6,8 @@ import pytest
 
 from natslab.commands.common.context import mask_credentials
 from natslab.explain.log_lines import mask_secrets
-from natslab.faults.programs import prepare_shell
-from natslab.faults.replay import Replay
+from natslab.tools.explorer.programs import prepare_shell
+from natslab.tools.explorer.replay import Replay
 
 
 def show_everywhere(flag, text):

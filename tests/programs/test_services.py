@@ -47,7 +47,7 @@ POST = (
 def bill(tmp_path, monkeypatch):
     """`bill(*steps, orders=ORDERS, **options)` explores a billing service without a scenario."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setattr("natslab.faults.command_driver.SILENCE", 1.5)
+    monkeypatch.setattr("natslab.tools.explorer.command_driver.SILENCE", 1.5)
 
     def run(*steps, orders=ORDERS, **options):
         (tmp_path / "billing.py").write_text(source(BILLING.replace("STEPS", "; ".join(steps))))

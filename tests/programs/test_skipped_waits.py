@@ -2,10 +2,10 @@
 
 import pytest
 
-from natslab.faults.consumers import Consumers
-from natslab.faults.tracker import Tracker
 from natslab.loop import run
 from natslab.servers.programs.messages import Fault, Step, Struck
+from natslab.tools.explorer.consumers import Consumers
+from natslab.tools.explorer.tracker import Tracker
 from tests.kit.waiting import TIMEOUT
 
 

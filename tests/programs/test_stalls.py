@@ -4,10 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from natslab.faults.plan import Pace
-from natslab.faults.stalls import StallWatch, Suspicion, find_patience, find_suspicions
-from natslab.faults.tracker import Tracker
 from natslab.servers.programs.messages import Fault, Status, Step, Struck
+from natslab.tools.explorer.plan import Pace
+from natslab.tools.explorer.stalls import StallWatch, Suspicion, find_patience, find_suspicions
+from natslab.tools.explorer.tracker import Tracker
 
 CONSUMER = ("JOBS", "w")
 DELIVERY = Step(0, "worker", 1, "delivery", "jobs", 1, "$JS.ACK.JOBS.w.1.1.1.1.0")

@@ -5,8 +5,8 @@ from collections import Counter
 import pytest
 
 from natslab._util.user_secrets import Secrets
-from natslab.faults import stored
-from natslab.faults.stored import Group, Key
+from natslab.tools.explorer import stored
+from natslab.tools.explorer.stored import Group, Key
 
 
 def make(messages):

@@ -3,17 +3,17 @@
 import pytest
 
 import natslab
-from natslab.faults import stalls
-from natslab.faults.plan import Exit, Outcome, Startup
-from natslab.faults.result import describe_exits
-from natslab.faults.schedules import (
+from natslab.servers.programs.messages import Step
+from natslab.tools.explorer import stalls
+from natslab.tools.explorer.plan import Exit, Outcome, Startup
+from natslab.tools.explorer.result import describe_exits
+from natslab.tools.explorer.schedules import (
     derive_faults,
     derive_recovery_faults,
     format_schedule,
     parse_schedule,
     take_turns,
 )
-from natslab.servers.programs.messages import Step
 from tests.kit.wording import mentions
 from tests.programs.samples import RECORD, labels, source
 from tests.programs.test_ordinary_faults import AT_LEAST_ONCE, PULLS_BY_HAND, SHORT, WORKER
@@ -47,7 +47,7 @@ async def subscribe():
 @pytest.fixture(autouse=True)
 def little_patience(monkeypatch):
     monkeypatch.setattr(stalls, "MIN_PATIENCE", 1.0)
-    monkeypatch.setattr("natslab.faults.command_driver.SILENCE", 1.5)
+    monkeypatch.setattr("natslab.tools.explorer.command_driver.SILENCE", 1.5)
 
 
 @pytest.fixture

@@ -17,13 +17,13 @@ from natslab._util.user_secrets import Secrets
 from natslab.cli import exploring
 from natslab.commands.common import shell_words
 from natslab.commands.lab.programs import parse_variables
-from natslab.faults import replay
-from natslab.faults.replay import Replay, fill_in
-from natslab.faults.schedules import format_schedule, parse_schedule
 from natslab.playback.view import View
 from natslab.servers.programs.messages import Fault
 from natslab.tape.event import Ack, End, Pub, Snap, Sub
 from natslab.tape.tape import Tape
+from natslab.tools.explorer import replay
+from natslab.tools.explorer.replay import Replay, fill_in
+from natslab.tools.explorer.schedules import format_schedule, parse_schedule
 from tests.programs.samples import command, source
 from tests.programs.test_fixture import run_pytest
 

@@ -10,9 +10,9 @@ import pytest
 
 import natslab
 from natslab import CommandError
-from natslab.challenges.attempt import Attempt
-from natslab.faults import workspace
+from natslab.course.challenges.attempt import Attempt
 from natslab.servers.programs.launch import Launch
+from natslab.tools.explorer import workspace
 from tests.kit.systems import IS_WINDOWS, needs_links
 from tests.programs.samples import source
 

@@ -11,10 +11,10 @@ from http.client import HTTPConnection
 import pytest
 
 from natslab import Lab
-from natslab.metrics.scraping import surveyor
-from natslab.metrics.scraping.reports import poll_lab
-from natslab.metrics.scraping.rules import RULES
-from natslab.metrics.scraping.samples import Sample
+from natslab.operations.metrics.scraping import surveyor
+from natslab.operations.metrics.scraping.reports import poll_lab
+from natslab.operations.metrics.scraping.rules import RULES
+from natslab.operations.metrics.scraping.samples import Sample
 from natslab.servers.process.ports import free_port
 from tests.kit.waiting import TIMEOUT, wait_until
 from tests.plugins.missing_programs import require

@@ -25,8 +25,8 @@ from natslab.commands.catalogue import load_all
 from natslab.commands.common.registry import JS, NATS, NATSLAB, Group, Verb
 from natslab.commands.common.results import Result
 from natslab.errors import NatslabError
-from natslab.lab import LabServer
 from natslab.playback import recording, view
+from natslab.runtime.lab import LabServer
 from natslab.tape import cursor, event, tape
 from natslab.views import _contract as views
 

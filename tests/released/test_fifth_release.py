@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 
 import natslab
-from natslab.authoring.front_end import open_copy
-from natslab.learning.notebook_file import source_of
+from natslab.course.authoring.front_end import open_copy
+from natslab.course.lessons.notebook_file import source_of
 from natslab.servers.process.ports import free_port
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go

@@ -16,7 +16,7 @@ from nbclient import NotebookClient
 import natslab
 from natslab._compat import moved_modules
 from natslab.commands import parse
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.views._contract import list_views
 from tests.released.surface import rows
 

@@ -1,6 +1,6 @@
 """Every module of the releases since 5f1054a can be imported, and is the one at its current path.
 
-The lists leave out programs, modules for one operating system, and the internals of `natslab.snippets`.
+The lists leave out programs, modules for one operating system, and the internals of `natslab.tools.snippets`.
 """
 
 import subprocess
@@ -9,7 +9,7 @@ import sys
 import pytest
 
 import natslab
-from natslab.session import DEFAULT_SESSION
+from natslab.runtime.session import DEFAULT_SESSION
 from tests.released.checks import RELEASED
 
 # In a new process, so that the former path is the first to be imported.

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 import natslab
-from natslab.authoring.front_end import open_copy
-from natslab.learning.notebook_file import source_of
+from natslab.course.authoring.front_end import open_copy
+from natslab.course.lessons.notebook_file import source_of
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
 from tests.plugins.missing_programs import require

@@ -12,11 +12,11 @@ import nkeys
 import pytest
 
 import natslab
-from natslab.learning.editions import source_of
-from natslab.learning.lessons import shipped
-from natslab.peers import catalogue
-from natslab.peers.broker import Broker
+from natslab.course.lessons.editions import source_of
+from natslab.course.lessons.lessons import shipped
 from natslab.servers.config import syntax
+from natslab.tools.peers import catalogue
+from natslab.tools.peers.broker import Broker
 from tests.kit.streams import go
 from tests.released.checks import (
     RELEASED,

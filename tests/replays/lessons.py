@@ -12,9 +12,9 @@ from pathlib import Path
 import nbformat
 from nbclient import NotebookClient
 
-from natslab.authoring import kernels, nbval_marks
-from natslab.authoring.boundaries import announce_experiments
-from natslab.learning.lessons import shipped
+from natslab.course.authoring import kernels, nbval_marks
+from natslab.course.authoring.boundaries import announce_experiments
+from natslab.course.lessons.lessons import shipped
 from natslab.playback.player import Player
 from natslab.playback.steps import find_steps
 from natslab.tape.tape import Tape

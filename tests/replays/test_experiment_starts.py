@@ -5,10 +5,10 @@ import json
 import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 
-from natslab.authoring.front_end import open_copy
-from natslab.authoring.outputs import run_cells
-from natslab.learning import editions
-from natslab.learning.experiment_starts import find_experiment_starts
+from natslab.course.authoring.front_end import open_copy
+from natslab.course.authoring.outputs import run_cells
+from natslab.course.lessons import editions
+from natslab.course.lessons.experiment_starts import find_experiment_starts
 from tests.kit.waiting import TIMEOUT
 
 PRINT_SUBJECTS = """import natslab

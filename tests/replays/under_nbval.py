@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 
-from natslab.authoring.boundaries import BEGIN_EXPERIMENT
-from natslab.learning.experiment_starts import find_experiment_starts
+from natslab.course.authoring.boundaries import BEGIN_EXPERIMENT
+from natslab.course.lessons.experiment_starts import find_experiment_starts
 from tests.replays.invariants import check_order, check_replay
 from tests.replays.lessons import LESSONS, START, format_save, open_pictures
 

@@ -13,8 +13,8 @@ import pytest
 
 from natslab._system.connections import sockets_of
 from natslab.errors import CommandError, ServerError
-from natslab.peers.rabbitmq import start_rabbitmq
-from natslab.peers.redis import start_redis
+from natslab.tools.peers.rabbitmq import start_rabbitmq
+from natslab.tools.peers.redis import start_redis
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 
@@ -28,7 +28,7 @@ DEFINITIONS = {
 }
 OWNER = """
 import json, sys
-from natslab.peers import rabbitmq, redis
+from natslab.tools.peers import rabbitmq, redis
 broker = redis.start_redis() if sys.argv[1] == "redis" else rabbitmq.start_rabbitmq(sys.argv[2])
 print(json.dumps([broker.url, str(broker.folder), sorted(broker.listeners())]), flush=True)
 sys.stdin.read()

@@ -10,7 +10,7 @@ from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.jserrors import explain, parse_api_subject
 from natslab.errors import ClientError, NoResponders, ServerError, Timeout
 from natslab.explain.catalogue import find_code, list_codes
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.kit.refusals import assert_message, cases, raises
 from tests.kit.wording import mentions
 

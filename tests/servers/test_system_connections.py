@@ -5,8 +5,8 @@ import gc
 
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.cluster import system_connections
 from natslab.servers.cluster.system_connections import STARTUP_TIMEOUT, SystemConnections
 from natslab.sources import cluster_subscription

@@ -5,9 +5,9 @@ from pathlib import Path
 import pytest
 
 from natslab.errors import CommandError
-from natslab.snippets.bypasses import add_bypasses, check_sockets
-from natslab.snippets.plan import Plan
-from natslab.snippets.source import Source
+from natslab.tools.snippets.bypasses import add_bypasses, check_sockets
+from natslab.tools.snippets.plan import Plan
+from natslab.tools.snippets.source import Source
 
 SOCKETS = {
     "go": ('net.Dial("tcp", {})', 'nats.Connect("nats://far.invalid:4222")'),

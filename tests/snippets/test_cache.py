@@ -7,8 +7,8 @@ import psutil
 import pytest
 
 from natslab.errors import CommandError
-from natslab.peers.downloads import find_download
-from natslab.snippets import cache, tools
+from natslab.tools.peers.downloads import find_download
+from natslab.tools.snippets import cache, tools
 
 
 @pytest.fixture(autouse=True)

@@ -7,7 +7,7 @@ import sys
 import pytest
 
 from natslab import Lab, events
-from natslab.peers.catalogue import PEERS
+from natslab.tools.peers.catalogue import PEERS
 from tests.kit.systems import posix_only
 
 pytestmark = [pytest.mark.slow, posix_only]

@@ -3,8 +3,8 @@
 import pytest
 
 from natslab.errors import CommandError
-from natslab.snippets.launching import check
-from natslab.snippets.source import Source
+from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.source import Source
 
 
 def test_the_project_and_then_the_sdk_are_asked_for(tmp_path, monkeypatch):

@@ -7,8 +7,8 @@ import pytest
 
 from natslab import events
 from natslab.errors import CommandError
-from natslab.peers.downloads import PINNED
-from natslab.snippets.languages.go.fragments import complete
+from natslab.tools.peers.downloads import PINNED
+from natslab.tools.snippets.languages.go.fragments import complete
 from tests.plugins.missing_programs import require
 
 PROGRAM = """package main

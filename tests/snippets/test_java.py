@@ -8,11 +8,11 @@ import pytest
 
 from natslab import Lab
 from natslab.errors import CommandError
-from natslab.peers.downloads import PINNED
-from natslab.snippets.languages import java
-from natslab.snippets.launching import check
-from natslab.snippets.source import Source
-from natslab.snippets.tools import CompileError
+from natslab.tools.peers.downloads import PINNED
+from natslab.tools.snippets.languages import java
+from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.source import Source
+from natslab.tools.snippets.tools import CompileError
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 from tests.snippets.test_running import list_published

@@ -8,9 +8,9 @@ import re
 import pytest
 
 from natslab import Lab
-from natslab.snippets.literals import list_literals
-from natslab.snippets.masking import find_secrets, mask_code
-from natslab.snippets.source import Source
+from natslab.tools.snippets.literals import list_literals
+from natslab.tools.snippets.masking import find_secrets, mask_code
+from natslab.tools.snippets.source import Source
 
 SAMPLES = {
     "python": r'''

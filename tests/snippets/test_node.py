@@ -3,9 +3,9 @@
 import pytest
 
 from natslab.errors import CommandError
-from natslab.peers.downloads import find_download
-from natslab.snippets.languages import node
-from natslab.snippets.tools import CompileError
+from natslab.tools.peers.downloads import find_download
+from natslab.tools.snippets.languages import node
+from natslab.tools.snippets.tools import CompileError
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 

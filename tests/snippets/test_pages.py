@@ -11,10 +11,10 @@ import pytest
 from natslab.commands.common.flags import File
 from natslab.commands.common.registry import NATS
 from natslab.errors import CommandError
-from natslab.snippets.pasting.code import PasteError
-from natslab.snippets.pasting.effects import NATS_VALUED_FLAGS, check_script
-from natslab.snippets.pasting.extraction import extract_code
-from natslab.snippets.source import Source
+from natslab.tools.snippets.pasting.code import PasteError
+from natslab.tools.snippets.pasting.effects import NATS_VALUED_FLAGS, check_script
+from natslab.tools.snippets.pasting.extraction import extract_code
+from natslab.tools.snippets.source import Source
 from tests.kit.systems import posix_only
 
 PROGRAMS = "cat docker make rm sudo timeout".split()

@@ -7,10 +7,10 @@ import subprocess
 import pytest
 
 from natslab.errors import CommandError
-from natslab.peers.catalogue import PEERS
-from natslab.snippets.pasting.extraction import extract_code
-from natslab.snippets.pasting.shell_syntax import CommandReader
-from natslab.snippets.source import Source
+from natslab.tools.peers.catalogue import PEERS
+from natslab.tools.snippets.pasting.extraction import extract_code
+from natslab.tools.snippets.pasting.shell_syntax import CommandReader
+from natslab.tools.snippets.source import Source
 
 INSTALLED = {"cat", "touch", "python", "jq", "users", "reboot", "make", "import", "rm"}
 PYTHON = 'nc = await nats.connect()\nfor n in range(2):\n    await nc.publish("a", b"1")'
@@ -274,7 +274,7 @@ def test_output_is_not_run_even_in_a_script():
 @pytest.mark.slow
 @pytest.mark.skipif(not PEERS["nats.js"].locate(), reason="needs nats.js")
 def test_without_the_download_typescript_runs_only_if_node_can_run_it(lab, tmp_path, monkeypatch):
-    monkeypatch.setattr("natslab.snippets.languages.node.find_download", lambda _: None)
+    monkeypatch.setattr("natslab.tools.snippets.languages.node.find_download", lambda _: None)
     (file := tmp_path / "a.mts").write_text("const code: number = 7; process.exit(code);")
     if subprocess.run([PEERS["node"].locate().path, file], capture_output=True).returncode == 7:
         assert lab.run(f"natslab snippet --wait 60s {file}").exit_code == 7

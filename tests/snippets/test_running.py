@@ -7,10 +7,10 @@ import pytest
 
 from natslab import Lab, events, frontend
 from natslab.errors import CommandError
-from natslab.peers.catalogue import PEERS
-from natslab.snippets.launching import check
-from natslab.snippets.report import format_report
-from natslab.snippets.source import Source
+from natslab.tools.peers.catalogue import PEERS
+from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.report import format_report
+from natslab.tools.snippets.source import Source
 from tests.kit.waiting import wait_until
 
 pytestmark = pytest.mark.slow

@@ -7,12 +7,12 @@ import pytest
 
 from natslab import events
 from natslab.errors import CommandError
-from natslab.snippets.languages.rust.fragments import complete
-from natslab.snippets.languages.rust.patching import patch_crate
-from natslab.snippets.languages.rust.projects import Package
-from natslab.snippets.launching import check
-from natslab.snippets.source import Source
-from natslab.snippets.tools import CompileError
+from natslab.tools.snippets.languages.rust.fragments import complete
+from natslab.tools.snippets.languages.rust.patching import patch_crate
+from natslab.tools.snippets.languages.rust.projects import Package
+from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.source import Source
+from natslab.tools.snippets.tools import CompileError
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 

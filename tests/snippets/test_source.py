@@ -4,7 +4,7 @@ import pytest
 
 from natslab.cli.nats_script import aim_at_lab
 from natslab.errors import CommandError
-from natslab.snippets.source import Source, find_named_settings
+from natslab.tools.snippets.source import Source, find_named_settings
 
 SAMPLES = {
     "nc = await nats.connect()\nawait nc.publish('a')": "python",

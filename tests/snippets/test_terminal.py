@@ -5,7 +5,7 @@ import sys
 
 import pytest
 
-from natslab.peers.catalogue import PEERS
+from natslab.tools.peers.catalogue import PEERS
 from tests.kit.ports import ISOLATED, has_namespaces
 
 pytestmark = pytest.mark.slow

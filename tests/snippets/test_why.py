@@ -7,11 +7,11 @@ import pytest
 
 import natslab
 from natslab.commands import parse
+from natslab.course.lessons import lessons
 from natslab.drawing.scene import walk
 from natslab.errors import CommandError
-from natslab.learning import lessons
 from natslab.playback.message_fate import explain_message
-from natslab.session import Session
+from natslab.runtime.session import Session
 from natslab.views._contract import list_views
 from natslab.why.answers import ask
 from natslab.why.misses import describe_near_miss

@@ -12,8 +12,8 @@ import msgspec
 import nats
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Ack, Deliver, Drop, End, Event, Hop, Leader, Pub, Server, Snap, Store
 from natslab.views._contract import load_view
 from tests.kit.agreeing import agree

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 
 from natslab.clients.jsapi import Api
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Hop, Pub, Snap, Store
 from tests.kit.clusters import events, soon
 

@@ -4,7 +4,7 @@ import pytest
 
 from natslab.clients.workload import ignore
 from natslab.loop import run
-from natslab.sources.survey import paging
+from natslab.operations.survey import paging
 from tests.kit.deployment import Deployment
 from tests.kit.foreign import until
 from tests.kit.wording import mentions

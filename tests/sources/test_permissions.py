@@ -10,8 +10,8 @@ import nats.errors
 import pytest
 
 from natslab.clients.client import Client
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.config import syntax
 from natslab.sources.permissions.trial import open_trials
 from natslab.sources.permissions.violations import parse_violation

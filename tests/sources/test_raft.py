@@ -8,8 +8,8 @@ from typing import Any
 import nats.errors
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.cluster import leaders
 from natslab.servers.config.topology import cluster, supercluster
 from natslab.sources.raft import source as raft

@@ -7,8 +7,8 @@ import time
 
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Drop, End, Hop, Pub, Snap
 from tests.kit.clusters import Group, agrees, ask, events, led, told_once
 

@@ -4,8 +4,8 @@ import json
 
 import pytest
 
-from natslab.doctor.reports import ServerLink
-from natslab.sources.survey import accounts, clients, counters, labels, servers, services, traces
+from natslab.operations.doctor.reports import ServerLink
+from natslab.operations.survey import accounts, clients, counters, labels, servers, services, traces
 from natslab.tape.counters import CONSUMER, SCRAPE, STREAM
 from natslab.tape.event import FOUND, INBOXES, SENT, Conn, Link, Pub, Server, Snap, Sub
 from natslab.tape.tape import Tape

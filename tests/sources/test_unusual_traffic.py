@@ -7,8 +7,8 @@ from datetime import UTC, datetime
 import nats
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.sources import streams
 from natslab.tape.event import Ack, Deliver, Drop, Snap, Store
 from tests.kit.streams import go as command

@@ -14,8 +14,8 @@ from nats.js.api import ConsumerConfig, StreamConfig
 
 from natslab.commands import parse
 from natslab.drawing.scene import Scene, walk
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Deliver, Event, Snap
 from natslab.tape.ledger.records import LAG
 from natslab.views import acks

@@ -12,7 +12,7 @@ from hypothesis import strategies as st
 from natslab import server_version
 from natslab.drawing.scene import NARROW, Scene, Text, walk
 from natslab.drawing.svg import to_svg
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Ack, Conn, Drop, Event, Leader, Link, Mark, Quorum, Server, Snap
 from natslab.views import events
 from natslab.views.events.state import MAX_ENTRIES, MAX_LIVES, State

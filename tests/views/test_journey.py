@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from natslab.commands import parse
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.views import journey, routing
 from tests.kit.wording import mentions
 from tests.views.pictures import check, keyed, snapshotted

@@ -22,7 +22,7 @@ from natslab._util.times import (
 from natslab.drawing.scene import NARROW, Group, Scene, Text, walk
 from natslab.drawing.svg import to_svg
 from natslab.drawing.text import preview_payload
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Deliver, Drop, Event, Server, Snap, Store, Sub
 from natslab.views import kv
 from natslab.views.kv import Bucket, State

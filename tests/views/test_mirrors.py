@@ -17,8 +17,8 @@ from nats.js.errors import BadRequestError
 
 from natslab.drawing.scene import Rect, Scene, Text, walk
 from natslab.drawing.svg import to_svg
-from natslab.lab import Lab
 from natslab.playback.player import Player
+from natslab.runtime.lab import Lab
 from natslab.tape import event as events
 from natslab.tape.event import Drop, Event, Server, Snap, Store
 from natslab.views import mirrors

@@ -8,7 +8,7 @@ from collections.abc import Callable
 import nats
 import pytest
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from tests.views.test_statements import Desk
 
 

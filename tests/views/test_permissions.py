@@ -8,7 +8,7 @@ import msgspec
 import pytest
 
 from natslab.errors import ClientError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.views import permissions
 from natslab.views.permissions.state import build_cells
 from tests.views.pictures import check, keyed, snapshotted

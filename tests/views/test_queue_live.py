@@ -8,8 +8,8 @@ from typing import Any
 import nats
 import pytest
 
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.views import queue
 from natslab.views.queue import State
 from tests.kit.waiting import TIMEOUT, until, wait_until

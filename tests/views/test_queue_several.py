@@ -8,7 +8,7 @@ import contextlib
 import nats.errors
 import pytest
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Conn, Server
 from natslab.views import queue
 from tests.kit.waiting import TIMEOUT

@@ -10,8 +10,8 @@ import nats
 import pytest
 
 from natslab.drawing.scene import walk
-from natslab.lab import Lab
 from natslab.loop import run
+from natslab.runtime.lab import Lab
 from natslab.servers.config.server import Target
 from natslab.tape.event import (
     Conn,

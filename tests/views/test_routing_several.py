@@ -11,7 +11,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from natslab.drawing.scene import Path, walk
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import (
     Conn,
     End,

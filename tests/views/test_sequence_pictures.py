@@ -7,9 +7,9 @@ from types import SimpleNamespace
 import pytest
 
 from natslab.commands.lab.explore import diff
-from natslab.faults.diagram import compare
 from natslab.tape.event import Pub, Recv, Server
 from natslab.tape.tape import Tape
+from natslab.tools.explorer.diagram import compare
 from natslab.views.sequence.rows import MAX_ROWS, select_rows
 from natslab.views.sequence.state import MAX_STEPS
 from tests.views.test_sequence import Run

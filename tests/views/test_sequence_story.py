@@ -9,9 +9,9 @@ import pytest
 
 import natslab
 from natslab.drawing.scene import NARROW, WIDTH, Text
-from natslab.faults.diagram import compare
 from natslab.tape.event import Deliver, Pub, Recv, Store
 from natslab.tape.tape import Tape
+from natslab.tools.explorer.diagram import compare
 from natslab.views import sequence
 from natslab.views.sequence.exchanges import Exchanges
 from natslab.views.sequence.rows import MAX_ROWS, select_rows

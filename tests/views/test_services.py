@@ -11,7 +11,7 @@ import pytest
 from nats.micro import add_service
 from nats.micro.request import Request, ServiceError
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Snap
 from natslab.views import services
 from tests.kit.streams import Bench

@@ -9,7 +9,7 @@ from typing import Any
 import nats
 import pytest
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Server, Snap
 from natslab.views import slow
 from tests.kit.streams import Bench

@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from natslab.commands.run import parse
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.views import _contract as views
 from natslab.views._contract import list_views, load_view
 from tests.kit.wording import mentions

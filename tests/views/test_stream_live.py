@@ -13,7 +13,7 @@ import pytest
 from natslab.clients.jsapi import Api
 from natslab.commands.run import parse
 from natslab.errors import NatslabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Store
 from natslab.views import stream
 from natslab.views.stream import State, Stream

@@ -7,7 +7,7 @@ from collections.abc import Callable
 import pytest
 from nats.js import JetStreamContext
 
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.views import topology
 from natslab.views.topology.state import State
 from tests.kit.streams import Bench

@@ -1,4 +1,4 @@
-// Ranks the lessons exactly as natslab/learning/search.py does, on the data that it exports, with the BM25 formula of SQLite's FTS5.
+// Ranks the lessons exactly as natslab/course/lessons/search.py does, on the data that it exports, with the BM25 formula of SQLite's FTS5.
 // A term is one or more stems, joined by spaces.
 
 /** Return a function (question, limit) that returns the best documents, each with its `score` and its excerpt's `pieces`. */

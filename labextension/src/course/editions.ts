@@ -1,4 +1,4 @@
-// Which of the learner's copies have a newer edition. natslab's server extension compares them (natslab/learning/outdated.py).
+// Which of the learner's copies have a newer edition. natslab's server extension compares them (natslab/course/lessons/outdated.py).
 
 import { useEffect, useRef, useState } from 'react';
 import { URLExt } from '@jupyterlab/coreutils';

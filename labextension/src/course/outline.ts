@@ -1,4 +1,4 @@
-// The outline of a course, which natslab/learning/outline.py writes beside the lessons.
+// The outline of a course, which natslab/course/lessons/outline.py writes beside the lessons.
 
 export const OUTLINE_FILE = 'course.natslab';
 const FORMAT = 1;

@@ -1,4 +1,4 @@
-// The course page's search. natslab's server extension ranks the sections (natslab/learning/search.py).
+// The course page's search. natslab's server extension ranks the sections (natslab/course/lessons/search.py).
 
 import * as React from 'react';
 import { useEffect, useRef, useState } from 'react';

@@ -1,4 +1,4 @@
-// The learner's programming language, which natslab's server extension keeps (natslab/learning/languages.py).
+// The learner's programming language, which natslab's server extension keeps (natslab/course/lessons/languages.py).
 
 import { URLExt } from '@jupyterlab/coreutils';
 import { ServerConnection } from '@jupyterlab/services';

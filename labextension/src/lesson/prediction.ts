@@ -7,7 +7,7 @@ import { createCard, GUESS_EVENT, keepFocus } from '../card/controls';
 import { h } from '../stage/dom';
 import { applyChoice, parseQuestion, type Question } from './question';
 
-const METADATA_KEY = 'natslab-prediction'; // see natslab/learning/editions.py
+const METADATA_KEY = 'natslab-prediction'; // see natslab/course/lessons/editions.py
 // An asterisk after a letter, digit or dot starts nothing: it belongs to a subject or to arithmetic.
 const INLINE_MARKUP = /`([^`]+)`|(?<![\w.*])(\*\*?)(?![\s.])((?:`[^`]+`|[^*`])+)(?<!\s)\2/g;
 

@@ -1,4 +1,4 @@
-// Reads a prediction from its cell's source, without a kernel. The rules are those of natslab/learning/bets.py.
+// Reads a prediction from its cell's source, without a kernel. The rules are those of natslab/course/lessons/bets.py.
 
 export interface Question {
   kind: 'one' | 'several' | 'order' | 'number';

@@ -1,4 +1,4 @@
-// Shows what waits for a prediction once the reader has answered it; see natslab/authoring/lesson_html.py.
+// Shows what waits for a prediction once the reader has answered it; see natslab/course/authoring/lesson_html.py.
 
 function setUpPrediction(form: HTMLFormElement): void {
   const selector = `.lesson-gate[data-after="${CSS.escape(form.dataset.id ?? '')}"]`;

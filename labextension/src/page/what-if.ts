@@ -1,4 +1,4 @@
-// Opens a card's recorded answers from its what-if buttons, one at a time; see natslab/authoring/card_html.py.
+// Opens a card's recorded answers from its what-if buttons, one at a time; see natslab/course/authoring/card_html.py.
 
 import { loadScenes } from './scenes';
 

@@ -6,7 +6,7 @@ import { Widget } from '@lumino/widgets';
 import { outputsOf } from '../notebook/outputs';
 import { h } from '../stage/dom';
 
-/** Return whether a cell's output compares an edited run with its original; see natslab/magics/rewind/guide.py. */
+/** Return whether a cell's output compares an edited run with its original; see natslab/course/rewind/guide.py. */
 export function hasOriginalRun(cell: Cell): boolean {
   return outputsOf(cell).some(
     ({ metadata }) =>

@@ -49,7 +49,7 @@ function readDetails(path: string, notebook?: INotebookContent): LessonDetails {
   };
 }
 
-/** Return the folder that the URL names, as natslab/server_extension.py does for a plan's playground; or else null. */
+/** Return the folder that the URL names, as natslab/course/server_extension.py does for a plan's playground; or else null. */
 function readRequestedFolder(): string | null {
   const name = new URLSearchParams(location.search).get('natslab-folder');
   return name && `${name}/`;
@@ -181,7 +181,7 @@ export class Lessons {
     this._changed.emit();
   }
 
-  /** Return the lessons that were begun, by file name, from natslab/learning/abridged.py; null if the request fails. */
+  /** Return the lessons that were begun, by file name, from natslab/course/lessons/abridged.py; null if the request fails. */
   private async requestAbridged(folder: string): Promise<Record<string, INotebookContent | undefined> | null> {
     const settings = this.contents.serverSettings;
     const url = URLExt.join(settings.baseUrl, 'natslab/progress') + URLExt.objectToQueryString({ folder });

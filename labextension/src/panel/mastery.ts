@@ -1,4 +1,4 @@
-// A learner's mastery of the bets and tasks of lessons, from the file that natslab/learning/progress.py writes beside
+// A learner's mastery of the bets and tasks of lessons, from the file that natslab/course/lessons/progress.py writes beside
 // them.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';

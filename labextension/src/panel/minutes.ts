@@ -1,4 +1,4 @@
-// Reads the durations that natslab/learning/sections.py writes into a learner's copy of a lesson.
+// Reads the durations that natslab/course/lessons/sections.py writes into a learner's copy of a lesson.
 
 import type { INotebookContent } from '@jupyterlab/nbformat';
 import { sourceOf } from './progress';

@@ -1,4 +1,4 @@
-// The playground's messages. They mirror natslab/playground/panel.py and page.py, and share a comm with the stage's.
+// The playground's messages. They mirror natslab/course/playground/panel.py and page.py, and share a comm with the stage's.
 
 import type { Model, ToKernel } from '../stage/wire';
 

@@ -6,7 +6,7 @@ import { holdsLesson } from '../lesson/recognition';
 import { codeOf } from '../lesson/title';
 import { addToRequests } from '../notebook/requests';
 
-const PAGE_KEY = 'natslab_page'; // see natslab/learning/lesson_page.py
+const PAGE_KEY = 'natslab_page'; // see natslab/course/lessons/lesson_page.py
 
 /** Return, by id, the code of the cells that differ from their originals; of all if the notebook stores none. */
 function listChangedCells({ context: { model } }: NotebookPanel): Record<string, string> {

@@ -13,7 +13,7 @@ import { cellsOf, describeCell } from '../resume/run';
 import { findChangedRanges, type Sources } from './questions';
 import { readSavedEdits, writeSavedEdits } from './saved-edits';
 
-const ORIGINALS_KEY = 'originals'; // in the notebook's metadata `natslab`; see natslab/learning/lesson_cells.py
+const ORIGINALS_KEY = 'originals'; // in the notebook's metadata `natslab`; see natslab/course/lessons/lesson_cells.py
 const BUTTON_KEY = 'natslab-button'; // in a cell's metadata: the source that a button has last written
 const CHANGED_MARK = Decoration.mark({ class: 'cm-nats-changed' });
 

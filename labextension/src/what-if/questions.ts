@@ -1,4 +1,4 @@
-// What-if questions and edits as changes to text. The questions are parsed by natslab/learning/what_if.py.
+// What-if questions and edits as changes to text. The questions are parsed by natslab/course/lessons/what_if.py.
 
 const SLOT = '___';
 const PLACEHOLDER = '\0'; // a value of one word that no code contains

@@ -1,4 +1,4 @@
-// "Download my work", "Restore my work" and "Get the newer edition". natslab/server_extension.py reads and writes the files.
+// "Download my work", "Restore my work" and "Get the newer edition". natslab/course/server_extension.py reads and writes the files.
 
 import type { JupyterFrontEnd, JupyterFrontEndPlugin } from '@jupyterlab/application';
 import { Dialog, ICommandPalette, Notification, showDialog } from '@jupyterlab/apputils';
@@ -12,7 +12,7 @@ import { h } from '../stage/dom';
 import { IWorkbench } from '../tokens';
 import { OpenDocuments } from './documents';
 
-const MAX_ZIP_SIZE = 110 * 2 ** 20; // as in natslab/learning/work_archive.py; checked here to spare the upload
+const MAX_ZIP_SIZE = 110 * 2 ** 20; // as in natslab/course/lessons/work_archive.py; checked here to spare the upload
 const NOTES_HEADER = 'X-Natslab-Notes';
 const LEARNER_HEADER = 'X-Natslab-Learner';
 const URL_LIFETIME_MS = 600_000; // of a download's blob, which the browser reads after its "Save as" dialog

@@ -28,7 +28,7 @@ from natslab.commands.common.capture import AuditArchive
 from natslab.commands.server.check_jetstream import evaluate_consumer, evaluate_stream
 from natslab.commands.server.check_result import Check as Health
 from natslab.commands.server.polling import ServerReply
-from natslab.doctor.thresholds import PREFIX
+from natslab.operations.doctor.thresholds import PREFIX
 
 WARN, FAIL = "WARN", "FAIL"
 Findings = Iterator[tuple[str, str]]  # (severity, message)

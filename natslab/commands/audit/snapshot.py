@@ -13,15 +13,15 @@ from natslab._util.text import command, join_names, natural_key
 from natslab.clients.reports import MALFORMED, Jsz, decode
 from natslab.commands.common import capture
 from natslab.commands.common.capture import AuditArchive
-from natslab.doctor.engine import RuleEngine
-from natslab.doctor.reports import Json, PollResult
 from natslab.errors import CommandError
 from natslab.loop import run
-from natslab.sources.survey import accounts, connections, health, jetstream, links
-from natslab.sources.survey.labels import ServerLabels
-from natslab.sources.survey.observer import server_of
-from natslab.sources.survey.protocols import ReportPager, ReportSource
-from natslab.sources.survey.source import build_overview
+from natslab.operations.doctor.engine import RuleEngine
+from natslab.operations.doctor.reports import Json, PollResult
+from natslab.operations.survey import accounts, connections, health, jetstream, links
+from natslab.operations.survey.labels import ServerLabels
+from natslab.operations.survey.observer import server_of
+from natslab.operations.survey.protocols import ReportPager, ReportSource
+from natslab.operations.survey.source import build_overview
 from natslab.tape.overview import Finding, Overview
 
 #: Rules that a healthy but busy system meets for a moment. Unconfirmed, they are only notes.

@@ -20,8 +20,8 @@ from natslab.commands.common.flags import flag, multi_flag
 from natslab.commands.common.results import Rows, format_table
 from natslab.commands.jetstream.info import Facts, Pairs
 from natslab.errors import CommandError
+from natslab.runtime.session import current_session
 from natslab.servers.cluster.operator import LabOperator
-from natslab.session import current_session
 
 OPERATOR = flag("--operator", help="use this operator")
 ACCOUNT_ARGUMENT = click.argument("account", required=False)

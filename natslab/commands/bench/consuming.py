@@ -12,7 +12,6 @@ from typing import Any
 import click
 
 from natslab._util.text import quoted
-from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.clients.server_features import require_release
 from natslab.commands.bench.flags import BATCH, NATS_PY, PURGE
@@ -24,6 +23,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.flags import combine_flags, flag, multi_flag, split_commas, switch
 from natslab.commands.jetstream.names import check_name
 from natslab.errors import ClientError, NatslabError
+from natslab.tools.bench.meter import Meter
 
 _DEFAULT_CONSUMER = "nats-bench"  # a run creates and deletes this one itself
 _DESCRIPTION = "temporary consumer of natslab bench"  # identifies a leftover one

@@ -9,9 +9,9 @@ import secrets
 from pathlib import Path
 
 from natslab._util.files import write_atomic
-from natslab.bench.meter import BUCKETS_PER_DECADE, Meter
 from natslab.commands.common import client_errors
 from natslab.errors import ClientError
+from natslab.tools.bench.meter import BUCKETS_PER_DECADE, Meter
 
 _COLUMNS = ["#RunID", "ClientID", "MsgCount", "MsgBytes", "MsgsPerSec", "BytesPerSec", "DurationSecs"]
 _LATENCY_COLUMNS = ["Min", "Avg", "Max", "P50", "P90", "P99", "P99.9", "StdDev"]

@@ -7,10 +7,10 @@ from collections import Counter
 import msgspec
 
 from natslab._util.text import format_ns
-from natslab.bench.meter import BUCKETS_PER_DECADE, Meter
 from natslab.commands.common.context import Context
 from natslab.tape.event import Snap
 from natslab.tape.measurements import BINS_PER_DECADE, Benchmark
+from natslab.tools.bench.meter import BUCKETS_PER_DECADE, Meter
 
 #: Flags that shape the load. Others, such as a header or an address, may hold a secret.
 _LOAD_FLAGS = (

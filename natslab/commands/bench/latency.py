@@ -10,9 +10,6 @@ from typing import Any
 
 from natslab._util.text import format_size, format_wait
 from natslab._util.varying import mark_varying
-from natslab.bench.latency import measure
-from natslab.bench.meter import Meter
-from natslab.bench.raw_client import BenchError, RawClient
 from natslab.commands.bench import history
 from natslab.commands.bench.running import BenchServer
 from natslab.commands.common.context import Context
@@ -22,6 +19,9 @@ from natslab.commands.common.results import Result, cli_count
 from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.servers.process.disk import write
+from natslab.tools.bench.latency import measure
+from natslab.tools.bench.meter import Meter
+from natslab.tools.bench.raw_client import BenchError, RawClient
 
 _PERCENTILES = (10, 25, 50, 75, 90, 99, 99.9, 99.99, 100)
 _MAX_MESSAGES = 1_000_000  # per run

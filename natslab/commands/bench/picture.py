@@ -7,10 +7,10 @@ import re
 from typing import TYPE_CHECKING, Literal
 
 from natslab._util.text import format_int, format_wait
-from natslab.bench.meter import BUCKETS_PER_DECADE, WINDOW, Meter
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Legend, Scene
 from natslab.drawing.text import fit, text_width, wrap_runs
+from natslab.tools.bench.meter import BUCKETS_PER_DECADE, WINDOW, Meter
 
 if TYPE_CHECKING:
     from natslab.commands.bench.results import Measured

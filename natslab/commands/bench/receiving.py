@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from natslab.bench.processes import Refused, Run
 from natslab.commands.bench.results import Measured
 from natslab.commands.bench.running import BenchJob
 from natslab.commands.common import client_errors
 from natslab.commands.jobs.job import Handle
 from natslab.errors import NatslabError
+from natslab.tools.bench.processes import Refused, Run
 
 
 class Receiving(Handle):

@@ -8,11 +8,11 @@ from typing import Any
 
 from natslab._util.text import format_size, format_wait
 from natslab._util.varying import mark_varying
-from natslab.bench.meter import Meter, bucket_of
 from natslab.commands.bench import csv_file, history, picture
 from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.results import Result
 from natslab.drawing.svg import to_svg
+from natslab.tools.bench.meter import Meter, bucket_of
 
 
 class Measured(Result):

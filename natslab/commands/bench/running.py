@@ -12,8 +12,6 @@ from typing import Any
 from natslab._util.files import LimitError, read_bytes
 from natslab._util.text import format_ns
 from natslab.auth.logins.attempt import REFUSED
-from natslab.bench.meter import Meter
-from natslab.bench.processes import Refused, Run
 from natslab.clients import nats_py
 from natslab.clients.address import Address, parse_addresses
 from natslab.clients.subject import check_subject
@@ -21,6 +19,8 @@ from natslab.commands.common import client_errors, login_files
 from natslab.commands.common.context import Context
 from natslab.commands.core.message import parse_header
 from natslab.errors import ClientError, CommandError
+from natslab.tools.bench.meter import Meter
+from natslab.tools.bench.processes import Refused, Run
 
 _MAX_SECONDS = 3600.0  # the longest that a run may be planned to take
 _RECOUNT_PAUSES = (0, 0.02, 0.2, 2)  # seconds
@@ -93,7 +93,7 @@ class BenchJob:
 
     Parameters
     ----------
-    run: the benchmark's name in natslab.bench.worker.RUNS.
+    run: the benchmark's name in natslab.tools.bench.worker.RUNS.
     flags: the command's flags.
     shared: whether the clients divide the messages among them; otherwise each handles all.
     per_client: additional fields for each client's specification.

@@ -6,13 +6,13 @@ from typing import Any
 
 from natslab._util.escaping import one_line
 from natslab._util.text import format_size, join_names
-from natslab.bench.meter import Meter
 from natslab.clients.jsapi import Api, JetStreamError
 from natslab.commands.bench.running import BenchJob
 from natslab.commands.common.context import Context
 from natslab.commands.common.results import cli_count
 from natslab.errors import ClientError
 from natslab.tape.subject import matches
+from natslab.tools.bench.meter import Meter
 
 _NO_STREAM = 10059
 

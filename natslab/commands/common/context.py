@@ -39,13 +39,13 @@ from natslab.commands.common import client_errors, locations, login_files, shell
 from natslab.commands.common.server_names import resolve_server
 from natslab.errors import ClientError, CommandError, LabError, NatslabError, ServerError, Timeout
 from natslab.loop import loop
+from natslab.runtime.session import current_session
 from natslab.servers.cluster.names import NameTranslator
 from natslab.servers.cluster.reachability import best_connected, link_states, reachable_from, server_states
-from natslab.session import current_session
 
 if TYPE_CHECKING:
-    from natslab.attached import Attached
-    from natslab.lab import Lab
+    from natslab.runtime.attached import Attached
+    from natslab.runtime.lab import Lab
 
 _TLS_FILES = ("tlsca", "tlscert", "tlskey")
 _CONNECTION_FLAGS = (

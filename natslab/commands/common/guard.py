@@ -16,8 +16,8 @@ from natslab.tape.subject import overlaps
 
 # The survey is imported where it is used: most commands run without an attached NATS, and start faster.
 if TYPE_CHECKING:
-    from natslab.attached import Attached
-    from natslab.doctor.reports import PollResult
+    from natslab.operations.doctor.reports import PollResult
+    from natslab.runtime.attached import Attached
 
 #: Every command that is recorded on the tape counts as a change, so new commands are guarded by default.
 #: These change something only with one of the listed flags.
@@ -69,7 +69,7 @@ async def _interference_reason(context: Context, attached: Attached) -> str:
 
     Polls the attached NATS for fresh reports, unless the command names no subject or stream.
     """
-    from natslab.sources.survey import interference
+    from natslab.operations.survey import interference
 
     values = context.values
     subjects = values.get("subjects") or ()
@@ -89,9 +89,9 @@ async def _fetch_reports(
 
     With `all_domains` they have the consumers of every JetStream domain that the account reaches.
     """
-    from natslab.doctor.reports import PollResult
-    from natslab.sources.survey import domains, jetstream
-    from natslab.sources.survey.observer import Observer
+    from natslab.operations.doctor.reports import PollResult
+    from natslab.operations.survey import domains, jetstream
+    from natslab.operations.survey.observer import Observer
 
     survey = attached.survey
     sees_all = survey.system is not None and survey.system.may(jetstream.JSZ)
@@ -137,7 +137,7 @@ async def _reaches_attached(context: Context, attached: Attached) -> bool:
     If the address is not a known one, this connects to it briefly to identify the server, and requests the
     ids of the attached NATS's servers.
     """
-    from natslab.doctor.servers import find_absent_servers
+    from natslab.operations.doctor.servers import find_absent_servers
 
     observers = attached.survey.observers
     advertised = (observers and observers[-1].info.get("connect_urls")) or []

@@ -22,7 +22,7 @@ from natslab.commands.common import shell_words as shell
 from natslab.commands.common.flag_effects import describe_unused_flags
 from natslab.commands.common.flags import common_flags, parse_seconds, parse_size
 from natslab.errors import CommandError
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 
 F = TypeVar("F", bound=Callable[..., Any])
 #: A command's description for `--explain`: a text, or a function from its Context to one.

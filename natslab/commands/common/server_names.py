@@ -13,10 +13,10 @@ from typing import TYPE_CHECKING
 from natslab._util.text import available_hint, command, join_names
 from natslab.commands.common.quorum import explain_no_leader
 from natslab.errors import CommandError, NobodyLeads
-from natslab.session import current_lab
+from natslab.runtime.session import current_lab
 
 if TYPE_CHECKING:
-    from natslab.lab import Lab, LabServer
+    from natslab.runtime.lab import Lab, LabServer
 
 #: The help text for a server argument.
 SERVER_HELP = "a server name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"

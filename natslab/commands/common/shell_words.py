@@ -18,7 +18,7 @@ from typing import Any
 from natslab._system.commands import is_path_separator
 from natslab._util.secret_detection import find_in_line
 from natslab.errors import CommandError
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 
 MAX_WORD_LENGTH = 200  # characters of a value in a recorded command
 _WHITESPACE = " \t\r\n\N{NO-BREAK SPACE}"

@@ -17,7 +17,7 @@ from natslab.clients import nats_py
 from natslab.clients.connection import BaseClient
 from natslab.commands.common.context import Context
 from natslab.errors import ClientError, NatslabError, Timeout
-from natslab.session import current_session
+from natslab.runtime.session import current_session
 
 if TYPE_CHECKING:
     from natslab.tape.permissions import Permissions
@@ -133,7 +133,7 @@ async def _violation_error(context: Context, client: BaseClient, text: str) -> C
 
 async def _fetch_permissions(context: Context) -> Permissions | None:
     """Request the user's own permissions from the server, and return them; None if that fails."""
-    from natslab.sources.survey.user_info import USER_INFO, request_user_info
+    from natslab.operations.survey.user_info import USER_INFO, request_user_info
     from natslab.tape.permissions import Permissions
 
     with contextlib.suppress(NatslabError, nats.errors.Error, OSError, ValueError, KeyError, TypeError):

@@ -21,7 +21,7 @@ from natslab.commands.jetstream.consumer_lookup import fetch_consumer_info
 from natslab.commands.jetstream.names import check_name
 from natslab.commands.jobs.pull import SHORT_EXPIRY, Pull, PullOutcome, StreamMessage, send_ack
 from natslab.errors import ClientError, CommandError, NatslabError
-from natslab.session import current_lab
+from natslab.runtime.session import current_lab
 
 _PIN = ("Nats-Pin-Id",)  # differs from run to run
 HOLDER = "hold"  # name of the lab client that holds fetched messages

@@ -14,7 +14,7 @@ from natslab.commands.common.context import Context
 from natslab.commands.common.protocol_lines import request_lines
 from natslab.commands.common.registry import NATS
 from natslab.commands.jetstream.info import Facts
-from natslab.sources.survey.user_info import USER_INFO, request_user_info
+from natslab.operations.survey.user_info import USER_INFO, request_user_info
 
 ACCOUNT = NATS.group("account", "a", help="Inspect, back up and restore the current account.")
 

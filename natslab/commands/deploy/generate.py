@@ -16,10 +16,10 @@ from natslab.commands.common.folders import write_files
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.deploy.nack_export import export_nack
-from natslab.deployment.exporting.export import Export
-from natslab.deployment.exporting.helm_values import export_helm
-from natslab.deployment.exporting.server_files import export_compose, export_conf, export_systemd
 from natslab.errors import CommandError
+from natslab.operations.deployment.exporting.export import Export
+from natslab.operations.deployment.exporting.helm_values import export_helm
+from natslab.operations.deployment.exporting.server_files import export_compose, export_conf, export_systemd
 
 _SERVER_FORMATS = {
     "conf": export_conf,

@@ -14,10 +14,10 @@ from natslab.commands.deploy.nack_resources import read_resource
 from natslab.commands.deploy.server_rules import normalize
 from natslab.commands.jetstream.config_schema import STREAM
 from natslab.commands.jetstream.info import diff_configs
-from natslab.deployment.exporting.deployable import CLIENT_PORT
-from natslab.deployment.exporting.export import Export, commands, dns_label, format_yaml, readme
-from natslab.deployment.exporting.helm_values import releases
 from natslab.errors import CommandError
+from natslab.operations.deployment.exporting.deployable import CLIENT_PORT
+from natslab.operations.deployment.exporting.export import Export, commands, dns_label, format_yaml, readme
+from natslab.operations.deployment.exporting.helm_values import releases
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet

@@ -29,14 +29,14 @@ from natslab.commands.diagnose.explain import read_logs
 from natslab.commands.diagnose.explain_results import LogReport
 from natslab.commands.diagnose.next_commands import SAMPLE_LINE, add_target_flags
 from natslab.commands.lab.attach import READ_ONLY_HELP, TARGET_FLAGS, connect_external
-from natslab.commands.learning.lessons import lesson_folder
-from natslab.doctor.findings import connections_line
-from natslab.doctor.reports import Sample
+from natslab.course.commands.lessons import lesson_folder
 from natslab.errors import ClientError, CommandError, NatslabError
 from natslab.loop import run
-from natslab.sources.survey import sample as sampling
-from natslab.sources.survey.observer import Observer
-from natslab.sources.survey.source import POLL_INTERVAL, SECOND_POLL_DELAY, Survey
+from natslab.operations.doctor.findings import connections_line
+from natslab.operations.doctor.reports import Sample
+from natslab.operations.survey import sample as sampling
+from natslab.operations.survey.observer import Observer
+from natslab.operations.survey.source import POLL_INTERVAL, SECOND_POLL_DELAY, Survey
 from natslab.tape.overview import Overview
 from natslab.views.overview.summary import COLUMNS, finding_cells
 

@@ -17,7 +17,7 @@ from natslab.commands.common.report import Report, ReportTable
 from natslab.commands.common.results import wrap_html
 from natslab.commands.common.terminal_wording import for_terminal
 from natslab.commands.diagnose.explain_results import Line, LogReport, format_html
-from natslab.doctor.coverage import SERVERS, TRENDS
+from natslab.operations.doctor.coverage import SERVERS, TRENDS
 from natslab.tape.overview import Finding, Overview
 from natslab.views.overview.state import MAX_ROWS
 from natslab.views.overview.summary import COLUMNS, coverage, finding_cells, headline

@@ -8,8 +8,8 @@ from natslab._util.text import join_names
 from natslab.commands.common.context import Context
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
-from natslab.snippets.source import Language
-from natslab.snippets.toolchains import load_toolchain
+from natslab.tools.snippets.source import Language
+from natslab.tools.snippets.toolchains import load_toolchain
 
 _LANGUAGES = click.Choice(("go", "typescript", "javascript", "java", "rust"), case_sensitive=False)
 

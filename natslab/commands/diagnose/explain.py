@@ -19,14 +19,14 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Result
 from natslab.commands.diagnose.error_codes import look_up_code
 from natslab.commands.diagnose.explain_results import Explained, LogReport, Unexplained
-from natslab.commands.learning.lessons import lesson_folder
+from natslab.course.commands.lessons import lesson_folder
+from natslab.course.lessons.search import search
 from natslab.errors import CommandError
 from natslab.explain.catalogue import load_entries
 from natslab.explain.log_lines import mask_secrets, parse_server_line
 from natslab.explain.log_summary import SHORT_LOG, LogSummary
 from natslab.explain.matching import find_entries, mentions_nats
 from natslab.explain.reading import MAX_LINE, UnreadableError, read_lines, split_lines
-from natslab.learning.search import search
 
 STDIN = "-"
 _SEARCH_HITS = 3

@@ -13,13 +13,13 @@ from natslab._util.escaping import escape_text
 from natslab._util.text import join_names, natural_key
 from natslab.commands.common.results import Result, cli_count, wrap_html
 from natslab.commands.common.terminal_wording import for_terminal
-from natslab.commands.learning.search import SearchResults, link_to_section
+from natslab.course.commands.search import SearchResults, link_to_section
+from natslab.course.lessons import lessons
+from natslab.course.lessons.search import Hit
 from natslab.explain.catalogue import Entry, find_lesson
 from natslab.explain.log_groups import MAX_NAMES, Group
 from natslab.explain.log_lines import mask_secrets
 from natslab.explain.log_summary import MAX_GROUPS, SHORT_LOG, LogSummary
-from natslab.learning import lessons
-from natslab.learning.search import Hit
 
 _NEEDS_SYSTEM = re.compile("%nats server (?!passwd|check credential|check connection|mapping)")
 _BACKTICKS = re.compile("`([^`]+)`")

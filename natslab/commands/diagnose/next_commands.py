@@ -8,10 +8,10 @@ from typing import Any
 
 from natslab._util.plugins import LIST_COMMAND
 from natslab._util.text import command
-from natslab.attached import Attached
 from natslab.clients.address import is_monitoring_url
 from natslab.commands.common import stored_context
 from natslab.commands.common.context import Context
+from natslab.runtime.attached import Attached
 
 SAMPLE_LINE = "%natslab sample"
 

@@ -8,10 +8,10 @@ from collections.abc import Iterator
 import msgspec
 
 from natslab.loop import run
-from natslab.snippets.pitfalls import find_pitfalls
-from natslab.snippets.run import Snippet
 from natslab.tape.event import Conn, Event, Many, Pub, Snap, Sub
 from natslab.tape.observations.texts.kinds import SURPRISE
+from natslab.tools.snippets.pitfalls import find_pitfalls
+from natslab.tools.snippets.run import Snippet
 from natslab.why.history import INBOXES
 from natslab.why.output import REPORT, Pitfall, RunReport, read_errors
 

@@ -18,21 +18,21 @@ from natslab._util.escaping import escape_controls
 from natslab._util.files import write_atomic
 from natslab._util.text import command, pluralize
 from natslab._util.varying import mark_varying
+from natslab.commands.common.card import heading_html
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import DURATION, FILE, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.diagnose.run_reports import record_report
 from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
-from natslab.commands.learning.card import heading_html
 from natslab.errors import Cancelled, CommandError, NatslabError
-from natslab.lab import Lab
 from natslab.playback.view import ReplayView, View, omit_headline
-from natslab.snippets.launching import check
-from natslab.snippets.report import format_report
-from natslab.snippets.run import Snippet, Snippets, identify
-from natslab.snippets.source import LANGUAGES, Language, Source
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
+from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.report import format_report
+from natslab.tools.snippets.run import Snippet, Snippets, identify
+from natslab.tools.snippets.source import LANGUAGES, Language, Source
 from natslab.why.answers import Answers, ask
 from natslab.why.choice import FLOW, choose_view, shows_deleted
 from natslab.why.remarks import select_remarks

@@ -12,20 +12,20 @@ import click
 from natslab import frontend
 from natslab._util.text import command, pluralize
 from natslab._util.varying import is_storing_or_testing, mark_varying
+from natslab.commands.common.card import Card, heading_html
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, JSON, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.diagnose.run_reports import record_report
-from natslab.commands.learning.card import Card, heading_html
-from natslab.commands.learning.lessons import lesson_folder
-from natslab.commands.learning.search import link_to_section
+from natslab.course.commands.lessons import lesson_folder
+from natslab.course.commands.search import link_to_section
 from natslab.errors import CommandError
-from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.playback.recording import Recording
 from natslab.playback.view import ReplayView, View
-from natslab.snippets.run import Snippets
+from natslab.runtime.lab import Lab
 from natslab.tape.order import Position
+from natslab.tools.snippets.run import Snippets
 from natslab.why.answers import Answer, Answers, ask
 from natslab.why.choice import choose_view
 from natslab.why.remedies import Remedy

@@ -32,7 +32,7 @@ from natslab.commands.jobs.stream_readers import Reader
 from natslab.commands.jobs.timeout_hint import explain_missing
 from natslab.errors import HandlerError, LabError, NatslabError, Timeout
 from natslab.loop import loop, run
-from natslab.session import Session, current_session
+from natslab.runtime.session import Session, current_session
 
 MAX_KEPT = 100_000  # messages that a handle keeps; its count includes older ones
 MAX_SHOWN = 20  # messages that its text shows

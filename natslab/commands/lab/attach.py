@@ -14,7 +14,6 @@ import click
 
 from natslab._util.escaping import one_line
 from natslab._util.text import available_hint, command, join_names
-from natslab.attached import Attached
 from natslab.auth.read_only import INBOX, READ_ONLY
 from natslab.clients import external
 from natslab.clients.address import is_monitoring_url, parse_monitoring_addresses
@@ -37,11 +36,12 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.errors import ClientError, CommandError, LabError
 from natslab.loop import run
-from natslab.sources.survey import interference
-from natslab.sources.survey.addresses import Connectors
-from natslab.sources.survey.monitoring_ports import MonitoringPorts
-from natslab.sources.survey.observer import TIMEOUT, Observer
-from natslab.sources.survey.source import POLL_INTERVAL, Survey
+from natslab.operations.survey import interference
+from natslab.operations.survey.addresses import Connectors
+from natslab.operations.survey.monitoring_ports import MonitoringPorts
+from natslab.operations.survey.observer import TIMEOUT, Observer
+from natslab.operations.survey.source import POLL_INTERVAL, Survey
+from natslab.runtime.attached import Attached
 from natslab.tape.tape import Tape
 
 READ_ONLY_HELP = (

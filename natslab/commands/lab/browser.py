@@ -12,7 +12,7 @@ from natslab.commands.common.flags import flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.errors import ClientError, LabError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 
 
 @NATSLAB.verb("browser", example="%natslab browser")

@@ -16,16 +16,16 @@ from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_fla
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.lab.programs import parse_secrets, parse_variables
 from natslab.errors import CommandError, LabError
-from natslab.faults import diagram
-from natslab.faults.replay import fill_in
-from natslab.lab import open as open_tape
 from natslab.playback.result_folder import find_result
 from natslab.playback.view import Picture
+from natslab.runtime.lab import open as open_tape
+from natslab.tools.explorer import diagram
+from natslab.tools.explorer.replay import fill_in
 from natslab.views import sequence
 from natslab.views.sequence.state import MAX_STEPS
 
 if TYPE_CHECKING:
-    from natslab.faults.result import Exploration, Finding
+    from natslab.tools.explorer.result import Exploration, Finding
 
 
 @NATSLAB.verb(
@@ -122,9 +122,9 @@ def explore(
 
     In a terminal, the exit status is 0 if the program held, 1 if it broke, and 2 if that is undecided.
     """
-    from natslab.faults import explorer, scenario
-    from natslab.faults.result import Interrupted
     from natslab.servers.programs.launch import search_path
+    from natslab.tools.explorer import explorer, scenario
+    from natslab.tools.explorer.result import Interrupted
 
     out, source = check_out_folder(out), None
     for name in ("workload", "setup", "reset"):

@@ -16,13 +16,13 @@ from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import ServerRef, is_role, pick_server
 from natslab.commands.lab import programs
 from natslab.commands.lab.held_messages import term_message
+from natslab.course.playground.crew import find_crew
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import loop
-from natslab.playground.crew import find_crew
+from natslab.runtime.session import current_lab
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process import config_check
 from natslab.servers.process.server import HAS_LAME_DUCK
-from natslab.session import current_lab
 
 _SERVER = click.argument("server", required=False)
 _FORCE = switch("--force", "-f", help="proceed even if this is the last running server")

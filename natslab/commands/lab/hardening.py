@@ -15,8 +15,8 @@ from natslab.commands.common.flags import FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows
 from natslab.commands.common.server_names import pick_server
-from natslab.deployment.exporting.lab_internals import user_settings
 from natslab.errors import CommandError
+from natslab.operations.deployment.exporting.lab_internals import user_settings
 from natslab.servers.cluster import aliases
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.config import callout, hardening, syntax

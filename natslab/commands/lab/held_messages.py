@@ -18,7 +18,7 @@ from natslab.commands.common.results import Rows, Text, format_message
 from natslab.commands.jetstream.consumer_lookup import NO_CONSUMER, NO_STREAM
 from natslab.commands.jobs.pull import StreamMessage, send_ack
 from natslab.errors import ClientError, CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.tape.event import Ack, Deliver
 
 _ACK_TIMEOUT = 1.0  # seconds for the server to confirm; it needs well below a millisecond

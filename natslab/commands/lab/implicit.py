@@ -11,8 +11,8 @@ from natslab.commands.common import stored_context
 from natslab.commands.common.context import Context
 from natslab.commands.lab import own_context
 from natslab.errors import CommandError, LabError, NatslabError
-from natslab.lab import Lab
-from natslab.session import Session
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import Session
 
 #: The other `%natslab` commands inspect or break what exists, which an empty lab would only hide.
 _STARTING_COMMANDS = ("natslab view", "natslab program add", "natslab user add", "natslab account add")

@@ -20,7 +20,7 @@ from natslab.commands.lab import programs
 from natslab.errors import CommandError
 from natslab.playback.player import Player
 from natslab.playback.view import Picture, View
-from natslab.session import DEFAULT_SESSION, current_session
+from natslab.runtime.session import DEFAULT_SESSION, current_session
 from natslab.tape.order import Position
 from natslab.views import _contract as views
 

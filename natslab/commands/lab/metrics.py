@@ -17,7 +17,7 @@ from natslab.commands.common.results import Text
 from natslab.commands.lab.attach import TARGET_FLAGS, connect_external
 from natslab.errors import CommandError
 from natslab.loop import run
-from natslab.sources.survey.source import POLL_INTERVAL
+from natslab.operations.survey.source import POLL_INTERVAL
 
 
 @NATSLAB.verb("metrics", example="%natslab metrics", records="")
@@ -57,7 +57,7 @@ def metrics(
     If you give an address or run the command in a terminal, it prints the metrics once and exits. Add --dir
     to keep serving them until you interrupt the command.
     """
-    from natslab.metrics.scraping.rules import RULES, format_rule_file
+    from natslab.operations.metrics.scraping.rules import RULES, format_rule_file
 
     active = context.session.target().served if context.session.lab or context.session.remote else None
     if rules:

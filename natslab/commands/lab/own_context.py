@@ -14,7 +14,7 @@ from typing import Any
 from natslab._util.files import write_atomic
 from natslab.commands.common import stored_context
 from natslab.errors import CommandError, ServerError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.process.supervisor import supervisor
 
 _MAX_LABS = 50  # simultaneous labs of one user

@@ -12,8 +12,8 @@ from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_fla
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.errors import CommandError, LabError
-from natslab.faults.replay import fill_in, read_variable
-from natslab.lab_program import READY_TIMEOUT, STOP_GRACE, Program
+from natslab.runtime.program import READY_TIMEOUT, STOP_GRACE, Program
+from natslab.tools.explorer.replay import fill_in, read_variable
 
 _MAX_LOG_LINES = 200  # shown without --tail
 

@@ -13,8 +13,8 @@ from natslab.commands.common.flags import FILE
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.errors import CommandError
-from natslab.lab import open as open_tape
 from natslab.playback.recording import Recording
+from natslab.runtime.lab import open as open_tape
 from natslab.views import _contract as views
 
 

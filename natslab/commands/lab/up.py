@@ -22,11 +22,11 @@ from natslab.commands.common.server_names import resolve_server
 from natslab.commands.lab import own_context
 from natslab.commands.lab.implicit import start_replacing
 from natslab.errors import CommandError
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.config.topology import AUTH_MODES
 
 if TYPE_CHECKING:
-    from natslab.attached import Attached
+    from natslab.runtime.attached import Attached
 
 _SIZE = re.compile(r"(\d+)\s*(?:(k|m|g)(?:i?b)?|b)?", re.IGNORECASE)
 
@@ -320,7 +320,7 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
 
 def _report_changes(started: Text, lab: Lab) -> Rows:
     """Return the result of starting a lab from files, with a table of what the lab changed about them."""
-    from natslab.deployment.importing.topology import ImportedTopology
+    from natslab.operations.deployment.importing.topology import ImportedTopology
 
     topology = lab.fleet.topology
     assert isinstance(topology, ImportedTopology)

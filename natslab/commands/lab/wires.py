@@ -17,9 +17,9 @@ from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import LinkEnd, resolve_link_end
 from natslab.errors import CommandError
+from natslab.runtime.session import current_lab
 from natslab.servers.cluster.reachability import link_states, reachable_from, server_states
 from natslab.servers.proxy.link import Link
-from natslab.session import current_lab
 
 MAX_DELAY = 30.0  # seconds; a leader sends a heartbeat each second, and followers wait 4 to 9 s for it
 _SERVERS = click.argument("servers", nargs=-1)

@@ -22,9 +22,9 @@ from natslab.commands.jetstream.names import check_name
 from natslab.commands.server.check import CHECK, format_seconds
 from natslab.commands.server.check_result import Check, Perf
 from natslab.commands.stream.manage import fetch_stream_info, list_streams
-from natslab.doctor.reports import Entry
-from natslab.doctor.thresholds import measure_consumer, measure_stream, read_thresholds
 from natslab.errors import ClientError
+from natslab.operations.doctor.reports import Entry
+from natslab.operations.doctor.thresholds import measure_consumer, measure_stream, read_thresholds
 
 _THRESHOLD = Number(-1)
 _NO_MESSAGE = 10037

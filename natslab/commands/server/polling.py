@@ -26,8 +26,8 @@ from natslab.commands.jetstream.json_view import JsonObject
 from natslab.commands.jetstream.unreachable import lab_server_states, unreachable_servers
 from natslab.commands.jobs.watching import Watching
 from natslab.errors import ClientError, CommandError, Timeout
-from natslab.sources.survey.observer import Observer, decode_reply
-from natslab.sources.survey.paging import ROLL_CALL, SMALL, Json, Pager
+from natslab.operations.survey.observer import Observer, decode_reply
+from natslab.operations.survey.paging import ROLL_CALL, SMALL, Json, Pager
 from natslab.tape.subject import matches
 
 F = TypeVar("F", bound=Callable[..., Any])

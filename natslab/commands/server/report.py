@@ -38,7 +38,7 @@ from natslab.commands.server.polling import (
 )
 from natslab.errors import CommandError
 from natslab.frontend import streams_output
-from natslab.sources.survey.connections import describe_silent_links
+from natslab.operations.survey.connections import describe_silent_links
 
 REPORT = SERVER.group(
     "report",

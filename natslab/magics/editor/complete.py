@@ -16,7 +16,7 @@ if TYPE_CHECKING:
     import click
 
     from natslab.commands.common.registry import Group, Verb
-    from natslab.doctor.reports import Key, PollResult
+    from natslab.operations.doctor.reports import Key, PollResult
 
 _LINE = re.compile(r"^\s*(?:[\w.,\s()\[\]]+=\s*)?%{1,2}(nats|natslab|js)(?:\s+(.*))?$", re.DOTALL)
 _SCRIPT = re.compile(r"^\s*%%nats\s+script\b")
@@ -255,7 +255,7 @@ def _names(
     """
     from natslab.commands.common import stored_context
     from natslab.errors import LabError
-    from natslab.session import DEFAULT_SESSION
+    from natslab.runtime.session import DEFAULT_SESSION
     from natslab.views import _contract as views
 
     if (command, param, group) in _VIEW_PARAMS_IN:

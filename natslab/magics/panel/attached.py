@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping
 from typing import Any
 
-from natslab.attached import Attached
 from natslab.clients.reports import Connection, decode
-from natslab.doctor.reports import Entry, Key, PollResult
 from natslab.magics.panel import snapshot
 from natslab.magics.panel.snapshot import Rows, limit_rows, safe_name
+from natslab.operations.doctor.reports import Entry, Key, PollResult
+from natslab.runtime.attached import Attached
 from natslab.tape.overview import Node, Overview
 from natslab.views.overview.summary import headline
 

@@ -20,17 +20,17 @@ from collections.abc import Callable, Mapping
 from typing import Any
 
 from natslab._patches.comms import discard_comm
-from natslab.attached import Attached
-from natslab.commands.learning.comparison.outcome import OriginalRuns
+from natslab.course.commands.comparison.outcome import OriginalRuns
 from natslab.drawing.svg import STATIC
 from natslab.errors import LabError, NatslabError
-from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.panel.comms import comm_data
 from natslab.playback.html_page import stylesheet
 from natslab.playback.stage_protocol import FrameSender
 from natslab.playback.view import View
-from natslab.session import DEFAULT_SESSION
+from natslab.runtime.attached import Attached
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import DEFAULT_SESSION
 
 
 def requested_view(message: Mapping[str, Any]) -> tuple[str, tuple[str, ...]]:

@@ -6,10 +6,10 @@ import concurrent.futures
 import contextlib
 
 from natslab.errors import NatslabError
-from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.panel.docked import LessonPane
-from natslab.session import DEFAULT_SESSION
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import DEFAULT_SESSION
 from natslab.why.choice import FLOW, choose_first_view
 
 MAX_EVENTS = 5_000  # the latest of a cell, from which its view is chosen

@@ -21,9 +21,9 @@ class PlaygroundTab:
 
     def __init__(self, level: int) -> None:
         import natslab.commands  # noqa: F401  (the package before what is in it, as all threads do)
+        from natslab.course.playground.page import Page, load_stylesheets
+        from natslab.course.playground.playground import Playground
         from natslab.drawing.svg import STATIC
-        from natslab.playground.page import Page, load_stylesheets
-        from natslab.playground.playground import Playground
 
         esm = (STATIC / "playground.js").read_text(encoding="utf-8")
         self._module = {"op": "module", "esm": esm, "css": load_stylesheets()}

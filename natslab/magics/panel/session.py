@@ -33,9 +33,7 @@ import msgspec
 from natslab._patches.comms import discard_comm, use_subshell
 from natslab._util import plugins
 from natslab._util.escaping import one_line
-from natslab.attached import Attached
 from natslab.errors import LabError, NatslabError
-from natslab.lab import Lab
 from natslab.loop import loop
 from natslab.magics.editor import lines
 from natslab.magics.panel import snapshot
@@ -45,7 +43,9 @@ from natslab.magics.panel.docked import DockedView, LessonPane, requested_view
 from natslab.magics.panel.following import CellFollower
 from natslab.magics.panel.inspect import inspect_entity
 from natslab.playback.presence import PRESENCE
-from natslab.session import DEFAULT_SESSION
+from natslab.runtime.attached import Attached
+from natslab.runtime.lab import Lab
+from natslab.runtime.session import DEFAULT_SESSION
 
 VERSION = 1
 MAX_HZ = 2.0  # snapshots per second

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any
 
 from natslab._util.escaping import one_line
 from natslab.clients.reports import Connection
-from natslab.lab import Lab
+from natslab.runtime.lab import Lab
 from natslab.servers.cluster import reachability
 from natslab.sources.leader_reports import AssetReport, Key, MergedReport
 from natslab.sources.monitor import ServerReport
@@ -20,7 +20,7 @@ from natslab.tape.tape import RING_SIZE, Tape
 from natslab.views import _contract as views
 
 if TYPE_CHECKING:
-    from natslab.attached import Attached
+    from natslab.runtime.attached import Attached
 
 MAX_SERVERS, MAX_STREAMS, MAX_CONSUMERS, MAX_BUCKETS, MAX_CLIENTS, MAX_VIEWS, MAX_JOBS = (
     30,

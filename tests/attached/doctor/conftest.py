@@ -1,6 +1,6 @@
 import pytest
 
-from natslab.doctor import (
+from natslab.operations.doctor import (
     backlog,
     consumers,
     coverage,

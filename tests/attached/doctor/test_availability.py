@@ -6,9 +6,9 @@ import pytest
 
 import natslab
 from natslab.loop import run
+from natslab.operations.survey import availability, jetstream
 from natslab.servers.process import releases
 from natslab.servers.process.ports import free_port
-from natslab.sources.survey import availability, jetstream
 from tests.kit.foreign import Foreign, go, until
 from tests.kit.monitored import Monitored
 from tests.kit.waiting import TIMEOUT
@@ -21,8 +21,8 @@ UNAVAILABLE = [("JetStream unavailable", "trouble")]
 @pytest.fixture(autouse=True)
 def short_waits(monkeypatch):
     monkeypatch.setattr(jetstream._iter_pages, "__defaults__", (0.5, None))
-    monkeypatch.setattr("natslab.doctor.servers.RESTART_GRACE", 0)
-    monkeypatch.setattr("natslab.doctor.servers.ELECTION_GRACE", 0)
+    monkeypatch.setattr("natslab.operations.doctor.servers.RESTART_GRACE", 0)
+    monkeypatch.setattr("natslab.operations.doctor.servers.ELECTION_GRACE", 0)
 
 
 def diagnose(target):
@@ -37,7 +37,7 @@ def test_jetstream_that_a_reload_switched_off_is_a_problem(monitored):
 
 
 def test_single_poll_does_not_reassure_while_a_problem_is_on_hold(monitored, monkeypatch):
-    monkeypatch.setattr("natslab.doctor.servers.RESTART_GRACE", 10)
+    monkeypatch.setattr("natslab.operations.doctor.servers.RESTART_GRACE", 10)
     monitored.start()
     assert diagnose(monitored.url())[0] == 0
     monitored.switch_jetstream_off()

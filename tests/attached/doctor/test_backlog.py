@@ -4,10 +4,10 @@ import asyncio
 import json
 
 from natslab.clients.workload import ignore
-from natslab.doctor import (
+from natslab.loop import run
+from natslab.operations.doctor import (
     backlog,
 )
-from natslab.loop import run
 from tests.attached.doctor.kit import LOGINS, add_stream, add_worker, expect
 from tests.kit.foreign import PASSWORD, go, until
 

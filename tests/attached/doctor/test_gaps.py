@@ -4,7 +4,7 @@ import pytest
 
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
-from natslab.sources.survey import connections, jetstream
+from natslab.operations.survey import connections, jetstream
 from tests.attached.doctor.kit import add_stream
 from tests.kit.foreign import PASSWORD, go, until
 from tests.kit.wording import mentions, stable

@@ -7,8 +7,8 @@ import shutil
 import nats.errors
 import pytest
 
-from natslab.doctor import clients
 from natslab.loop import run
+from natslab.operations.doctor import clients
 from tests.attached.doctor.kit import add_stream, expect
 from tests.kit import deployment as kit
 from tests.kit.foreign import go, until

@@ -10,11 +10,11 @@ import pytest
 import trustme
 
 from natslab import Lab
-from natslab.doctor import (
-    leaks,
-)
 from natslab.errors import ClientError
 from natslab.loop import run
+from natslab.operations.doctor import (
+    leaks,
+)
 from tests.attached.doctor.kit import LOGINS, add_stream, add_worker, expect
 from tests.kit.foreign import go, until
 

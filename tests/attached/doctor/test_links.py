@@ -11,10 +11,10 @@ from nats.js.api import ExternalStream, StreamSource
 
 from natslab import Lab
 from natslab.clients.workload import ignore
-from natslab.doctor import (
+from natslab.loop import run
+from natslab.operations.doctor import (
     replication,
 )
-from natslab.loop import run
 from tests.attached.doctor.kit import LOGINS, add_stream, expect
 from tests.kit import deployment as kit
 from tests.kit.foreign import PASSWORD, Foreign, go, until

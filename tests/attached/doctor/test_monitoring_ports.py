@@ -9,8 +9,8 @@ import natslab
 from natslab.clients.address import parse_monitoring_addresses
 from natslab.errors import ClientError, CommandError
 from natslab.loop import run
+from natslab.operations.survey import http_paging, monitoring_ports
 from natslab.servers.process.ports import free_port
-from natslab.sources.survey import http_paging, monitoring_ports
 from natslab.views import overview
 from tests.kit.foreign import go, until
 from tests.views import pictures
@@ -40,8 +40,8 @@ def add_stream(monitored, consumers=0, **config):
 
 
 def test_one_member_of_a_cluster_is_not_called_healthy_and_raises_no_alarm(monitored, monkeypatch):
-    monkeypatch.setattr("natslab.doctor.servers.ELECTION_GRACE", 0)
-    monkeypatch.setattr("natslab.doctor.servers.RESTART_GRACE", 0)
+    monkeypatch.setattr("natslab.operations.doctor.servers.ELECTION_GRACE", 0)
+    monkeypatch.setattr("natslab.operations.doctor.servers.RESTART_GRACE", 0)
     monitored.start(3)
     add_stream(monitored, consumers=4, num_replicas=3)
     names = {"e1", "e2", "e3"}

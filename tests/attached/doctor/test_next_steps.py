@@ -5,8 +5,8 @@
 
 import pytest
 
-from natslab.doctor import servers
 from natslab.loop import run
+from natslab.operations.doctor import servers
 from tests.attached.doctor.kit import add_stream, expect, run_next_steps
 from tests.attached.doctor.test_links import add_replicated_stream
 from tests.kit import deployment as kit

@@ -3,7 +3,7 @@
 import pytest
 
 import natslab
-from natslab.doctor import servers
+from natslab.operations.doctor import servers
 from tests.attached.doctor.kit import LOGINS, expect
 from tests.kit.foreign import PASSWORD, until
 from tests.kit.wording import mentions

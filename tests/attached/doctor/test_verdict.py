@@ -3,11 +3,11 @@
 import random
 import string
 
-from natslab.doctor import (
+from natslab.loop import run
+from natslab.operations.doctor import (
     coverage,
 )
-from natslab.doctor.reports import is_inbox
-from natslab.loop import run
+from natslab.operations.doctor.reports import is_inbox
 from tests.attached.doctor.kit import add_stream
 from tests.kit.foreign import go, until
 

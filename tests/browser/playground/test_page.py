@@ -5,7 +5,7 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from natslab.playground.view import find_travel_time
+from natslab.course.playground.view import find_travel_time
 from tests.browser.playground.tab import SLOW
 from tests.kit.waiting import wait_until
 

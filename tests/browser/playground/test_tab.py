@@ -8,9 +8,9 @@ import psutil
 import pytest
 from playwright.sync_api import expect
 
-from natslab.learning.lessons import lay_out, shipped
-from natslab.playground.levels import get_level
-from natslab.playground.score import Score
+from natslab.course.lessons.lessons import lay_out, shipped
+from natslab.course.playground.levels import get_level
+from natslab.course.playground.score import Score
 from tests.browser import firefox
 from tests.browser.jupyter import READY, put_away, running
 from tests.browser.playground.tab import ORDER, ROOT, SLOW, TAB, Tab, list_kernels, request, visit
@@ -274,7 +274,7 @@ def test_every_goals_link_selects_its_section(browser, tmp_path):
 
 
 def test_notebook_7_gives_it_a_browser_tab_whose_kernel_ends_with_it(browser, tmp_path):
-    code = "import natslab.server_extension as extension; extension.ABANDONED_AFTER = 20"
+    code = "import natslab.course.server_extension as extension; extension.ABANDONED_AFTER = 20"
     configure(tmp_path, "config/jupyter_server_config.py", code)
     with running(tmp_path, "notebook") as jupyter, visit(browser, jupyter, "tree?") as tree:
         tree.page.locator(".lm-MenuBar-itemLabel", has_text="NATS").click()

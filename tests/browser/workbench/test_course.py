@@ -10,9 +10,9 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell
 from playwright.sync_api import expect
 
-from natslab.authoring import handout, skeleton
-from natslab.authoring.outputs import KERNEL_METADATA
-from natslab.learning import lessons, outline
+from natslab.course.authoring import handout, skeleton
+from natslab.course.authoring.outputs import KERNEL_METADATA
+from natslab.course.lessons import lessons, outline
 from tests.browser.jupyter import PUT_AWAY, READY, close_notebook, open_notebook
 
 CURRENT = "window.jupyterapp.shell.currentWidget"

@@ -5,7 +5,7 @@ import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 from playwright.sync_api import expect
 
-from natslab.authoring.outputs import KERNEL_METADATA
+from natslab.course.authoring.outputs import KERNEL_METADATA
 from tests.browser.reader import PANE
 from tests.extend.examples import VIEW
 

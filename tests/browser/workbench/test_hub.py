@@ -9,8 +9,8 @@ import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 from playwright.sync_api import expect
 
-from natslab.authoring.outputs import KERNEL_METADATA
-from natslab.learning import progress
+from natslab.course.authoring.outputs import KERNEL_METADATA
+from natslab.course.lessons import progress
 from tests.browser.hub import SLOW, running_hub
 from tests.browser.jupyter import next_notebook
 from tests.browser.workbench.test_work import download_work, restore_work

@@ -3,8 +3,8 @@
 import pytest
 from playwright.sync_api import expect
 
-from natslab.commands.learning.tape_check import list_checks
-from natslab.learning.languages import save_language
+from natslab.course.commands.tape_check import list_checks
+from natslab.course.lessons.languages import save_language
 from tests.browser.reader import ACTIVE, CARD, ERRORS
 from tests.browser.workbench.test_mistakes import INDEX, MODEL
 from tests.browser.workbench.test_mistakes import learner as learner

@@ -8,8 +8,8 @@ import pytest
 from nbformat.v4 import new_code_cell, new_notebook
 from playwright.sync_api import expect
 
-from natslab.authoring.outputs import KERNEL_METADATA
-from natslab.learning import editions, progress
+from natslab.course.authoring.outputs import KERNEL_METADATA
+from natslab.course.lessons import editions, progress
 from tests.browser import without_pane
 from tests.browser.reader import CARD, TESTED
 from tests.browser.workbench.test_access import AXE, serious_violations

@@ -11,9 +11,9 @@ import sys
 import pytest
 from playwright.sync_api import expect
 
-from natslab.commands.learning.class_cards import NAME_PLACEHOLDER
-from natslab.learning import progress
-from natslab.learning.roster import read_roster
+from natslab.course.commands.class_cards import NAME_PLACEHOLDER
+from natslab.course.lessons import progress
+from natslab.course.lessons.roster import read_roster
 from natslab.loop import run
 from tests.browser.jupyter import running
 from tests.browser.playground.tab import SLOW, visit

@@ -6,9 +6,9 @@ import pytest
 from playwright.sync_api import expect
 
 from natslab._util.cell_titles import remove_title
-from natslab.commands.learning.interference import UNKNOWN_CAUSE
-from natslab.learning import progress
-from natslab.learning.lesson_copy import LessonCopy
+from natslab.course.commands.interference import UNKNOWN_CAUSE
+from natslab.course.lessons import progress
+from natslab.course.lessons.lesson_copy import LessonCopy
 from tests.browser.jupyter import READY, running
 from tests.browser.reader import ACTIVE, CARD, ERRORS, FINISHED, PANE, TESTED, reading
 from tests.kit.front_end import change_a_number, list_steps

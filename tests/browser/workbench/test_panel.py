@@ -10,8 +10,8 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from natslab.learning import lessons
-from natslab.learning.sections import sections, with_minutes
+from natslab.course.lessons import lessons
+from natslab.course.lessons.sections import sections, with_minutes
 from tests.browser.jupyter import READY, Jupyter
 from tests.browser.workbench.conftest import START, Bench
 

@@ -5,8 +5,8 @@ import json
 import pytest
 from playwright.sync_api import expect
 
-from natslab.authoring.workshop import prepare_folder
-from natslab.learning import outline
+from natslab.course.authoring.workshop import prepare_folder
+from natslab.course.lessons import outline
 from tests.browser.jupyter import PUT_AWAY, new_page, running
 from tests.browser.workbench.test_work import CURRENT, SLOW, download_work
 

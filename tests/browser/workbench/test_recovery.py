@@ -7,8 +7,8 @@ import pytest
 from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook
 from playwright.sync_api import expect
 
-from natslab.authoring.outputs import KERNEL_METADATA
-from natslab.learning import editions
+from natslab.course.authoring.outputs import KERNEL_METADATA
+from natslab.course.lessons import editions
 
 PANEL = "[...jupyterapp.shell.widgets('main')].find(widget => widget.context)"
 KERNEL = f"{PANEL}.sessionContext.session.kernel"

@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 from playwright.sync_api import expect
 
-from natslab.authoring import handout, skeleton
+from natslab.course.authoring import handout, skeleton
 from tests.browser.jupyter import LESSONS, Jupyter
 from tests.browser.workbench.conftest import Bench
 

@@ -7,7 +7,7 @@ import nbformat
 import pytest
 from playwright.sync_api import expect
 
-from natslab.learning import course, lessons, outline, progress
+from natslab.course.lessons import course, lessons, outline, progress
 from tests.browser.jupyter import PUT_AWAY, running
 
 pytestmark = pytest.mark.browser

@@ -13,7 +13,6 @@ import nats
 import pytest
 
 import natslab
-import natslab.commands
 from natslab.clients import external
 from natslab.clients.address import parse_addresses
 from natslab.servers.process import binary
@@ -149,8 +148,9 @@ def test_tls_is_never_weakened(nats_lab, plain_server):
 
 
 def test_every_command_can_be_imported():
-    for module in pkgutil.walk_packages(natslab.commands.__path__, "natslab.commands."):
-        __import__(module.name)
+    for package in map(pkgutil.resolve_name, ("natslab.commands", "natslab.course.commands")):
+        for module in pkgutil.walk_packages(package.__path__, f"{package.__name__}."):
+            __import__(module.name)
 
 
 def test_magics():

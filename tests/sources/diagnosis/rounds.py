@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from natslab.doctor.reports import Entry, Key, PollResult
+from natslab.operations.doctor.reports import Entry, Key, PollResult
 
 NOW = 1_800_000_000.0
 NS = 1_000_000_000

@@ -4,9 +4,9 @@ from collections import deque
 
 import pytest
 
-from natslab.doctor import clients, coverage, error_counters, requests, subjects
-from natslab.doctor.engine import RuleEngine
-from natslab.doctor.reports import Entry, Sample, ServerLink
+from natslab.operations.doctor import clients, coverage, error_counters, requests, subjects
+from natslab.operations.doctor.engine import RuleEngine
+from natslab.operations.doctor.reports import Entry, Sample, ServerLink
 from tests.sources.diagnosis.rounds import (
     BILLING,
     NOW,

@@ -1,6 +1,6 @@
 """The boundaries of the doctor's rules about acks and backlogs."""
 
-from natslab.doctor import backlog, consumers
+from natslab.operations.doctor import backlog, consumers
 from tests.sources.diagnosis.rounds import (
     BILLING,
     NS,

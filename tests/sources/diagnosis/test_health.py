@@ -1,6 +1,6 @@
 """The boundaries of the doctor's rules about health checks and meta leaders."""
 
-from natslab.doctor import engine, health, servers
+from natslab.operations.doctor import engine, health, servers
 from tests.sources.diagnosis.rounds import NS, ORDERS, cases, entry, judge, shop, stream
 from tests.sources.diagnosis.test_servers import meta
 

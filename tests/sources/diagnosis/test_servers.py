@@ -2,9 +2,9 @@
 
 import pytest
 
-from natslab.doctor import error_counters, links, servers, shape
-from natslab.doctor.engine import RuleEngine
-from natslab.doctor.reports import ServerLink
+from natslab.operations.doctor import error_counters, links, servers, shape
+from natslab.operations.doctor.engine import RuleEngine
+from natslab.operations.doctor.reports import ServerLink
 from tests.sources.diagnosis.rounds import NS, ORDERS, ago, cases, client, entry, judge, shop, stream
 
 SILENT = {"n2": {"id": "N2", "time": ago(30), "cluster": "C1"}}

@@ -1,6 +1,6 @@
 """The boundaries of the doctor's rules about limits, mirrors, sources and replicas."""
 
-from natslab.doctor import leaks, limits, replication, thresholds
+from natslab.operations.doctor import leaks, limits, replication, thresholds
 from tests.sources.diagnosis.rounds import (
     BILLING,
     NOW,

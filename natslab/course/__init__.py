@@ -1,0 +1,1 @@
+"""The course: lessons, the playground, challenges, live classes, rewinds, and their commands."""

@@ -1,0 +1,194 @@
+"""The cards of a live class: the teacher's, a learner's, and the votes below a bet."""
+
+from __future__ import annotations
+
+import re
+import shlex
+from html import escape
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+from natslab._util.escaping import one_line
+from natslab._util.text import pluralize
+from natslab.commands.common.card import Card, heading_html, inline_markdown
+from natslab.course.classroom.learner import Learner
+from natslab.course.classroom.roster import Tally
+from natslab.course.classroom.teacher import Teacher
+from natslab.course.commands.class_overview import Overview
+from natslab.course.commands.lessons import lesson_folder
+from natslab.course.lessons.bets import Bet
+from natslab.drawing.scene import Scene
+from natslab.drawing.svg import to_svg, unknown_classes
+
+if TYPE_CHECKING:
+    from natslab.playback.card import CardWidget
+
+NAME_PLACEHOLDER = "YOUR-NAME"
+VOTES_ACTION = "\tvotes"  # no option begins with a tab
+_MAX_NAMES = 24  # of a larger class, the card lists names only on request
+
+
+class ClassCard(Card):
+    """The card of a live class. The join code, names and picture are not saved with the notebook."""
+
+    def __init__(self, member: Teacher | Learner) -> None:
+        super().__init__()
+        self.member = member
+        self._drawn: tuple[Scene | None, str] = None, ""
+        self._overview = Overview(lesson_folder().absolute())
+
+    def say(self, what: str) -> None:
+        """Show or hide the names behind a number on the teacher's card."""
+        self._overview.toggle(what)
+
+    @property
+    def line(self) -> str:
+        """The `%natslab class join` command for learners, with the address and the code."""
+        ticket = self.member.ticket
+        trust = f"--tlsca {shlex.quote(Path(ticket.ca).name)} " if ticket.ca else ""
+        return f"%natslab class join {ticket.address} {ticket.code} {trust}{NAME_PLACEHOLDER}"
+
+    def text(self) -> str:
+        """Return a fixed description for the teacher or the learner, without the code or any names."""
+        if isinstance(self.member, Teacher):
+            return "The class is open. The live card shows the command to join it, and who has joined."
+        return (
+            "You have joined the class. The teacher sees your name, votes and lesson, which tasks you have "
+            "solved or are stuck on, and whether you opened their solutions, but never your code. The "
+            "teacher can also inject faults into your lab."
+        )
+
+    def json(self) -> dict[str, object]:
+        """Return {"role": "teacher"} or {"role": "learner"}."""
+        return {"role": "teacher" if isinstance(self.member, Teacher) else "learner"}
+
+    def html(self, live: bool) -> str:
+        """Return the teacher's or the learner's card as HTML; only the fixed description unless `live`.
+
+        Once the class is over, the live card is only a heading.
+        """
+        if not live:
+            return f"<p>{self.text()}</p>"
+        if self.member.over:
+            return heading_html("Class", "over")
+        return (
+            self._teacher_html(self.member)
+            if isinstance(self.member, Teacher)
+            else self._learner_html(self.member)
+        )
+
+    def _teacher_html(self, teacher: Teacher) -> str:
+        """Return the HTML of the teacher's card: the join command, who has joined, and their progress."""
+        people = teacher.roster.people()
+        state = pluralize(len(people), "learner") if teacher.client.is_connected else "connecting"
+        error = teacher.roster_file.error
+        return (
+            f"{heading_html('Class', state)}"
+            '<p class="nl-soft">To join, run this in a lesson, or in a notebook in the same folder:</p>'
+            f'<pre class="nl-join">{escape(self.line)}</pre>'
+            + (f"<p>{_names_html(list(people))}</p>" if 0 < len(people) <= _MAX_NAMES else "")
+            + (f"<p>The votes cannot be stored ({escape(error)}), so keep this kernel.</p>" if error else "")
+            + self._overview.html(people)
+        )
+
+    def _learner_html(self, learner: Learner) -> str:
+        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture.
+
+        The drawn picture is cached until the scene changes.
+        """
+        state = (
+            self.text()
+            if learner.connected
+            else "Waiting for the teacher. Your votes and progress will be sent when the connection is back."
+        )
+        pushed = f"<p>The teacher ran <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
+        if (scene := learner.scene) != self._drawn[0]:
+            self._drawn = scene, _picture_html(scene) if scene else ""
+        head = heading_html("Class", _names_html([learner.ticket.name]))
+        return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._drawn[1]}'
+
+    def widget(self) -> CardWidget:
+        """Return the card's widget; on first use, also arrange to redraw it on each tick of the class."""
+        if self._widget is None:
+            self.member.ticks.add(self.again)
+        return super().widget()
+
+    def _repr_mimebundle_(self, include: Any = None, exclude: Any = None) -> Any:
+        """Return the card's MIME bundle without the live HTML, so that names and the code are not saved.
+
+        Returns a (bundle, metadata) tuple, and creates the widget if necessary.
+        """
+        from natslab.playback.card import MIME
+
+        bundle = super()._repr_mimebundle_(include, exclude)
+        if isinstance(bundle, tuple):
+            del bundle[0][MIME]
+        return bundle
+
+
+def _names_html(names: list[str]) -> str:
+    """Return the names, escaped for HTML and joined by " · "."""
+    return " · ".join(escape(one_line(name)) for name in names)
+
+
+def _picture_html(scene: Scene) -> str:
+    """Return the teacher's scene as HTML with an SVG, or a notice if it cannot be drawn.
+
+    The scene is untrusted, so it is drawn locally with its text escaped, and only if all its classes are
+    known.
+    """
+    try:
+        svg = "" if unknown_classes(scene) else to_svg(scene)
+    except (ValueError, LookupError, ArithmeticError):
+        svg = ""
+    if not svg:
+        return (
+            "<p>This version of natslab cannot draw the teacher's picture. Install the version that "
+            "the teacher uses.</p>"
+        )
+    # Without its own class and stylesheet, the SVG takes the card's theme.
+    svg = re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
+    return f'<div class="nl-proof" aria-live="off">{heading_html("From the teacher")}{svg}</div>'
+
+
+class Poll:
+    """A bet in a live class: a learner's card sends the vote, and the teacher's card counts the votes."""
+
+    def __init__(self, member: Teacher | Learner, bet: Bet, card: Card) -> None:
+        """Redraw a teacher's card on each tick of the class, or send a learner's vote if there is one."""
+        self.member, self.bet = member, bet
+        self.opened = False  # visible bars would sway those who have not voted yet
+        if isinstance(member, Teacher):
+            member.ticks.add(card.again)
+        elif bet.guess:
+            member.vote(bet)
+
+    def on_choice(self, choice: str) -> None:
+        """Handle a click on the bet's card: toggle the vote bars, or send a learner's current vote."""
+        if choice == VOTES_ACTION:
+            self.opened = not self.opened
+        elif isinstance(self.member, Learner):
+            self.member.vote(self.bet)
+
+    def html(self) -> str:
+        """Return the HTML below a teacher's bet: the vote count, and bars if opened; "" for a learner.
+
+        Also "" once the class is over.
+        """
+        if not isinstance(self.member, Teacher) or self.member.over:
+            return ""
+        tally = self.member.roster.tally(self.bet)
+        return (
+            f'<p class="nl-row"><button data-say="{VOTES_ACTION}">{"Hide" if self.opened else "Show"} '
+            f"the votes</button><strong>{tally.voted} of {tally.total} voted</strong></p>"
+        ) + (_bars_html(tally) if self.opened else "")
+
+
+def _bars_html(tally: Tally) -> str:
+    """Return the HTML bar chart of a tally, with one bar and count per answer."""
+    rows = "".join(
+        f'<span>{inline_markdown(answer)}</span><span class="nl-share">'
+        f'<i style="width:{count / max(tally.voted, 1):.0%}"></i></span><strong>{count}</strong>'
+        for answer, count in tally.counts.items()
+    )
+    return f'<div class="nl-proof nl-votes">{rows}</div>'  # the workbench does not save an nl-proof

@@ -1,5 +1,0 @@
-"""Prometheus metrics of a lab or attached NATS: an endpoint, a dashboard and alerting rules."""
-
-from natslab.metrics.handle import Metrics
-
-__all__ = ["Metrics"]

@@ -1,0 +1,1 @@
+"""Real deployments: polling them (survey), diagnosing them (doctor), their files, and their metrics."""

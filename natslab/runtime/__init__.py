@@ -1,0 +1,1 @@
+"""What a user starts or attaches to: `Lab` with its servers and programs, `Attached`, and their `Session`."""

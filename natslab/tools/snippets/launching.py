@@ -1,0 +1,126 @@
+"""Build the command that runs a snippet, so that its connections go to the lab; or refuse to."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import sys
+from collections.abc import Sequence
+from pathlib import Path
+
+from natslab._system.commands import USES_CMD, find_bash
+from natslab._util.user_secrets import Secrets
+from natslab.errors import CommandError
+from natslab.runtime.lab import Lab
+from natslab.servers.process import disk
+from natslab.servers.programs.launch import prepare, search_path
+from natslab.tools.snippets import redirection
+from natslab.tools.snippets.bypasses import COMPILED_LANGUAGES, add_bypasses, check_sockets
+from natslab.tools.snippets.children import VARIABLE, WINDOWS_WARNING
+from natslab.tools.snippets.masking import find_secrets
+from natslab.tools.snippets.plan import Plan
+from natslab.tools.snippets.source import Source
+from natslab.tools.snippets.toolchains import load_toolchain
+from natslab.tools.snippets.tools import ToolError
+
+_QUOTED = re.compile(r"""\\\n|'[^']*'|"(?:[^"\\$`]|\\.)*"|(?<!\S)#.*""")
+_PLAIN_LINE = re.compile(r"\s*(?:(?:nats|nats-server|sleep|echo|wait)(?: [^|&;<>()$`\"]*)?&?)?\s*")
+
+
+def check(source: Source, arguments: Sequence[str], python: str | None) -> None:
+    """Raise CommandError if a tool for the snippet is missing, or it could reach another NATS."""
+    if python and source.language != "python":
+        raise CommandError(f"--python does not apply to {source.language} code.", "Omit it.")
+    if python:
+        prepare([python], None, None)
+    if source.language == "shell" and _needs_bash(source):
+        _find_bash()
+    if source.language in COMPILED_LANGUAGES:
+        check_sockets(source, arguments)
+    if source.language not in ("python", "shell"):
+        load_toolchain(source.language).check(source)
+
+
+def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], python: str | None) -> Plan:
+    """Write the files of a snippet that has passed `check` into the new `folder`, and return how to run it.
+
+    Raises CommandError if the code does not compile, or needs a port that is in use.
+    """
+    env = redirection.install(lab, folder, source, arguments)
+    if source.language == "python":
+        result = _plan_python(source, env, folder, arguments, python)
+    elif source.language == "shell":
+        result = _plan_shell(source, env, folder, arguments)
+    else:
+        result = _plan_masked(source, env, folder, arguments)
+    if source.language in COMPILED_LANGUAGES:
+        add_bypasses(result, source, arguments)
+    result.launch.secrets.add(*find_secrets(source))
+    return result
+
+
+def _plan_masked(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
+    try:
+        return load_toolchain(source.language).plan(source, env, folder, arguments)
+    except ToolError as e:  # a compiler quotes the code
+        secrets = Secrets()
+        secrets.add(*find_secrets(source))
+        e.lines = [secrets.mask(line) for line in e.lines]
+        raise
+
+
+def _write(path: Path, text: str) -> Path:
+    disk.write(path, text)
+    return path
+
+
+def _plan_python(
+    source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str], python: str | None
+) -> Plan:
+    if python is None:
+        is_own = search_path().startswith(os.path.dirname(sys.executable) + os.pathsep)
+        python = sys.executable if is_own else "python"
+    file = _write(folder / "snippet-code.py", source.numbered)  # no module can have that name
+    # Python only warns if its own import of sitecustomize fails; this one stops it.
+    command = [
+        python,
+        "-c",
+        f"from sitecustomize import run_main; run_main({bool(source.path) and source.is_verbatim})",
+        file,
+        source.path or file,
+        source.home,
+        *arguments,
+    ]
+    return Plan(prepare([*map(str, command)], None, env), file)
+
+
+def _needs_bash(source: Source) -> bool:
+    """Return whether a shell snippet has more than plain command lines."""
+    lines = _QUOTED.sub("", source.text).split("\n")
+    return not all(map(_PLAIN_LINE.fullmatch, lines))
+
+
+def _find_bash() -> tuple[str, list[str]]:
+    """Return the command for bash, and the folders that it needs on PATH. Raises CommandError."""
+    if found := find_bash(search_path()):
+        return found
+    raise CommandError(
+        "The snippet was not run, because its pipes, variables or other programs need bash, which was not "
+        "found.",
+        "Keep only plain nats commands, or install bash. On Windows, that must be Git's, not WSL's.",
+    )
+
+
+def _plan_shell(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
+    file = _write(folder / "snippet.sh", source.numbered)
+    if not _needs_bash(source):
+        return Plan(prepare([*redirection.RUNNER, "file", str(file)], None, env), file)
+    bash, tools = _find_bash()
+    if tools:
+        env["PATH"] = os.pathsep.join([str(folder / "bin"), *tools, search_path()])
+        env["MSYS2_ENV_CONV_EXCL"] = VARIABLE  # Git's bash rewrites what looks like a path
+    files = [file] if USES_CMD else [folder / "redirect.bash", file]
+    script = "".join(f". {shlex.quote(str(each))}; " for each in files) + "status=$?; wait; exit $status"
+    command = [bash, "-c", script, str(source.path or file), *arguments]
+    return Plan(prepare(command, None, env), file, warning=WINDOWS_WARNING if USES_CMD else "")
