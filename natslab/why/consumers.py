@@ -215,7 +215,7 @@ class ConsumerFates:
             yield self._describe("deliver subject", sentence, cause, SURPRISE)
         elif any(s.closed == math.inf and s.opened.subject == target for s in self._history.subscriptions):
             return
-        elif record.says.get("bound") or record.says.get("waiting"):
+        elif record.reported.get("bound") or record.reported.get("waiting"):
             yield self._describe("pending", sentence, "The tape does not show why.", ROUTINE)
         elif target:
             how = (

@@ -55,7 +55,7 @@ class Verdicts:
         for key, configs in history.configs.items():
             if sub := subscribers.get(configs[-1][1].get("deliver_subject", "")):
                 self._waits[key] = max(history.find_run(sub.client, sub.n)[0], history.since)
-            elif (record := history.context.ledger.find(*key)) and record.says.get("waiting"):
+            elif (record := history.context.ledger.find(*key)) and record.reported.get("waiting"):
                 self._waits.setdefault(key, history.since)
 
     def judge(self, finding: Finding) -> Finding:

@@ -580,14 +580,16 @@ def test_stale_advisory_keeps_recreated_consumer(shop: Shop) -> None:
         said = {"type": f"io.nats.jetstream.advisory.v1.{kind}", "stream": "ORDERS", "consumer": "billing"}
         mine = state.consumers["ORDERS/billing"]
         mine.changed = state.streams["ORDERS"].active = -9.0  # known only from reports
-        told = min(mine.says_t, state.streams["ORDERS"].says_t)
+        told = min(mine.reported_at, state.streams["ORDERS"].reported_at)
         before = msgspec.json.encode(mine)
         acks.fold(
             state,
             Snap(t=told - 0.01, what="advisory", source="advisories", data={**said, "action": action}),
         )
         assert msgspec.json.encode(state.consumers["ORDERS/billing"]) == before
-    later = Snap(t=mine.says_t + 1, what="advisory", source="advisories", data={**said, "action": "delete"})
+    later = Snap(
+        t=mine.reported_at + 1, what="advisory", source="advisories", data={**said, "action": "delete"}
+    )
     acks.fold(state, later)
     assert not state.streams and not state.consumers
 
@@ -600,7 +602,7 @@ def test_late_term_keeps_the_recorded_expiry(shop: Shop) -> None:
     shop.respond("term", message)
     state = shop.until(lambda s: cells(s) == {1: "terminated"})
     (life,) = state.consumers["ORDERS/billing"].cells[1].attempts
-    assert life.end == "terminated" and life.t + 0.25 < life.silent < life.ended
+    assert life.end == "terminated" and life.t + 0.25 < life.timed_out_at < life.ended
     check_picture(state)
     state.selection = "msg/ORDERS/1@billing"
     assert mentions(texts(acks.draw(state)), "ack_wait", "+TERM", "w1")

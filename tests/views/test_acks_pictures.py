@@ -336,7 +336,7 @@ def test_legend_explains_the_bracket_only_while_it_is_drawn():
 def test_undelivered_messages_have_one_name(count):
     story = Story(8)
     story.deliver(1, client="hold")
-    story.state.consumer("ORDERS", "billing").says.update(pending=count, stored=count)
+    story.state.consumer("ORDERS", "billing").reported.update(pending=count, stored=count)
     scene = acks.draw(story.state)
     marks, name = keyed(scene), next(entry.word for entry in scene.legend if entry.count == 7)
     labels = [box.text for box in text_boxes(scene)]

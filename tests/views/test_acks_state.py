@@ -259,7 +259,7 @@ def test_pending_messages_beyond_the_cells_become_runs_and_then_a_count(four_cel
     story = Story(30)
     story.deliver(1, 2, 3, 4, 5, 6, 7, 10, 20)
     billing = story.billing
-    assert (list(billing.cells), billing.runs, billing.beyond) == ([1, 2, 3, 4], [[5, 7], [10, 10]], 1)
+    assert (list(billing.cells), billing.runs, billing.unlisted) == ([1, 2, 3, 4], [[5, 7], [10, 10]], 1)
     story.deliver(6)
     assert (billing.pending, billing.repeats, story.statuses(6)) == (9, 1, ["flight"])
     story.answer("ack", 6, 1)

@@ -133,7 +133,7 @@ def test_a_filter_that_matches_nothing(desk: Desk, snapshot) -> None:
         "nats pub jobs.eu x -J",
         "js consumer add JOBS dd --filter jobs.us --pull --defaults",
     )
-    words = desk.until(lambda s: s.consumer("JOBS", "dd").says["stored"] == 0, "acks", "JOBS")
+    words = desk.until(lambda s: s.consumer("JOBS", "dd").reported["stored"] == 0, "acks", "JOBS")
     assert mentions(words, "jobs.us") and not offered(words)
     assert words == snapshot
     desk.do("nats pub jobs.us x -J")

@@ -83,7 +83,7 @@ class Score:
     def ack_wait(self) -> float:
         """The consumer's ack wait in seconds, as last reported."""
         consumer = self.book.ledger.find(STREAM, GROUP)
-        return consumer.ack_wait if consumer and consumer.says else ACK_WAIT
+        return consumer.ack_wait if consumer and consumer.reported else ACK_WAIT
 
     def list_goals(self) -> list[Goal]:
         """Return the level's goals."""

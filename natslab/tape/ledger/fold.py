@@ -109,7 +109,7 @@ def _on_drop(ledger: Ledger, event: Drop) -> None:
             assumed_acked = cell.guessed and cell.state == "acked" and event.t - cell.t < REMOVAL_LAG
             if cell.last is not None and cell.last.by and cell.last.wire in ("", "+ACK"):
                 assumed_acked = False  # its ack was seen, although outdated reports then made it look lost
-            # A purge by subject can leave a message pending; then only a report tells.
+            # A purge by subject can leave a message pending; then only a report shows it.
             is_wanted = seq not in stream.subjects or consumer.wants(stream.subjects[seq])
             is_certain = event.why != "purged" or (seq < stream.first and is_wanted)
             if assumed_acked or (cell.waits and is_certain):
@@ -165,7 +165,7 @@ def _on_ack(ledger: Ledger, event: Ack) -> None:
         and verb == "ack"
         and cell
         and cell.waits
-        and reach.is_obstructed(event, consumer.says_t)
+        and reach.is_obstructed(event, consumer.reported_at)
     ):
         cell._acked, cell._acked_by = event.attempt, event.client
         if cell.last is not None:

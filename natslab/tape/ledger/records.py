@@ -21,6 +21,7 @@ MAX_RUNS = 2_000  # ranges of pending messages that are not tracked individually
 MAX_GAPS = 2_000  # ranges of sequences removed from a stream
 MAX_GONE = 50  # deleted consumers that are remembered
 LAG = 0.5  # seconds by which a report may be older than the events before it
+LONG_AGO = -9.0  # a tape time that precedes every event by more than any lag
 
 #: A cell's states. The first three are the server's "ack pending".
 WAITING = ("flight", "nak", "expired")
@@ -28,6 +29,11 @@ SETTLED = ("acked", "terminated", "removed")
 #: The entries with which a consumer begins a new life, at their `seq`.
 NEW_LIFE = ("created", "recreated", "reset", "rolled back")
 REMOVAL_LAG = 2.0  # seconds within which a late removal event overrides an inferred ack
+
+
+def _alias(field: str) -> Any:
+    """Return a property that reads and writes `field`, for the name under which a release had it."""
+    return property(lambda self: getattr(self, field), lambda self, value: setattr(self, field, value))
 
 
 class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
@@ -44,12 +50,14 @@ class Attempt(msgspec.Struct, omit_defaults=True, gc=False):
     wpi: list[float] = []
     end: str = ""  # acked | nak | terminated | removed | expired; "" while it is open
     ended: float = 0.0
-    silent: float = 0.0  # when it timed out, if a response came after that; else 0
+    timed_out_at: float = 0.0  # when it timed out, if a response came after that; else 0
     delay: float = 0.0  # of a nak
     by: str = ""  # the client that responded
     wire: str = ""
     reason: str = ""
     _is_overdue: bool = False  # its ack wait is known to have ended, which a redelivery alone does not prove
+
+    silent = _alias("timed_out_at")
 
     @property
     def since(self) -> float:
@@ -102,27 +110,27 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     first: int = 0  # its first sequence; 0 = not known
     newest: bool = False  # deliver policy last_per_subject
     since: int = 0  # upper bound on the stream's last sequence when it was created
-    left: int = 0  # undelivered messages, as reported by the server
+    undelivered: int = 0  # the server's latest num_pending
     floor: int = 0
     delivered: int = 0
     dseq: int = 0  # deliveries so far, attempts of all messages
     repeats: int = 0  # how many of those were redeliveries
-    told: int = 0  # how many of those an event or the state file accounted for
+    accounted: int = 0  # how many of those an event or the state file accounted for
     cells: dict[int, Cell] = {}
     waiting: int = 0  # number of cells with an ack pending
     runs: list[list[int]] = []  # [first, last] ranges of pending messages without cells
-    beyond: int = 0  # number of pending messages after `horizon` whose sequences are unknown
+    unlisted: int = 0  # number of pending messages after `horizon` whose sequences are unknown
     horizon: int = 0
-    again: int = 0  # number of redelivered messages without cells
-    says: dict[str, int] = {}  # the server's counters
-    says_t: float = -1.0  # when they were reported; negative if never
+    untracked_redelivered: int = 0  # number of redelivered messages without cells
+    reported: dict[str, int] = {}  # the server's counters
+    reported_at: float = -1.0  # when they were reported; negative if never
     file_t: float = -1.0  # when its state file was last read; negative if never
     file_pending: int = 0
     file_dseq: int = 0  # deliveries counted by the state file
-    doubts: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
+    disputed: dict[int, str] = {}  # sequence -> "flight" or "over", where a possibly older file disagrees
     clients: dict[str, int] = {}  # client -> deliveries
     resumes: int = 0  # the sequence at which it resumed after its latest reset; 0 = never reset
-    changed: float = -9.0  # tape seconds of the newest event about it
+    changed: float = LONG_AGO  # tape seconds of the newest event about it
     skipped_to: int = 0  # the sequence to which a reset has moved it past unacknowledged messages
     _life: tuple[str, int] = ("created", 0)  # how its life began (see NEW_LIFE), and at which position
     _report_n: int = 0  # the position of its latest report
@@ -135,6 +143,14 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     _has_rolled_back: bool = False
     _is_fast: bool = False  # not every delivery and ack has an event
     _is_covered: bool = True  # by its ledger's `of`
+
+    again = _alias("untracked_redelivered")
+    beyond = _alias("unlisted")
+    doubts = _alias("disputed")
+    left = _alias("undelivered")
+    says = _alias("reported")
+    says_t = _alias("reported_at")
+    told = _alias("accounted")
 
     @property
     def workers(self) -> list[str]:
@@ -149,7 +165,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     @property
     def pending(self) -> int:
         """The number of messages awaiting an ack."""
-        return self.waiting + sum(b - a + 1 for a, b in self.runs) + self.beyond
+        return self.waiting + sum(b - a + 1 for a, b in self.runs) + self.unlisted
 
     @property
     def reconstructed(self) -> bool:
@@ -159,7 +175,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     @property
     def _settled_to(self) -> int:
         """The sequence up to which a message without a cell is settled."""
-        is_complete = self.told >= self.dseq and not (self.runs or self.beyond)
+        is_complete = self.accounted >= self.dseq and not (self.runs or self.unlisted)
         return max(self.floor, min(self._evicted, self.delivered)) if is_complete else self.floor
 
     def wait(self, attempt: int) -> float:
@@ -225,10 +241,13 @@ class Stream(msgspec.Struct, omit_defaults=True):
     retention: str = "limits"
     subjects: dict[int, str] = {}  # of the newest sequences
     gaps: list[list[int]] = []  # sorted [first, last] ranges of removed sequences
-    says: int = -1  # message count reported by the server
-    says_t: float = -1.0
+    reported_messages: int = -1  # message count reported by the server
+    reported_at: float = -1.0
     active: float = 0.0  # tape seconds of the newest event
-    dropped: float = -9.0  # tape seconds of the newest removal
+    dropped: float = LONG_AGO  # tape seconds of the newest removal
+
+    says = _alias("reported_messages")
+    says_t = _alias("reported_at")
 
     @property
     def messages(self) -> int:
@@ -353,7 +372,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     def stored(self, consumer: Consumer) -> int:
         """Return the ledger's own count of undelivered messages; if it cannot count, the server's latest."""
         count = self._count_stored(consumer)
-        return consumer.left if count is None else count
+        return consumer.undelivered if count is None else count
 
     def _count_stored(self, consumer: Consumer) -> int | None:
         if consumer.newest:
@@ -371,23 +390,25 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     def find_undelivered(self, consumer: Consumer) -> int | None:
         """Return the server's num_pending, or the ledger's own count after later events; None if unknown."""
         stream = self.streams[consumer.stream]
-        if consumer.says and consumer.says_t > max(consumer.changed, stream.active):
-            return consumer.left
-        if not consumer.says or (stream.says_t >= stream.active and stream.says < stream.messages):
+        if consumer.reported and consumer.reported_at > max(consumer.changed, stream.active):
+            return consumer.undelivered
+        has_fewer = stream.reported_at >= stream.active and stream.reported_messages < stream.messages
+        if not consumer.reported or has_fewer:
             return None  # its filters, or some removed sequences, are unknown
         return self._count_stored(consumer)
 
     def count_undelivered(self, consumer: Consumer) -> int:
         """Return the best estimate of the server's num_pending."""
         count = self.find_undelivered(consumer)
-        if count is None and consumer.says:
-            return min(consumer.left, self.stored(consumer))
+        if count is None and consumer.reported:
+            return min(consumer.undelivered, self.stored(consumer))
         return self.stored(consumer) if count is None else count
 
     def count_unacked(self, consumer: Consumer) -> int:
         """Return the server's latest num_ack_pending, or the ledger's own count after later events."""
         latest = max(consumer.changed, consumer.file_t, self.streams[consumer.stream].dropped)
-        return consumer.says["pending"] if consumer.says and consumer.says_t > latest else consumer.pending
+        is_current = consumer.reported and consumer.reported_at > latest
+        return consumer.reported["pending"] if is_current else consumer.pending
 
 
 @per_render

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from natslab.tape.event import Snap
 from natslab.tape.ledger.records import (
     LAG,
+    LONG_AGO,
     MAX_GONE,
     MAX_TRACKED,
     SETTLED,
@@ -71,7 +72,7 @@ def _on_stream_report(ledger: Ledger, event: Snap, report: StreamReport) -> None
         outdated = event.t - stream.dropped < LAG
         stream.gaps = [gap for gap in stream.gaps if outdated and first < gap[0] and gap[1] <= last]
         stream.first = max(stream.first, first) if first else stream.first
-    stream.says, stream.says_t = counters.messages, event.t
+    stream.reported_messages, stream.reported_at = counters.messages, event.t
 
 
 def _forget_stream(ledger: Ledger, name: str, t: float) -> None:
@@ -105,20 +106,20 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if not consumer.first and not floor.consumer_seq and floor.stream_seq:
         # Until the first ack, the floor is just before the consumer's first sequence.
         consumer.first = floor.stream_seq + 1
-    if (consumer.says and consumer.filters != filters) or consumer._passed > consumer.delivered:
+    if (consumer.reported and consumer.filters != filters) or consumer._passed > consumer.delivered:
         _find_passed(ledger, consumer, report.num_pending)
-    consumer.says = {
+    consumer.reported = {
         "pending": report.num_ack_pending,
         "redelivered": report.num_redelivered,
         "stored": report.num_pending,
         "waiting": report.num_waiting,
         "bound": int(bool(report.push_bound)),
     }
-    consumer.says_t, consumer._report_n = event.t, event.n
+    consumer.reported_at, consumer._report_n = event.t, event.n
     consumer._reported_floor, consumer._reported_dseq = floor.stream_seq, delivered.consumer_seq
     if event.t >= consumer.changed:
-        consumer.left = report.num_pending
-    _check_doubts(ledger, consumer, event.t)
+        consumer.undelivered = report.num_pending
+    _check_disputed(ledger, consumer, event.t)
     if consumer.file_t < 0:
         _reconstruct(ledger, consumer, event.t)
     _reopen_below_floor(ledger, consumer)
@@ -129,11 +130,11 @@ def _reopen_below_floor(ledger: Ledger, consumer: Consumer) -> None:
 
     After a purge by subject, the floor can pass messages that are still pending (nats-server 2.15.1).
     """
-    stream, missing = ledger.streams[consumer.stream], consumer.says.get("pending", 0) - consumer.pending
-    if missing <= 0 or consumer.says_t < max(consumer.changed, stream.dropped) or stream.dropped < 0:
+    stream, missing = ledger.streams[consumer.stream], consumer.reported.get("pending", 0) - consumer.pending
+    if missing <= 0 or consumer.reported_at < max(consumer.changed, stream.dropped) or stream.dropped < 0:
         return
     inferred = [cell for cell in consumer.cells.values() if cell.guessed and cell.state == "acked"]
-    if consumer.told < consumer.dseq or any(cell.seq > consumer._reported_floor for cell in inferred):
+    if consumer.accounted < consumer.dseq or any(cell.seq > consumer._reported_floor for cell in inferred):
         return
     if len(inferred) > missing:
         inferred = [cell for cell in inferred if stream.holds(cell.seq)]
@@ -162,8 +163,8 @@ def _set_leader(consumer: Consumer, server: str) -> None:
 
 def expect_rollback(consumer: Consumer) -> None:
     """Trust the next report over earlier events, because a restarted or new leader may remember less."""
-    consumer.changed, consumer._is_unconfirmed = -9.0, True
-    consumer.doubts.clear()
+    consumer.changed, consumer._is_unconfirmed = LONG_AGO, True
+    consumer.disputed.clear()
 
 
 def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> None:
@@ -225,7 +226,7 @@ def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) ->
         consumer.repeats -= gone.attempt - 1
         set_state(consumer, gone, "gone")
     consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
-    consumer.dseq, consumer.delivered, consumer.told = dseq, delivered, dseq
+    consumer.dseq, consumer.delivered, consumer.accounted = dseq, delivered, dseq
     consumer.file_dseq, consumer._passed = min(consumer.file_dseq, dseq), min(consumer._passed, delivered)
     consumer.first, consumer.skipped_to, consumer.resumes = (
         min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
@@ -240,12 +241,12 @@ def _reconstruct(ledger: Ledger, consumer: Consumer, t: float) -> None:
     If it is 0, settle all pending messages. Otherwise mark purged ones as removed, or add in-flight cells for
     unobserved deliveries, where that explains the difference exactly.
     """
-    if not consumer.says["pending"] and t - consumer.changed > LAG:
+    if not consumer.reported["pending"] and t - consumer.changed > LAG:
         for cell in consumer.cells.values():
             if cell.waits:
                 settle(consumer, cell, t, guessed=True)
-        consumer.runs, consumer.beyond = [], 0
-    missing = consumer.says["pending"] - consumer.pending
+        consumer.runs, consumer.unlisted = [], 0
+    missing = consumer.reported["pending"] - consumer.pending
     remove_purged(ledger, consumer, t)
     if missing > 0 and t >= consumer.changed and consumer.delivered - consumer.floor <= MAX_TRACKED:
         stream = ledger.streams[consumer.stream]
@@ -263,12 +264,12 @@ def remove_purged(ledger: Ledger, consumer: Consumer, t: float) -> None:
 
     The count is needed because some messages purged from mid-stream stay in flight (nats-server 2.15.1).
     """
-    if consumer.says_t < consumer.changed or not (consumer.says and consumer.waiting):
+    if consumer.reported_at < consumer.changed or not (consumer.reported and consumer.waiting):
         return
     gone = [
         c for c in consumer.cells.values() if c.waits and not ledger.streams[consumer.stream].holds(c.seq)
     ]
-    if gone and len(gone) == consumer.pending - consumer.says["pending"]:
+    if gone and len(gone) == consumer.pending - consumer.reported["pending"]:
         for cell in gone:
             mark_removed(consumer, cell, t)
 
@@ -295,23 +296,23 @@ def _on_file_report(ledger: Ledger, event: Snap, report: StateFile) -> None:
     horizon = max(pending, default=0) if left_out else delivered
     consumer.file_t, consumer.file_pending = event.t, len(pending) + left_out
     consumer.file_dseq = dseq
-    consumer.told = max(consumer.told, consumer.file_dseq)
-    consumer.doubts.clear()
+    consumer.accounted = max(consumer.accounted, consumer.file_dseq)
+    consumer.disputed.clear()
     for seq in [s for s, c in consumer.cells.items() if s > horizon and c.waits] if left_out else ():
-        set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `beyond`
+        set_state(consumer, consumer.cells.pop(seq), "gone")  # now counted in `unlisted`
     _mark_pending(ledger, consumer, event.t, pending, redelivered)
     _close_unlisted(ledger, consumer, event.t, pending, horizon)
     if not left_out and not left_out_again and consumer.max_deliver > 0:
         _mark_exhausted(ledger, consumer, event.t, pending, redelivered)
-    consumer.beyond, consumer.horizon = left_out, horizon
-    consumer.again = sum(1 for seq in redelivered if seq not in consumer.cells)
+    consumer.unlisted, consumer.horizon = left_out, horizon
+    consumer.untracked_redelivered = sum(1 for seq in redelivered if seq not in consumer.cells)
     if left_out_again:
         last_listed = max(redelivered, default=0)
         tracked = sum(
             c.attempt > 1 and c.state not in SETTLED for s, c in consumer.cells.items() if s > last_listed
         )
-        consumer.again += max(0, left_out_again - tracked)
-    _check_doubts(ledger, consumer, event.t)
+        consumer.untracked_redelivered += max(0, left_out_again - tracked)
+    _check_disputed(ledger, consumer, event.t)
     _reopen_below_floor(ledger, consumer)
 
 
@@ -321,13 +322,13 @@ def _mark_pending(
     """Mark the sequences that the state file lists as pending, adding or reopening their cells.
 
     Attempt counts are raised to match `redelivered`, and `consumer.runs` is replaced by the sequences that
-    get no cell. A cell that was settled very recently is only noted in `doubts`, as the file may be older.
+    get no cell. A cell that was settled very recently is only noted in `disputed`, as the file may be older.
     """
     runs: list[list[int]] = []
     for seq in sorted(pending):
         cell = consumer.cells.get(seq)
         if cell is not None and not cell.waits and t - cell.t < LAG and not cell.guessed:
-            consumer.doubts[seq] = "flight"
+            consumer.disputed[seq] = "flight"
             continue
         if cell is None:
             cell = add_cell(ledger, consumer, seq)
@@ -363,13 +364,13 @@ def _close_unlisted(
 ) -> None:
     """Close the pending cells up to sequence `horizon` that the state file no longer lists.
 
-    A cell that was delivered very recently is only noted in `doubts`, as the file may be older.
+    A cell that was delivered very recently is only noted in `disputed`, as the file may be older.
     """
     for seq, cell in consumer.cells.items() if consumer.waiting else ():
         if cell.state in WAITING and seq <= horizon and seq not in pending:
             counted = cell.last is not None and 0 < cell.last.cseq <= consumer.file_dseq
             if t - cell.t < LAG and not counted:  # the file may predate the delivery
-                consumer.doubts[seq] = "over"
+                consumer.disputed[seq] = "over"
             else:
                 _close_cell(ledger, consumer, cell, t)
 
@@ -411,21 +412,21 @@ def _close_cell(ledger: Ledger, consumer: Consumer, cell: Cell, t: float) -> Non
         settle(consumer, cell, t, guessed=True)
 
 
-def _check_doubts(ledger: Ledger, consumer: Consumer, t: float) -> None:
-    """Close or reopen the cells in `doubts` to match the state file, then clear `doubts`.
+def _check_disputed(ledger: Ledger, consumer: Consumer, t: float) -> None:
+    """Close or reopen the cells in `disputed` to match the state file, then clear `disputed`.
 
     Do so only if the server's ack pending count is newer than the events, agrees with the file and differs
     from the cells.
     """
-    if consumer.says_t < consumer.changed or consumer.says.get("pending") != consumer.file_pending:
+    if consumer.reported_at < consumer.changed or consumer.reported.get("pending") != consumer.file_pending:
         return
-    if consumer.doubts and consumer.pending != consumer.file_pending:
-        _resolve_doubts(ledger, consumer, t)
+    if consumer.disputed and consumer.pending != consumer.file_pending:
+        _resolve_disputed(ledger, consumer, t)
 
 
-def _resolve_doubts(ledger: Ledger, consumer: Consumer, t: float) -> None:
-    """Close or reopen each disputed cell to match the state file, then clear `doubts`."""
-    for seq, file_state in consumer.doubts.items():
+def _resolve_disputed(ledger: Ledger, consumer: Consumer, t: float) -> None:
+    """Close or reopen each disputed cell to match the state file, then clear `disputed`."""
+    for seq, file_state in consumer.disputed.items():
         cell = consumer.cells.get(seq)
         if cell is None:
             continue
@@ -433,7 +434,7 @@ def _resolve_doubts(ledger: Ledger, consumer: Consumer, t: float) -> None:
             _close_cell(ledger, consumer, cell, t)
         elif file_state == "flight" and not cell.waits:
             _reopen(consumer, cell)
-    consumer.doubts.clear()
+    consumer.disputed.clear()
 
 
 def _count_attempts(consumer: Consumer, count: int) -> int:
@@ -458,9 +459,9 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         _passed=min(old._passed, seq - 1),
         changed=max(old.changed, event.t),
         runs=[],
-        doubts={},
-        **dict.fromkeys(("dseq", "repeats", "told", "waiting", "beyond", "horizon", "again"), 0),
-        **dict.fromkeys(("file_pending", "file_dseq"), 0),
+        disputed={},
+        **dict.fromkeys(("dseq", "repeats", "accounted", "waiting", "unlisted", "horizon"), 0),
+        **dict.fromkeys(("untracked_redelivered", "file_pending", "file_dseq"), 0),
     )
     ledger.entries.append(Entry("reset", old.stream, old.name, seq))
 
@@ -473,20 +474,25 @@ def _on_advisory(ledger: Ledger, event: Snap, report: Advisory) -> None:
     kind = report.type
     stream, name = report.stream, report.consumer
     # Advisories are batched, so later events and reports belong to a recreated stream or consumer. If they do
-    # not, the next report says that it is gone.
+    # not, the next report shows that it is gone.
     if kind.endswith("stream_action") and report.action == "delete":
         existing = ledger.streams.get(stream)
-        if existing is not None and max(existing.active, existing.says_t) <= event.t:
+        if existing is not None and max(existing.active, existing.reported_at) <= event.t:
             _forget_stream(ledger, stream, event.t)
     elif kind.endswith("consumer_pause") and (consumer := ledger.consumers.get(f"{stream}/{name}")):
         consumer.paused = report.paused
     elif kind.endswith("consumer_action"):
         old = ledger.consumers.get(f"{stream}/{name}")
-        if old is None or max(old.changed, old.says_t) > event.t:
+        if old is None or max(old.changed, old.reported_at) > event.t:
             return
         if report.action == "delete":
             _forget_consumer(ledger, stream, name, event.t)
-        elif report.action == "create" and old.dseq and old.says_t >= old.changed and not old._reported_dseq:
+        elif (
+            report.action == "create"
+            and old.dseq
+            and old.reported_at >= old.changed
+            and not old._reported_dseq
+        ):
             # Without that report it may be an update, which a cluster announces in the same way.
             since = ledger.streams[stream].last
             new = Consumer(stream, name, changed=event.t, since=since, _is_covered=old._is_covered)

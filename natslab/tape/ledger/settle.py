@@ -63,8 +63,8 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     advances.
     """
     consumer.changed = max(consumer.changed, event.t)
-    if event.how == "observed" and event.cseq > consumer.dseq and event.t > consumer.says_t:
-        consumer.left = event.pending
+    if event.how == "observed" and event.cseq > consumer.dseq and event.t > consumer.reported_at:
+        consumer.undelivered = event.pending
     consumer.dseq = max(consumer.dseq, event.cseq or consumer.dseq + (event.seq > consumer.delivered))
     if not consumer.first and event.cseq == 1:
         consumer.first = event.seq  # earlier messages were never meant for it
@@ -78,14 +78,14 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     consumer.delivered = max(consumer.delivered, event.seq)
     if cell is None:
         counted = consumer.runs and consumer.awaits_ack(event.seq)
-        if counted or (stale and consumer.beyond and event.seq > consumer.horizon):
+        if counted or (stale and consumer.unlisted and event.seq > consumer.horizon):
             consumer.repeats += event.attempt > 1
             return
         cell = add_cell(ledger, consumer, event.seq)
         if cell is None:
             consumer.repeats += event.attempt > 1
             if not stale:
-                consumer.told += 1
+                consumer.accounted += 1
                 _add_to_runs(consumer, event.seq)
             return
         set_state(consumer, cell, "acked" if stale else "flight")
@@ -100,9 +100,9 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
             previous.end, previous.ended = "expired", min(event.t, previous.since + wait)
             # The wait begins a little before the receipt.
             previous._is_overdue = (
-                bool(consumer.says) and not cell._acked and event.t - previous.since >= 0.9 * wait
+                bool(consumer.reported) and not cell._acked and event.t - previous.since >= 0.9 * wait
             )
-        consumer.told += event.cseq > consumer.file_dseq or not event.cseq
+        consumer.accounted += event.cseq > consumer.file_dseq or not event.cseq
         attempt = Attempt(n=event.attempt, t=event.t, inferred=event.how == "inferred")
         cell.attempts = [*cell.attempts[-MAX_ATTEMPTS + 1 :], attempt]
         if previous is not None:
@@ -126,7 +126,7 @@ def record_delivery(ledger: Ledger, consumer: Consumer, event: Deliver) -> None:
     if consumer.ack == "none":
         set_state(consumer, cell, "acked")
         consumer.floor = consumer.delivered
-    consumer.doubts.pop(event.seq, None)
+    consumer.disputed.pop(event.seq, None)
 
 
 def _crosses_late_ack(cell: Cell, event: Deliver) -> bool:
@@ -134,7 +134,7 @@ def _crosses_late_ack(cell: Cell, event: Deliver) -> bool:
     last = cell.last
     if last is None or cell.state not in ("acked", "terminated") or cell.guessed:
         return False
-    return bool(last.silent) and event.t - last.ended < _CROSSING
+    return bool(last.timed_out_at) and event.t - last.ended < _CROSSING
 
 
 def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
@@ -171,20 +171,20 @@ def record_ack(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
         raise_attempt(consumer, cell, event.attempt)
         set_state(consumer, cell, "exhausted")
         cell.guessed = False
-        consumer.doubts.pop(event.seq, None)
+        consumer.disputed.pop(event.seq, None)
         return
     end = "removed" if event.removed else _END[event.verb]
     if event.verb == "expired" and (cell.state != "flight" or event.attempt < cell.attempt):
         return
     if last is not None and (not last.end or end != "expired"):
         # A late ack of an earlier attempt ends the current one as well.
-        last.silent = last.ended if last.end == "expired" else last.silent
+        last.timed_out_at = last.ended if last.end == "expired" else last.timed_out_at
         last.end, last.ended, last.delay = end, event.t, event.delay
         last._is_overdue |= end == "expired"
         last.by, last.wire, last.reason = event.client, event.wire, event.reason
     set_state(consumer, cell, end)
     cell.guessed = False
-    consumer.doubts.pop(event.seq, None)
+    consumer.disputed.pop(event.seq, None)
     if end in SETTLED:
         _advance_floor(consumer)
 
@@ -227,13 +227,13 @@ def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
 def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
     """Mark a cell and its open or acked attempt as removed: the message left the stream unacked at `t`.
 
-    Also update the consumer's pending count, and drop the sequence from its `doubts`.
+    Also update the consumer's pending count, and drop the sequence from its `disputed`.
     """
     set_state(consumer, cell, "removed")
     cell.guessed, cell.t = False, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
         cell.last.end, cell.last.ended = "removed", t
-    consumer.doubts.pop(cell.seq, None)
+    consumer.disputed.pop(cell.seq, None)
 
 
 def _advance_floor(consumer: Consumer) -> None:
@@ -241,7 +241,7 @@ def _advance_floor(consumer: Consumer) -> None:
 
     If none is pending, it moves to the last delivery. It stays put while some deliveries are untracked.
     """
-    if consumer.beyond or consumer.told < consumer.dseq:
+    if consumer.unlisted or consumer.accounted < consumer.dseq:
         return  # the server knows of deliveries that are not tracked here
     if consumer.ack == "none" or (not consumer.waiting and not consumer.runs):
         consumer.floor = consumer.delivered
@@ -287,7 +287,7 @@ def add_cell(ledger: Ledger, consumer: Consumer, seq: int) -> Cell | None:
 
 
 def _add_to_runs(consumer: Consumer, seq: int) -> None:
-    """Track a pending message without a cell in `consumer.runs`, or count it in `beyond` if they are full."""
+    """Track a pending message without a cell in `consumer.runs`, or, if they are full, in `unlisted`."""
     runs = consumer.runs
     if runs and runs[-1][1] == seq - 1:
         runs[-1][1] = seq
@@ -295,7 +295,7 @@ def _add_to_runs(consumer: Consumer, seq: int) -> None:
         runs.append([seq, seq])
         runs.sort()
     else:
-        consumer.beyond += 1
+        consumer.unlisted += 1
 
 
 def _remove_from_runs(consumer: Consumer, seq: int) -> bool:

@@ -12,6 +12,7 @@ from natslab._util.text import pluralize
 from natslab.tape.causes import AUDIT_LAG
 from natslab.tape.client_reports import ApiError
 from natslab.tape.event import Snap
+from natslab.tape.ledger.records import LONG_AGO
 from natslab.tape.observations.context import LAG, Asset, Consumer, Context, Stream, credit, remember
 from natslab.tape.observations.faults import describe_outage
 from natslab.tape.observations.observation import Handlers, Observation, clip, format_seqs
@@ -36,7 +37,7 @@ def on_stream_report(context: Context, event: Snap) -> Iterator[Observation]:
     if _is_outdated(stream, event) and not stream.is_restoring:
         return
     if report.gone:
-        yield from _end_stream(context, name, "gone", -9.0) if not stream.is_restoring else ()
+        yield from _end_stream(context, name, "gone", LONG_AGO) if not stream.is_restoring else ()
         return
     last, messages = report.state.last_seq, report.state.messages
     origin = stream.origin
@@ -77,7 +78,7 @@ def on_consumer_report(context: Context, event: Snap) -> Iterator[Observation]:
     if _is_outdated(consumer, event):
         return
     if report.gone:
-        yield from _end_consumer(context, stream, name, "gone", -9.0)
+        yield from _end_consumer(context, stream, name, "gone", LONG_AGO)
         return
     for observation in _apply_config(consumer, event, stream, name):
         if observation.kind == "created" and event.source == "advisories":

@@ -8,6 +8,7 @@ from typing import Any, TypeVar
 import msgspec
 
 from natslab.tape.ledger import records
+from natslab.tape.ledger.records import LONG_AGO
 from natslab.tape.observations.core_context import CoreContext
 
 K = TypeVar("K")
@@ -23,7 +24,7 @@ class Asset(msgspec.Struct, omit_defaults=True):
 
     config: dict[str, Any] = {}  # the settings that differ from their defaults
     exists: bool = False
-    changed: float = -9.0  # tape seconds of its latest creation, update or deletion through the API
+    changed: float = LONG_AGO  # tape seconds of its latest creation, update or deletion through the API
 
 
 class Consumer(Asset, omit_defaults=True):

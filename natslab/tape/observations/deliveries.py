@@ -102,7 +102,7 @@ def _explain_redelivery(
     if previous.end == "nak":
         return _explain_nak(record, previous, current.t)
     if cell._acked and (previous.end == "acked" or cell._acked == previous.n):
-        is_late = previous.silent or any(each._is_overdue for each in cell.attempts[:-2])
+        is_late = previous.timed_out_at or any(each._is_overdue for each in cell.attempts[:-2])
         return ("ack too late", format_ack_wait(consumer)) if is_late else ("ack lost", "")
     if record._is_fast or not previous._is_overdue:
         return "", ""

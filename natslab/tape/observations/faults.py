@@ -10,6 +10,7 @@ import msgspec
 from natslab._util.text import format_int, format_interval, inflect, join_names, pluralize
 from natslab.tape.client_reports import ProgramChange
 from natslab.tape.event import HUNG_UP, Conn, Leader, Link, Server, Snap
+from natslab.tape.ledger.records import LONG_AGO
 from natslab.tape.observations.context import Context, credit, remember
 from natslab.tape.observations.deliveries import format_ack_wait
 from natslab.tape.observations.observation import Handlers, Observation, clip, is_user, merge_ranges
@@ -43,7 +44,7 @@ def on_server(context: Context, event: Server) -> Iterator[Observation]:
     if event.state == "down" and before:
         for stream in context.streams.values():
             stream.has_restarted |= stream.place == event.name and "num_replicas" not in stream.config
-            stream.changed = -9.0
+            stream.changed = LONG_AGO
         yield Observation("server down", actors=actors, detail=_STOPS.get(event.why, "stopped"))
     elif event.state == "frozen":
         yield Observation("server frozen", actors=actors, reason="silent")

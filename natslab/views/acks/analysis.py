@@ -44,7 +44,7 @@ def overdue_cells(state: State, consumer: Consumer) -> list[Cell]:
 @per_render
 def stuck_cells(state: State, consumer: Consumer) -> list[Cell]:
     """Return the cells due for redelivery while no pull is waiting; [] for push or paused consumers."""
-    if consumer.push or consumer.paused or consumer.says.get("waiting", 0) > 0:
+    if consumer.push or consumer.paused or consumer.reported.get("waiting", 0) > 0:
         return []
     return overdue_cells(state, consumer)
 
@@ -76,14 +76,14 @@ def find_mismatches(state: State, consumer: Consumer) -> dict[str, tuple[int, in
         and state.now - stream.active > IDLE_AFTER
     )
     statuses = [state.servers[consumer.place]] if consumer.place in state.servers else state.servers.values()
-    if not quiet or consumer.says_t < 0 or any(status != "up" for status in statuses):
+    if not quiet or consumer.reported_at < 0 or any(status != "up" for status in statuses):
         return {}
     cells = as_counters(compute_totals(state, consumer))
-    return {k: (consumer.says[k], cells[k]) for k in COUNTERS if consumer.says[k] != cells[k]}
+    return {k: (consumer.reported[k], cells[k]) for k in COUNTERS if consumer.reported[k] != cells[k]}
 
 
 def as_counters(totals: Totals) -> dict[str, int]:
-    """Return the "pending", "redelivered" and "stored" totals, keyed like `Consumer.says`."""
+    """Return the "pending", "redelivered" and "stored" totals, keyed like `Consumer.reported`."""
     return {"pending": totals.ack_pending, "redelivered": totals.redelivered, "stored": totals.stored}
 
 

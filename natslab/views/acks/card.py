@@ -169,8 +169,8 @@ class Card:
                 )
                 if scale(t) - scale(a.t) > 30:
                     below.append((scale(t), f"{t:.2f}", "t11 ink3 middle num", f"{key}/wpi/{k}/at"))
-            if a.silent:
-                x = scale(min(a.silent, stop))
+            if a.timed_out_at:
+                x = scale(min(a.timed_out_at, stop))
                 pen.add(*glyphs.message(f"{key}/silence", "expired", max(x, X0 + 9), base - 9.5, 7))
                 below.append((x, self.format_timeout(a), "t11 ink2 end", f"{key}/silent"))
                 ended = x
@@ -237,7 +237,7 @@ class Card:
         """Return the sawtooth of one attempt up to time `stop`; its height is the remaining ack wait."""
         wait = max(0.001, self.consumer.wait(a.n))
         points: list[tuple[float, float]] = [(scale(a.t), base)]
-        start, stop = a.t, min(stop, a.silent or stop)
+        start, stop = a.t, min(stop, a.timed_out_at or stop)
         for t in [*[w for w in a.wpi if w <= stop], None]:
             until = stop if t is None else t
             points.append((scale(start), base - TOOTH_HEIGHT))

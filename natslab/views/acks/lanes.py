@@ -268,7 +268,7 @@ class Lanes:
                 for m in self.draw_cell(consumer, seq, [y], min(5.0, self.plan.r))
             ]
         key = f"says/{consumer.key}"
-        pending = format_int(consumer.says["pending"]) if consumer.says_t >= 0 else "-"
+        pending = format_int(consumer.reported["pending"]) if consumer.reported_at >= 0 else "-"
         return [
             *marks,
             self.draw_heading(consumer, "t12"),
@@ -278,7 +278,7 @@ class Lanes:
     def draw_overflow(self) -> Mark:
         """Return the "n more" row that sums up the consumers with neither a lane nor a band."""
         y = TOP + BAND * len(self.plan.bands) + 16
-        pending = sum(c.says.get("pending", 0) for c in self.plan.more)
+        pending = sum(c.reported.get("pending", 0) for c in self.plan.more)
         pen = Pen("more")
         pen.label("words", 24, y, f"{format_int(len(self.plan.more))} more", "t12 ink3")
         pen.add(margin.draw_row("more/pending", y, "ack pending", format_int(pending)))

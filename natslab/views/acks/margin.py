@@ -18,7 +18,7 @@ PITCH = 152.0  # from one counter to the next in such a row
 
 def draw_heading(state: State, consumers: list[Consumer], x: float = MARGIN, y: float = 136.0) -> list[Mark]:
     """Return the marks of the "server says" heading, with the time of the consumers' latest report."""
-    at = max((c.says_t for c in consumers), default=-1.0)
+    at = max((c.reported_at for c in consumers), default=-1.0)
     pen = Pen()
     pen.label("says/name", x, y, "server stats", "t11 w6")
     pen.path("says/line", f"M{x:g} {y + 13:g}H{x + COUNTER_WIDTH:g}", "edge line")
@@ -68,17 +68,17 @@ def draw_counters(state: State, consumer: Consumer, y: float, lines: int, *, exp
     the consumer's first report, return only a "not heard yet" label.
     """
     key = f"says/{consumer.key}"
-    if consumer.says_t < 0:
+    if consumer.reported_at < 0:
         return [label(f"{key}/none", MARGIN, y, "no report yet", "t12 ink3")]
     mismatches = analysis.find_mismatches(state, consumer)
     rows: list[tuple[str, str, int | None]] = []
     for counter, name in analysis.COUNTERS.items():
         cells = mismatches.get(counter, (0, None))[1]
-        rows.append((name, format_int(consumer.says[counter]), cells))
+        rows.append((name, format_int(consumer.reported[counter]), cells))
     if not consumer.push:
-        rows.append(("waiting pulls", format_int(consumer.says["waiting"]), None))
+        rows.append(("waiting pulls", format_int(consumer.reported["waiting"]), None))
     elif expanded:
-        rows.append(("subscriber", "yes" if consumer.says["bound"] else "none", None))
+        rows.append(("subscriber", "yes" if consumer.reported["bound"] else "none", None))
     marks: list[Mark] = []
     for name, value, cells in rows:
         if lines < 1:

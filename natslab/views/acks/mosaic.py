@@ -41,10 +41,10 @@ def count_columns(state: State, plan: Plan, consumer: Consumer) -> list[dict[str
             overlap = max(0, min(b, columns[i].b) - max(a, columns[i].a) + 1)
             counts[i]["flight"] += overlap
             tracked[i] += overlap
-    if consumer.beyond:
+    if consumer.unlisted:
         # Their sequences are unknown, so spread them evenly after the last known one.
         parts = [max(0, min(c.b, consumer.delivered) - max(c.a, consumer.horizon + 1) + 1) for c in columns]
-        rest, left = sum(parts), consumer.beyond
+        rest, left = sum(parts), consumer.unlisted
         for i, part in enumerate(parts):
             if part:
                 share = min(part, round(left * part / rest))

@@ -111,7 +111,7 @@ def build_plan(state: State) -> Plan | None:
     if not last:
         return None
     tracked = sum(len(c.cells) for c in consumers)
-    if not any(c.runs or c.beyond for c in consumers) and tracked <= MAX_TRACKED:
+    if not any(c.runs or c.unlisted for c in consumers) and tracked <= MAX_TRACKED:
         plan = _plan_cells(state, stream, lanes, bands, hidden, last, right)
         if plan is not None:
             return plan

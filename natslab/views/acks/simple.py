@@ -156,7 +156,7 @@ class _Canvas:
     def is_known(self) -> bool:
         """Return whether the state of every message in the window is known, and the server agrees."""
         return not any(
-            analysis.find_mismatches(self.state, c) or (c.beyond and self.seqs[-1] > c.horizon)
+            analysis.find_mismatches(self.state, c) or (c.unlisted and self.seqs[-1] > c.horizon)
             for c in self.consumers
         )
 

@@ -94,14 +94,14 @@ def unsettled_cells(consumer: Consumer) -> list[Cell]:
 def compute_totals(state: State, consumer: Consumer) -> Totals:
     """Return a consumer's message counts by state at `state.now`, counting each message once."""
     count = Counter([cell.state for cell in consumer.cells.values() if cell.state in SETTLED])
-    redelivered, given_up = consumer.again, 0
+    redelivered, given_up = consumer.untracked_redelivered, 0
     for cell in unsettled_cells(consumer):
         count[consumer.shown(cell, state.now)] += 1
         redelivered += cell.attempt > 1
-        given_up += cell.attempt > 1 and cell.state == "exhausted" and cell.t <= consumer.says_t
+        given_up += cell.attempt > 1 and cell.state == "exhausted" and cell.t <= consumer.reported_at
     # The server stops counting an exhausted message when a late ack reaches it. With ack policy "all" that
     # depends on how many others are pending, so only its counter can tell.
-    redelivered -= min(given_up, max(0, redelivered - consumer.says.get("redelivered", redelivered)))
+    redelivered -= min(given_up, max(0, redelivered - consumer.reported.get("redelivered", redelivered)))
     tracked = consumer.waiting
     return Totals(
         flight=count["flight"] + consumer.pending - tracked,

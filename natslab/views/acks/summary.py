@@ -265,7 +265,7 @@ def _describe_healthy(state: State, plan: Plan, consumers: list[Consumer], timed
 
 def _explain_no_match(consumers: list[Consumer], totals: list[tuple[Consumer, Totals]]) -> str:
     """Return a sentence on why a fetch would get nothing, if the server agrees; otherwise ""."""
-    if any(t.stored for _, t in totals) or any(c.says.get("stored", 1) for c in consumers):
+    if any(t.stored for _, t in totals) or any(c.reported.get("stored", 1) for c in consumers):
         return ""
     consumer = consumers[0]
     if len(consumers) > 1:

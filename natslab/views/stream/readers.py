@@ -58,7 +58,7 @@ def build_reader(ledger: Ledger, consumer: Consumer) -> Reader:
         began=consumer.first - 1,
         out=ledger.count_unacked(consumer),
         due=ledger.count_undelivered(consumer),
-        pulls=consumer.says.get("waiting", 0),
+        pulls=consumer.reported.get("waiting", 0),
         ack=consumer.ack,
         wait=consumer.ack_wait,
         filters=consumer._filter_subjects,
