@@ -87,8 +87,6 @@ EXCEPTIONS = {
     },
     "commands.diagnose.why": {"course.commands.lessons", "course.commands.search"},
     "why.remedies": {"course.lessons.lessons"},
-    # `restart` also restarts the playground's clients.
-    "commands.lab.faults": {"course.playground.crew"},
     # Nothing imports this module, which only serves programs written for release 0.1.
     "_compat.labs": {"runtime.session"},
     # These read the version, which is in natslab/__init__.py.

@@ -16,9 +16,9 @@ from natslab.commands.common.results import Text
 from natslab.commands.common.server_names import ServerRef, is_role, pick_server
 from natslab.commands.lab import programs
 from natslab.commands.lab.held_messages import term_message
-from natslab.course.playground.crew import find_crew
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import loop
+from natslab.runtime.client_starters import ClientStarters
 from natslab.runtime.session import current_lab
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.process import config_check
@@ -151,8 +151,8 @@ def restart(context: Context, server: str | None) -> Text:
     if program := programs.find(context, server):
         program.restart()
         return programs.report(program, programs.describe_ready(program, "is ready again."))
-    if server and (crew := find_crew(context.lab, server)):
-        context.lab.do(crew.start(server))
+    if server and (start := context.lab.session.state(ClientStarters).get(server)):
+        context.lab.do(start())
         return Text(f"{server} is running again.", client=server, state="up")
     target = pick_server(server, ("down",))
     target.server.restart()

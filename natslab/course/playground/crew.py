@@ -8,6 +8,7 @@ import itertools
 import time
 from collections.abc import AsyncIterator, Callable, Coroutine
 from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING, Any
 
 import nats.errors
@@ -18,6 +19,7 @@ from natslab.clients.work import report_ready
 from natslab.course.playground.orders import SHOP
 from natslab.errors import CommandError
 from natslab.loop import loop
+from natslab.runtime.client_starters import ClientStarters
 
 if TYPE_CHECKING:
     from natslab.course.playground.levels import Level
@@ -82,6 +84,9 @@ class Crew:
         self._ordered_at = float("-inf")
         self._changing = asyncio.Lock()
         lab.session.state(_Slot).crew = self
+        self._starters = lab.session.state(ClientStarters)
+        self._starters.clear()  # those of the previous level
+        self._starters[SHOP] = partial(self.start, SHOP)
 
     @property
     def receivers(self) -> list[str]:
@@ -121,6 +126,7 @@ class Crew:
                 raise CommandError(f"Another client is called {name}.", f"End it first: %natslab kill {name}")
             client = await self.lab.connect(name, connect_timeout=10)  # a busy machine can need over 2 s
             process = self._processes[name] = _Process(client)
+            self._starters[name] = partial(self.start, name)
             if name == SHOP:
                 process.spawn(self._take_orders(process))
                 return
@@ -178,7 +184,6 @@ class _Slot:
     crew: Crew | None = None
 
 
-def find_crew(lab: Lab | None, member: str | None = SHOP) -> Crew | None:
-    """Return the crew that runs in a lab, if it has a client called `member`; else None."""
-    crew = lab.session.state(_Slot).crew if lab else None
-    return crew if crew and member in (SHOP, *crew.receivers) else None
+def find_crew(lab: Lab | None) -> Crew | None:
+    """Return the crew that runs in a lab; None if it is not a playground's."""
+    return lab.session.state(_Slot).crew if lab else None
