@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
+import venv
 import zipfile
 from pathlib import Path
 
@@ -17,6 +19,14 @@ from natslab._util.xdg import xdg_home
 from tests.kit import workshop
 
 ROOT = Path(__file__).parents[1]
+#: A name from each import path that a release documented, and that has moved since.
+FORMER_NAMES = {
+    "natslab.challenges.attempt": "Attempt", "natslab.challenges": "workloads", "natslab.checks": "restart",
+    "natslab.drill": "Drill", "natslab.events": "Pub", "natslab.exercises.shop": "Shop", "natslab.lab": "Lab",
+    "natslab.peers.catalogue": "find", "natslab.peers.rabbitmq": "start_rabbitmq",
+    "natslab.peers.redis": "start_redis", "natslab.practice": "Shop", "natslab.servers.binary": "version",
+    "natslab.servers.jsapi": "JetStreamError",
+}  # fmt: skip
 
 
 @pytest.fixture(scope="module")
@@ -66,6 +76,23 @@ def test_the_wheel_and_its_extension_have_the_version_of_the_package(wheel: Path
     with zipfile.ZipFile(wheel) as archive:
         (manifest,) = [n for n in archive.namelist() if n.endswith("labextensions/natslab/package.json")]
         assert json.loads(archive.read(manifest))["version"] == __version__
+
+
+@pytest.mark.slow
+def test_mypy_follows_the_former_public_paths(wheel: Path, tmp_path: Path) -> None:
+    venv.create(tmp_path / "venv")
+    (packages,) = (tmp_path / "venv").glob("lib/*/site-packages")
+    zipfile.ZipFile(wheel).extractall(packages)
+    lines = [f"from {module} import {name}" for module, name in FORMER_NAMES.items()]
+    lines += ["from natslab import checks", "checks.step(1)"]
+    (tmp_path / "program.py").write_text("\n".join(lines))
+    python = tmp_path / "venv" / "bin" / "python"
+    done = subprocess.run(
+        [sys.executable, "-m", "mypy", "--strict", "--python-executable", python, "program.py"],
+        cwd=tmp_path, capture_output=True, text=True,
+    )  # fmt: skip
+    errors = re.findall(r"^program.py:(\d+): error: .*\[(.+)\]$", done.stdout, re.MULTILINE)
+    assert errors == [(str(len(lines)), "arg-type")], done.stdout + done.stderr
 
 
 @pytest.mark.soak

@@ -157,6 +157,15 @@ MOVED = {
     "natslab.views.wire.words": "natslab.views.wire.summary",
 }
 
+#: The former paths that programs were told to import. Type checkers cannot follow an alias, so
+#: hatch_build.py writes a stub for each of these. It runs this file, which must not import natslab.
+PUBLIC = (
+    "natslab.challenges.attempt", "natslab.challenges.workloads", "natslab.checks", "natslab.drill",
+    "natslab.events", "natslab.exercises.shop", "natslab.lab", "natslab.peers.catalogue",
+    "natslab.peers.rabbitmq", "natslab.peers.redis", "natslab.practice", "natslab.servers.binary",
+    "natslab.servers.jsapi",
+)  # fmt: skip
+
 
 def current_path(name: str) -> str:
     """Return the current import path of the module `name`; `name` itself if it has not moved."""
