@@ -15,8 +15,8 @@ from natslab.course.lessons.work_archive import INDEX, pack_work, unpack_work
 from natslab.errors import CommandError, LabError
 from natslab.operations.deployment.importing.files import read_servers
 from natslab.servers.config import tenancy, topology
+from tests.course.lessons.test_work import MARKER, hand_out, restore, zipped
 from tests.kit.systems import IS_WINDOWS, posix_only
-from tests.learning.test_work import MARKER, hand_out, restore, zipped
 
 SPECIAL = ["C:", "C:x", "a:stream", "a\\b", "a?", "NUL", "con.txt", "Com1 .tar.gz", "a.", "a ", "GIT~1"]
 

@@ -20,7 +20,7 @@ from natslab.course.lessons import notebook_file
 from natslab.course.lessons.lessons import catalogue, shipped
 from natslab.course.lessons.search import Index, read_lesson, split_excerpt
 from natslab.errors import CommandError
-from tests.learning.test_search import ODD_QUESTIONS, QUESTIONS
+from tests.course.lessons.test_search import ODD_QUESTIONS, QUESTIONS
 from tests.manual import ROOT
 from tests.plugins.missing_programs import require
 from website import api, links, recordings, search, sources

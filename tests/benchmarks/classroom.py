@@ -22,7 +22,7 @@ from natslab.course.lessons import bets
 from natslab.loop import loop
 from natslab.loop import run as run_on_loop
 from tests.benchmarks.measure import ROOT, Row, at_most, environment
-from tests.classroom.own_servers import OwnServers
+from tests.course.classroom.own_servers import OwnServers
 from tests.kit.foreign import go, until
 
 LEARNERS = 300

@@ -12,7 +12,7 @@ from pathlib import Path
 import natslab
 from natslab.tools.explorer.result import Exploration
 from tests.benchmarks.measure import Row, at_least, at_most, environment, interleaved, middle, ratio
-from tests.programs.samples import PAIRS
+from tests.kit.sample_programs import PAIRS
 
 REPEATS = 5
 REPLAYS = 20  # of each schedule

@@ -25,7 +25,7 @@ from tests import manual
 from tests.browser.animation import animation
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.browser.playground.tab import SLOW, visit
-from tests.programs.samples import documented_exploration
+from tests.kit.sample_programs import documented_exploration
 
 IMAGES = manual.VIEWS.parent / "images"
 

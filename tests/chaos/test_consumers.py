@@ -12,7 +12,7 @@ from hypothesis.stateful import rule
 
 from natslab.runtime.lab import Lab
 from tests.kit.clusters import ask, led, remove, soon
-from tests.lab.test_consumer_model import Consumers, play
+from tests.views.test_consumer_model import Consumers, play
 
 pytestmark = pytest.mark.lab(servers=3)
 

@@ -10,4 +10,7 @@
 - `wording`, `refusals`: assertions that survive rewording, and the stable text for a snapshot
 - `nsc`: an nsc store in a temporary folder; `shell`: an IPython shell; `seeded`: repeatable Hypothesis runs
 - `lives`: synthetic tapes, generated from a seed
+- `external`, `deployment_files`, `terminal`: fixtures that a `conftest.py` or a test file imports
+- `troubles`: workloads that cause real problems; `sample_programs`: small programs to run in a lab or explore
+- `probing`, `probes`, `relay`: experiments with the official clients
 """

@@ -1,8 +1,8 @@
 """The solutions of the built-in challenges.
 
-The reference is the `%%writefile` cell of the capstone's notebook. `tests/challenges/solutions/FOLDER.toml`
-has the wrong ones, each as edits of the reference or of a `file`, and names further correct ones in
-`tests/data/challenges`:
+The reference is the `%%writefile` cell of the capstone's notebook.
+`tests/course/challenges/solutions/FOLDER.toml` has the wrong ones, each as edits of the reference or of a
+`file`, and names further correct ones in `tests/data/challenges`:
 
     [[wrong]]
     title = "acks first"
@@ -27,7 +27,7 @@ from natslab.course.challenges.grader import check_challenge
 from natslab.course.lessons.lessons import shipped
 
 CHALLENGES = list_challenges(BUILTIN, [])
-SOLUTIONS = Path(__file__).parents[1] / "challenges" / "solutions"
+SOLUTIONS = Path(__file__).parents[1] / "course" / "challenges" / "solutions"
 DATA = Path(__file__).parents[1] / "data" / "challenges"
 
 

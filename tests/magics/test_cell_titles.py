@@ -9,8 +9,8 @@ from natslab.course.authoring.front_end import open_copy
 from natslab.course.lessons import editions
 from natslab.magics.editor.lines import find_commands
 from natslab.playback.lesson_picture import MIME
+from tests.course.rewind.test_rewind import NAME, Learner, author_edition, opened
 from tests.kit.waiting import TIMEOUT
-from tests.magics.test_rewind import NAME, Learner, author_edition, opened
 
 DRAW = "%natslab picture routing"
 

@@ -18,7 +18,7 @@ from natslab.course.lessons.lessons import catalogue
 from natslab.course.lessons.sections import sections
 
 LESSONS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
-#: A capstone has stages instead of predictions, proofs and pictures; see tests/challenges.
+#: A capstone has stages instead of predictions, proofs and pictures; see tests/course/challenges.
 GUIDED = [path for path in LESSONS if "-capstone-" not in path.name]
 
 

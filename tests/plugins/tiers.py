@@ -25,10 +25,16 @@ SLOW_MARKERS = {"slow", "soak", "alone"}
 PROCESS_EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 #: These take longest. If they started last, the other workers would be idle until they end.
 SLOWEST = (
-    "notebooks/", "tests/notebooks/", "tests/programs/", "tests/released/", "tests/challenges/",
-    "tests/magics/", "tests/sources/", "tests/servers/", "tests/snippets/", "tests/lab/", "tests/test_",
-    "tests/attached/", "tests/metrics/", "tests/explain/", "tests/browser/test_reading.py",
-    "tests/browser/workbench/", "tests/browser/test_", "tests/views/",
+    "notebooks/", "tests/notebooks/", "tests/tools/explorer/", "tests/testing/",
+    "tests/servers/test_program_", "tests/util/test_user_secrets.py", "tests/playback/test_result_folder.py",
+    "tests/released/", "tests/course/challenges/", "tests/course/rewind/", "tests/course/fence/",
+    "tests/magics/", "tests/course/commands/test_stopped_lab.py", "tests/sources/", "tests/servers/",
+    "tests/clients/", "tests/tools/peers/", "tests/tools/snippets/", "tests/why/", "tests/runtime/",
+    "tests/tape/test_ledger_runs.py", "tests/views/test_consumer_model.py",
+    "tests/playback/test_jetstream_scale.py", "tests/test_", "tests/cli/", "tests/util/", "tests/patches/",
+    "tests/course/test_", "tests/commands/test_untrusted_names.py", "tests/operations/doctor/",
+    "tests/operations/survey/", "tests/views/test_attached_", "tests/operations/metrics/", "tests/explain/",
+    "tests/browser/test_reading.py", "tests/browser/workbench/", "tests/browser/test_", "tests/views/",
 )  # fmt: skip
 
 

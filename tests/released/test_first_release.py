@@ -26,7 +26,7 @@ LESSONS = Path(__file__).parents[2] / "notebooks"
 
 def test_released_api_is_still_present() -> None:
     today = rows()
-    # `**options` are named parameters now: see tests/lab/test_sessions.py
+    # `**options` are named parameters now: see tests/runtime/test_sessions.py
     today["class Lab"].add("up(options@8)")
     lines = (RELEASED / "surface.tsv").read_text(encoding="utf-8").splitlines()
     gone = {

@@ -9,8 +9,8 @@ import pytest
 from playwright.sync_api import expect
 
 from natslab.loop import run
-from tests.attached import troubles
 from tests.browser.workbench.conftest import Bench
+from tests.kit import troubles
 from tests.kit.foreign import PASSWORD, Foreign
 
 pytestmark = pytest.mark.browser

@@ -20,7 +20,7 @@ from tests.browser.playground.tab import SLOW, visit
 from tests.browser.reader import CARD
 from tests.browser.seat import FOLDER, Seat
 from tests.browser.slow_link import SlowLink
-from tests.classroom.conftest import Forward
+from tests.course.classroom.conftest import Forward
 from tests.kit import workshop
 
 pytestmark = [pytest.mark.browser, pytest.mark.soak]

@@ -1,0 +1,1 @@
+from tests.kit.terminal import typed  # noqa: F401

@@ -1,0 +1,1 @@
+from tests.kit.deployment_files import read, start, write  # noqa: F401

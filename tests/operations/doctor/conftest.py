@@ -1,0 +1,1 @@
+from tests.kit.external import deployment, monitored, shop  # noqa: F401

@@ -1,0 +1,1 @@
+from tests.kit.external import deployment, monitored  # noqa: F401

@@ -1,1 +1,0 @@
-"""The user's own programs: the client proxy, the pytest fixture and the explorer."""

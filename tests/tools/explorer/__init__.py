@@ -1,0 +1,1 @@
+"""The explorer, which runs the user's own programs under faults."""

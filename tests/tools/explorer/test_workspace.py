@@ -1,0 +1,181 @@
+"""A run under faults gets copies of the files that the program's arguments name, never the user's own."""
+
+import contextlib
+import os
+import sqlite3
+from pathlib import Path
+from random import Random
+
+import pytest
+
+import natslab
+from natslab import CommandError
+from natslab.course.challenges.attempt import Attempt
+from natslab.servers.programs.launch import Launch
+from natslab.tools.explorer import workspace
+from tests.kit.sample_programs import source
+from tests.kit.systems import IS_WINDOWS, needs_links
+
+FILES = (
+    "worker.py worker.js trace.js run.sh a.go b.go state.py orders.db3 ledger app.yaml orders.db "
+    "data/seen.json "
+    "worker/__main__.py node_modules/nats/index.js .git/HEAD env/pyvenv.cfg env/bin/python ../outer.json"
+)
+
+
+@pytest.fixture
+def project(tmp_path, monkeypatch):
+    for name in FILES.split():
+        path = tmp_path / "home" / "project" / name
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text("mine")
+    monkeypatch.chdir(tmp_path / "home" / "project")
+    Path("tool").write_text("#!/bin/sh")
+    Path("link").symlink_to("ledger")
+    Path("data/link").symlink_to(Path("ledger").absolute())
+    Path("data/loop").symlink_to(".")
+    if not IS_WINDOWS:
+        os.mkfifo("data/pipe")
+    return Path.cwd()
+
+
+@pytest.fixture
+def folder(tmp_path):
+    (tmp_path / "lab" / "work").mkdir(parents=True)
+    return tmp_path / "lab" / "work"
+
+
+def launch(command):
+    return Launch(command.split(), Path.cwd(), {"PWD": os.getcwd()})
+
+
+@pytest.mark.parametrize(
+    ("command", "code", "noted"),
+    [
+        ("python worker.py", "worker.py", ""),
+        ("python3.11 -u worker.py state.py", "worker.py", "state.py"),
+        ("python -m worker ledger", "", "ledger"),
+        ("python -c pass state.py", "", "state.py"),
+        ("python -m coverage run worker.py", "worker.py", ""),
+        ("node -r ./trace.js worker.js --config=app.yaml", "trace.js worker.js", "app.yaml"),
+        ("node . ledger", ".", "ledger"),
+        ("sh run.sh node worker.js ledger", "run.sh worker.js", "ledger"),
+        ("go run a.go b.go orders.db3", "a.go b.go", "b.go orders.db3"),
+        ("timeout 9 ./tool ledger", "tool", "tool ledger"),
+        ("nice env/bin/python worker.py", "env/bin/python worker.py", ""),
+        ("/opt/worker ledger", "", "ledger"),
+    ],
+)
+def test_only_code_stays_in_the_project(project, folder, command, code, noted):
+    isolated = workspace.isolate(launch(command), folder)
+    assert [word for word in isolated.argv if str(project) in word] == [
+        str(project / n) for n in code.split()
+    ]
+    notes = workspace.describe_files(launch(command))
+    assert all(name in note for name, note in zip(noted.split(), notes, strict=True))
+    assert isolated.env["PWD"] == str(folder)
+
+
+@pytest.mark.parametrize(
+    ("argument", "inner"),
+    [
+        *((name, "") for name in ("orders.db3", "data/seen.json", "../outer.json", "--db=ledger")),
+        pytest.param("link", "", marks=needs_links),
+        pytest.param("data/", "link", marks=needs_links),
+        ("./data", "seen.json"),
+        (".", "ledger"),
+    ],
+)
+def test_data_is_found_but_is_a_copy(project, folder, argument, inner):
+    isolated = workspace.isolate(launch(f"python worker.py {argument}"), folder)
+    copy = folder / isolated.argv[2].removeprefix("--db=") / inner
+    assert copy.read_text() == "mine"
+    assert copy.resolve().is_relative_to(folder) and copy.stat().st_nlink == 1
+
+
+@needs_links
+def test_copy_of_a_project_shares_only_its_packages(project, folder):
+    (folder / "ledger").write_text("setup")
+    workspace.isolate(launch("npm --prefix . start"), folder)
+    assert (folder / "node_modules").resolve() == project / "node_modules"
+    assert not {".git", "env"} & set(os.listdir(folder))
+    assert (folder / "ledger").read_text() == "setup"
+
+
+def test_state_starts_empty_and_setup_takes_precedence(project, folder):
+    (folder / "worker").mkdir()
+    original = launch(f"python worker.py orders.db data worker/ {project}/ledger")
+    assert workspace.isolate(original, folder).argv[2:] == original.argv[2:]
+    assert list(folder.rglob("*")) == [folder / "worker"]
+    assert len(workspace.describe_files(original)) == 4
+
+
+def test_open_database_is_copied_with_its_journal(project, folder):
+    with contextlib.closing(sqlite3.connect("live.s3db")) as db:
+        db.executescript("pragma journal_mode=wal; create table t (n); insert into t values (1)")
+        workspace.isolate(launch("python worker.py live.s3db"), folder)
+    with contextlib.closing(sqlite3.connect(folder / "live.s3db")) as copy:
+        assert copy.execute("select * from t").fetchall() == [(1,)]
+
+
+def test_too_much_data_is_refused_before_it_is_copied(project, folder):
+    os.truncate("data/seen.json", workspace.MAX_SIZE + 1)
+    with pytest.raises(CommandError, match="data/"):
+        workspace.isolate(launch("python worker.py data/"), folder)
+    assert not os.listdir(folder)
+
+
+APPENDS = source(
+    'open(sys.argv[1], "a").write("+")\n'
+    'async for _ in (await nc.subscribe("go")).messages:\n await nc.publish("done")'
+)
+
+
+@pytest.mark.slow
+def test_each_run_of_an_exploration_starts_from_the_users_file(project):
+    Path("worker.py").write_text(APPENDS)
+    Path("scenario.py").write_text(
+        "FAULTS = ['kill']\n"
+        "async def setup(nc, folder): pass\n"
+        "async def workload(nc, folder): await nc.publish('go')\n"
+        "async def invariant(nc, folder): assert (text := (folder / 'ledger').read_text()) == 'mine+', text\n"
+    )
+    result = natslab.explore("scenario.py", "python worker.py ledger", only="kill after publish done 1")
+    assert (result.finding.reason, Path("ledger").read_text()) == ("mine++", "mine")
+    assert "ledger" in result.notes[0]
+
+
+def test_judge_starts_the_program_on_a_copy(project, folder, nats_lab):
+    Path("worker.py").write_text(APPENDS)
+    attempt = Attempt("stage", ["python", "worker.py", "ledger"], Random(1), folder, print)
+    attempt.start_program(nats_lab, "worker")
+    assert [path.read_text() for path in (*folder.glob("*/ledger"), Path("ledger"))] == ["mine+", "mine"]
+    assert "ledger" in attempt.notes[0]
+
+
+@pytest.mark.parametrize("command", ["/opt/shop node ledger", "python -m worker --lang python ledger"])
+def test_data_after_the_name_of_an_interpreter_is_copied(project, folder, command):
+    assert workspace.isolate(launch(command), folder).argv[-1] == "ledger"
+    assert (folder / "ledger").read_text() == "mine"
+
+
+@pytest.mark.parametrize(
+    ("name", "text", "others"),
+    [
+        ("app.yaml", "include: base.toml\ndb: orders.db3\nx: ../outer.json", "base.toml data/ca.pem"),
+        ("app.yaml", "state: data/seen.json", ""),
+        ("app.json", '{"extends": "./data/seen.json"}', "data/seen.json"),
+        ("data/app.ini", "a=seen.json\nb=../app.yaml", "data/seen.json app.yaml"),
+        ("app.conf", "include data/*.pem", "data/ca.pem"),
+        ("ledger", "base.toml", ""),
+    ],
+)
+def test_configuration_is_copied_with_what_it_includes(project, folder, name, text, others):
+    Path("base.toml").write_text("ca = 'data/ca.pem'  # see app.yaml")
+    Path("data/ca.pem").touch()
+    Path(name).write_text(text)
+    original, expected = launch(f"python worker.py {name}"), {name, *others.split()}
+    workspace.isolate(original, folder)
+    assert {path.relative_to(folder).as_posix() for path in folder.rglob("*") if path.is_file()} == expected
+    notes = " ".join(workspace.describe_files(original)).replace(os.sep, "/")
+    assert all(file in notes for file in expected)
