@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 import natslab
+from natslab._compat.moved_modules import current_path
 from natslab.course.lessons.editions import source_of
 from tests.released.checks import read_json
 from website import api
@@ -68,7 +69,7 @@ def is_package(name):
 
 def find_undocumented(text):
     """Return the names in a text that the reference lacks: paths, `lab.NAME` and `lab.NAME.NAME`."""
-    missing = {path for path in find_paths(text) if not is_documented(path)}
+    missing = {p for p in find_paths(text) if not (is_documented(p) or is_documented(current_path(p)))}
     for first, second in re.findall(r"(?:(?<![\w./-])lab|current\(\))\.(\w+)(?:\([^()]*\))?\.?(\w*)", text):
         if first in ("backup", "html", "ipynb", "py", "tape") and not second:  # file names
             continue
@@ -88,6 +89,17 @@ def result_type(name):
         filter(None, (getattr(member, key, None) for key in ("fget", "func", "__func__"))), member
     )
     return re.sub(r"\w+\.", "", function.__annotations__["return"])
+
+
+def test_only_the_upgrade_notes_use_a_former_path():
+    current = ("natslab.events", "natslab.testing.plugin")  # public names of modules that lie elsewhere
+    users = {
+        place
+        for place, text in TEXTS.items()
+        for path in find_paths(text)
+        if current_path(path) != path and not path.startswith(current)
+    }
+    assert users == {"upgrading.md"}
 
 
 def test_the_reference_has_every_name_that_users_are_shown():
