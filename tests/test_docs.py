@@ -93,6 +93,13 @@ def test_documented_make_targets_exist(page: Path) -> None:
     assert set(re.findall(r"(?:`|^)make ([\w-]+)", text_of(page), re.MULTILINE)) <= targets
 
 
+@each_page
+def test_documented_source_files_exist(page: Path) -> None:
+    paths = re.findall(r"[`=]((?:natslab|tests|labextension/src|website)/[\w/.-]*)`", text_of(page))
+    to_be_written = re.compile("[A-Z]{2}|hello")
+    assert [path for path in paths if not (to_be_written.search(path) or (ROOT / path).exists())] == []
+
+
 def test_readme_lists_every_page() -> None:
     readme = text_of(ROOT / "README.md")
     assert [p.name for p in (ROOT / "docs").glob("*.md") if f"(docs/{p.name})" not in readme] == []

@@ -9,6 +9,8 @@ from functools import cache
 from graphlib import CycleError, TopologicalSorter
 from pathlib import Path
 
+from tests.manual import blocks
+
 ROOT = Path(__file__).parents[1] / "natslab"
 #: Folders whose packages are layers of their own.
 GROUPS = {"course", "operations", "tools"}
@@ -173,6 +175,26 @@ def test_modules_import_only_lower_layers_apart_from_the_exceptions() -> None:
 
 def test_every_package_has_a_layer() -> None:
     assert {layer_of(short_name(module)) for module in FILES} - GROUPS == LAYER.keys()
+
+
+def test_the_diagram_of_the_architecture_has_every_layer_in_order() -> None:
+    (diagram,) = blocks(ROOT.parent / "docs" / "architecture.md", "diagram")
+    drawn, group = [], ""
+    for line in filter(None, diagram.splitlines()):
+        name = line[14:].split()[0].rstrip("/")
+        if name in GROUPS:
+            group = name
+        else:
+            drawn.append(f"{group}.{name}" if line[14] == " " else name)
+    assert set(drawn) == LAYER.keys() - {"__init__", "__main__"}
+    assert drawn == sorted(drawn, key=lambda name: -LAYER[name])
+
+
+def test_every_package_has_a_folder_of_tests() -> None:
+    packages = [name for name in LAYER if (ROOT / name.replace(".", "/")).is_dir()]
+    folders = {name: ROOT.parent / "tests" / name.lstrip("_").replace(".", "/") for name in packages}
+    folders["_compat"] = ROOT.parent / "tests" / "released"
+    assert [name for name, path in folders.items() if not any(path.glob("test_*.py"))] == []
 
 
 def test_no_import_cycle_between_modules() -> None:

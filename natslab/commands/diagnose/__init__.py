@@ -1,1 +1,1 @@
-"""The commands that find causes: `doctor`, `sample`, `explain` and `nats errors`."""
+"""The commands that find causes: `doctor`, `why`, `snippet`, `sample`, `explain` and `nats errors`."""

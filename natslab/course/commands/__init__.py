@@ -1,1 +1,1 @@
-"""Commands for lessons: bets, tasks, progress, the clinic and live classes."""
+"""The course's commands: predictions, tasks, progress, challenges, the playground, the clinic and classes."""

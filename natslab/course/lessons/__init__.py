@@ -1,1 +1,1 @@
-"""Bets before a run, tasks with a check, and later recall of what was missed. Independent of NATS."""
+"""Lessons as files: predictions, tasks, learners' copies, progress and search. Independent of NATS."""
