@@ -52,12 +52,6 @@ def read_seed(public: str, keystore: Path) -> str:
     )
 
 
-def save_seed(new_seed: str, home: Path | None = None) -> str:
-    """Write a seed to the keystore in `home`, and return its public key."""
-    writing.write_files(_seed_files([new_seed], home))
-    return keys.public_key(new_seed)
-
-
 def _key_path(public: str) -> Path:
     """Return the path of a public key's seed file, relative to the keystore."""
     return Path("keys", public[:1], public[1:3], f"{public}.nk")

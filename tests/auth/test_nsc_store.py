@@ -20,7 +20,7 @@ from natslab.commands.auth.mappings import check_targets
 from natslab.errors import ClientError, NatslabError
 from natslab.loop import run
 from natslab.servers.config.trust import Trust
-from tests.kit.nsc import create_store, files, holder, resign, seed_file
+from tests.kit.nsc import create_store, files, holder, resign, save_seed, seed_file
 from tests.kit.refusals import refused
 from tests.kit.standalone import Standalone
 from tests.kit.streams import go, refusal
@@ -194,7 +194,7 @@ def test_default_permissions_apply_only_to_users_without_any():
 @pytest.mark.parametrize("strict", [False, True])
 def test_signing_works_with_offline_identity_keys(strict):
     operator = holder("ACME")
-    plain = store.save_seed(keys.generate_seed("account"))
+    plain = save_seed(keys.generate_seed("account"))
     resign("ACME", strict_signing_key_usage=strict)
     resign("TEAM", signing_keys=[plain])
     go("auth account keys add TEAM sensor --pub-allow telemetry")

@@ -11,7 +11,7 @@ import pytest
 from natslab.auth import claims, keys, store
 from natslab.auth.store import Operator
 from natslab.errors import CommandError
-from tests.kit.nsc import create_store, files, holder, resign, seed_file
+from tests.kit.nsc import create_store, files, holder, resign, save_seed, seed_file
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal
 from tests.kit.wording import mentions, stable
@@ -147,7 +147,7 @@ def test_a_change_of_signer_is_reported():
 
 
 def test_a_user_names_its_account_only_when_a_signing_key_signs_it():
-    plain = store.save_seed(keys.generate_seed("account"))
+    plain = save_seed(keys.generate_seed("account"))
     resign("TEAM", signing_keys=[plain])
     assert (
         go(f"auth user add ann TEAM --key {plain}").facts["nats"]["issuer_account"] == holder("TEAM").subject

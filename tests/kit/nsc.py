@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from natslab.auth import claims, store
+from natslab.auth import claims, keys, store, writing
 from natslab.auth.store import Operator
 from tests.kit.streams import go
 
@@ -15,6 +15,12 @@ def create_store(folder, monkeypatch):
     go("auth operator add ACME")
     go("auth account add TEAM")
     go("auth user add joe TEAM")
+
+
+def save_seed(seed):
+    """Write a seed to the keystore, and return its public key."""
+    writing.write_files(store._seed_files([seed], None))
+    return keys.public_key(seed)
 
 
 def holder(name):

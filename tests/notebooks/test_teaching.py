@@ -9,18 +9,36 @@ from pathlib import Path
 
 import pytest
 
-from natslab.course.authoring.attempts import Attempt
+from natslab.course.authoring.attempts import Attempt, _is_setup, task_cells
 from natslab.course.lessons import editions
+from natslab.course.lessons.tasks import is_empty_gap, parse_task
 from tests.kit.solutions import TASKS, attempts_of
 
 LESSONS = sorted({path for path, _ in TASKS})
+
+
+def is_inert(attempt: Attempt) -> bool:
+    """Whether an attempt leaves the kernel as it is: it runs no code, and the check then runs no assert."""
+    gap, check = task_cells(attempt.notebook)[attempt.task]
+    cells = attempt.notebook.cells
+    if not is_empty_gap(attempt.source) or any(map(_is_setup, cells[gap + 1 : check])):
+        return False
+    return not parse_task(attempt.task, cells[check].source.lstrip().partition("\n")[2]).click
+
+
+def run_after_gap(gap: Attempt, attempt: Attempt, timeout: int) -> tuple[str, str]:
+    """Return the verdicts on a task's gap and on another attempt. An inert gap shares its kernel."""
+    if not is_inert(gap):
+        return gap.run(timeout), attempt.run(timeout)
+    cells = attempt._execute([*gap.cells(), *attempt.cells()[-2:]], timeout)
+    return gap._read_verdict(cells[:-2]), attempt._read_verdict(cells)
 
 
 @functools.cache
 def try_task(path: Path, task: str) -> list[tuple[Attempt, str]]:
     """Return the gap and each wrong solution with its verdict."""
     gap, first, *others = attempts = [a for a in attempts_of(path) if a.task == task and a.kind != "solution"]
-    verdicts = [*first.run_after(gap, timeout=120), *(attempt.run(timeout=120) for attempt in others)]
+    verdicts = [*run_after_gap(gap, first, timeout=120), *(attempt.run(timeout=120) for attempt in others)]
     return list(zip(attempts, verdicts, strict=True))
 
 

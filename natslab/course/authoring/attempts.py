@@ -10,7 +10,7 @@ from typing import Any, Literal
 from natslab.course.authoring import nbval_marks, outputs
 from natslab.course.lessons import editions, marks
 from natslab.course.lessons.sections import needed_cells
-from natslab.course.lessons.tasks import SIGNS, is_empty_gap, parse_task
+from natslab.course.lessons.tasks import SIGNS
 
 Kind = Literal["gap", "wrong solution", "solution"]
 
@@ -57,22 +57,6 @@ class Attempt:
         fails, or a cell that the task needs.
         """
         return self._read_verdict(self._execute(self.cells(), timeout))
-
-    @property
-    def is_inert(self) -> bool:
-        """Whether it leaves the kernel as it is: it runs no code, and the check then runs no assert."""
-        gap, check = task_cells(self.notebook)[self.task]
-        cells = self.notebook.cells
-        if not is_empty_gap(self.source) or any(map(_is_setup, cells[gap + 1 : check])):
-            return False
-        return not parse_task(self.task, cells[check].source.lstrip().partition("\n")[2]).click
-
-    def run_after(self, gap: Attempt, timeout: int = 60) -> tuple[str, str]:
-        """Return the verdicts on the task's `gap` and on this attempt. An inert gap shares its kernel."""
-        if not gap.is_inert:
-            return gap.run(timeout), self.run(timeout)
-        cells = self._execute([*gap.cells(), *self.cells()[-2:]], timeout)
-        return gap._read_verdict(cells[:-2]), self._read_verdict(cells)
 
     def _execute(self, cells: list[Any], timeout: int) -> list[Any]:
         """Run cells in a new kernel, and return them with their outputs."""
