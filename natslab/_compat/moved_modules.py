@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import importlib
 import importlib.machinery
+import importlib.util
 import sys
 from collections.abc import Sequence
-from types import ModuleType
+from types import CodeType, ModuleType
 
 #: Former path -> current path. A package takes its submodules along; if one of them moved on its own,
 #: list it under the package's current path.
@@ -183,10 +184,26 @@ class MovedModuleFinder:
     def find_spec(
         name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> importlib.machinery.ModuleSpec | None:
-        """Return a spec if `name` is a former path, else None."""
+        """Return a spec if `name` is a former path of a module that exists, else None."""
         if not name.startswith("natslab.") or current_path(name) == name:
             return None
-        return importlib.machinery.ModuleSpec(name, MovedModuleFinder)  # type: ignore[arg-type]
+        if (current := importlib.util.find_spec(current_path(name))) is None:
+            return None
+        spec = importlib.machinery.ModuleSpec(name, MovedModuleFinder, origin=current.origin)  # type: ignore[arg-type]
+        spec.submodule_search_locations = current.submodule_search_locations
+        return spec
+
+    @staticmethod
+    def get_code(name: str) -> CodeType | None:
+        """Return the code of the module with this former path, for `python -m`."""
+        current = importlib.util.find_spec(current_path(name))
+        return current and current.loader.get_code(current.name)  # type: ignore[union-attr, return-value]
+
+    @staticmethod
+    def get_data(path: str) -> bytes:
+        """Return the bytes of a package's file, for `pkgutil.get_data`."""
+        with open(path, "rb") as file:
+            return file.read()
 
     @staticmethod
     def create_module(spec: importlib.machinery.ModuleSpec) -> ModuleType:

@@ -3,6 +3,8 @@
 The lists leave out programs, modules for one operating system, and the internals of `natslab.tools.snippets`.
 """
 
+import importlib.util
+import pkgutil
 import subprocess
 import sys
 
@@ -48,6 +50,19 @@ def test_a_moved_package_gives_the_same_class():
 def test_a_module_that_never_existed_is_not_found():
     with pytest.raises(ModuleNotFoundError):
         import natslab.servers.clients.never  # noqa: F401
+    assert importlib.util.find_spec("natslab.peers.never") is None
+
+
+@pytest.mark.slow
+def test_a_former_path_leads_to_the_files_and_can_be_run(tmp_path):
+    code = (
+        "import importlib.util, pkgutil; print(importlib.util.find_spec('natslab.checks').origin); "
+        "print(len(pkgutil.get_data('natslab.learning', 'search.toml')))"
+    )
+    origin, size = subprocess.check_output([sys.executable, "-c", code], text=True).splitlines()
+    assert origin == importlib.util.find_spec("natslab.course.crash_tests").origin
+    assert int(size) == len(pkgutil.get_data("natslab.course.lessons", "search.toml"))
+    subprocess.run([sys.executable, "-m", "natslab.exercises.shop"], check=True, cwd=tmp_path)
 
 
 @pytest.mark.slow
