@@ -14,9 +14,10 @@ from tests.manual import blocks
 ROOT = Path(__file__).parents[1] / "natslab"
 #: Folders whose packages are layers of their own.
 GROUPS = {"course", "operations", "tools"}
-#: From the lowest layer to the highest. Packages in one line may import each other, but not in a cycle.
+#: From the lowest layer to the highest. Packages in one line do not import each other.
 ORDER = [
-    "_compat _patches _system _util errors",
+    "_compat _patches _system errors",
+    "_util",
     "loop",
     "explain",
     "drawing",
@@ -46,7 +47,9 @@ ORDER = [
     "course.rewind",
     "course.authoring",
     "magics",
-    "__init__ __main__ cli extend testing",
+    "__init__",
+    "cli",
+    "__main__ extend testing",
 ]
 LAYER = {name: n for n, names in enumerate(ORDER) for name in names.split()}
 # Lower layers that a layer still must not import.
@@ -76,6 +79,11 @@ CEILINGS = {
     "tools.peers": "servers",
     "course.lessons": "explain",
     "course.server_extension": "explain",
+    "course.challenges": "tools.explorer",
+    "course.classroom": "tools.explorer",
+    "course.crash_tests": "tools.explorer",
+    "course.playground": "tools.explorer",
+    "course.practice_systems": "tools.explorer",
 }
 # Every import that points upwards, by the importing module.
 EXCEPTIONS = {
@@ -91,6 +99,8 @@ EXCEPTIONS = {
     "why.remedies": {"course.lessons.lessons"},
     # Nothing imports this module, which only serves programs written for release 0.1.
     "_compat.labs": {"runtime.session"},
+    # An error's text is escaped and redacted.
+    "errors": {"_util.escaping", "_util.redaction"},
     # These read the version, which is in natslab/__init__.py.
     "commands.backup.editing": {"__init__"},
     "tape.tape": {"__init__"},
@@ -157,7 +167,9 @@ def layer_of(name: str) -> str:
 
 def is_allowed(importer: str, imported: str) -> bool:
     """Whether the rules, without their exceptions, let one layer import another."""
-    if LAYER[imported] > LAYER[importer] or imported in FORBIDDEN.get(importer, ()):
+    if imported == importer:
+        return True
+    if LAYER[imported] >= LAYER[importer] or imported in FORBIDDEN.get(importer, ()):
         return False
     is_same_group = importer.split(".")[0] == imported.split(".")[0]
     return is_same_group or LAYER[imported] <= LAYER[CEILINGS.get(importer, importer)]
@@ -180,7 +192,9 @@ def test_every_package_has_a_layer() -> None:
 def test_the_diagram_of_the_architecture_has_every_layer_in_order() -> None:
     (diagram,) = blocks(ROOT.parent / "docs" / "architecture.md", "diagram")
     drawn, group = [], ""
-    for line in filter(None, diagram.splitlines()):
+    for line in diagram.splitlines():
+        if not line[14:35].strip():  # empty, or the rest of a description
+            continue
         name = line[14:].split()[0].rstrip("/")
         if name in GROUPS:
             group = name
