@@ -84,9 +84,6 @@ class Crew:
         self._ordered_at = float("-inf")
         self._changing = asyncio.Lock()
         lab.session.state(_Slot).crew = self
-        self._starters = lab.session.state(ClientStarters)
-        self._starters.clear()  # those of the previous level
-        self._starters[SHOP] = partial(self.start, SHOP)
 
     @property
     def receivers(self) -> list[str]:
@@ -126,7 +123,7 @@ class Crew:
                 raise CommandError(f"Another client is called {name}.", f"End it first: %natslab kill {name}")
             client = await self.lab.connect(name, connect_timeout=10)  # a busy machine can need over 2 s
             process = self._processes[name] = _Process(client)
-            self._starters[name] = partial(self.start, name)
+            self.lab.session.state(ClientStarters)[name] = partial(self.start, name)
             if name == SHOP:
                 process.spawn(self._take_orders(process))
                 return
