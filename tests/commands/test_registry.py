@@ -340,6 +340,14 @@ def test_new_process_loads_commands_from_packages(line: str) -> None:
     subprocess.run([sys.executable, "-c", program, line], check=True)
 
 
+@pytest.mark.slow
+def test_building_the_index_finds_the_commands_of_every_package() -> None:
+    """In a new process, because earlier tests have imported the modules that the index lists."""
+    code = "from natslab.commands.catalogue import build_index; print(build_index(), end='')"
+    built = subprocess.check_output([sys.executable, "-c", code], text=True)
+    assert built == INDEX_FILE.read_text(encoding="utf-8")
+
+
 def test_the_command_index_is_up_to_date() -> None:
     assert INDEX_FILE.read_text() == build_index(), "Run: make docs"
 
