@@ -9,7 +9,7 @@ from natslab.course.lessons.experiment_starts import find_experiment_starts
 #: It does nothing in a kernel that has not loaded natslab.
 BEGIN_EXPERIMENT = (
     "if 'natslab.course.rewind.boundaries' in __import__('sys').modules:\n"
-    "    __import__('natslab').magics.rewind.boundaries.begin_experiment()"
+    "    __import__('natslab').course.rewind.boundaries.begin_experiment()"
 )
 
 
