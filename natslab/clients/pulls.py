@@ -54,6 +54,8 @@ class _Pull:
 class PullCounter:
     """Gives each pull of the client `label` one end, and passes the totals to `send` as Notes "pulls".
 
+    It also sends a Note "first pull" for each consumer, so that a worker is known before its first message.
+
     Only `report` may be called on another thread.
     """
 
@@ -64,10 +66,16 @@ class PullCounter:
         self._totals: dict[tuple[Any, ...], tuple[int, int, _Pull, float]] = {}
         self._totals_lock = threading.Lock()
         self._last_ack_subject = b""
+        self._known: set[_Consumer] = set()  # those whose first pull has been reported
 
     def add_request(self, subject: str, reply: bytes, body: bytes) -> None:
         """Record a request to CONSUMER.MSG.NEXT, and end that consumer's pulls whose status is overdue."""
         consumer, now = tuple(subject.encode().split(b".")[-2:]), time.time()
+        if consumer not in self._known and len(self._known) < MAX_OPEN:
+            self._known.add(consumer)
+            stream, name = (each.decode(errors="replace") for each in consumer)
+            data = {"stream": stream, "consumer": name}
+            self._send(records.Note(at=now, client=self._label, kind="first pull", data=data))
         while (pulls := self.open.get(consumer)) and _is_overdue(pulls[0], now):
             self._end(consumer, pulls[0], "unanswered")
         pulls = self.open.setdefault(consumer, [])

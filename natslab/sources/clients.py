@@ -293,7 +293,13 @@ class ClientSource:
                 fields = {"connection": report.connection, "sent": report.sent, "last": report.last}
                 return _make_snap(common, "frame", fields | frame._asdict())
             case records.Note(
-                kind="empty fetch" | "api error" | "settings differ" | "kv read" | "kv value" | "pulls"
+                kind="empty fetch"
+                | "api error"
+                | "settings differ"
+                | "kv read"
+                | "kv value"
+                | "pulls"
+                | "first pull"
             ):
                 stream = self._stream_label(report, report.data["stream"])
                 return _make_snap(common, report.kind, report.data | {"stream": stream})

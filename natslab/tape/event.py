@@ -513,6 +513,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     empty fetch: a pull of `client` from a `consumer` of `stream` ended with the status `code` and its text
         `error`, `waited` seconds after the latest request; also its min_pending and min_ack_pending. With
         sampled=True, the following ones may be left out.
+    first pull: a connection of `client` has sent its first pull request to a `consumer` of `stream`.
     pulls: the exact `count` of pulls of `client` from a `consumer` of `stream` with the same batch, max_bytes
         and no_wait that ended alike, and the messages `received` by all. It is reported when the lab settles
         or the connection closes. `end` is "filled"; by the server's `status` "no_wait", "expired",

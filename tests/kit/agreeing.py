@@ -4,12 +4,14 @@ from __future__ import annotations
 
 from typing import Any
 
+from natslab._util.text import format_int
 from natslab.clients.jsapi import Api
 from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.why.consumers import ConsumerFates
 from natslab.why.history import History
 from natslab.why.streams import StreamFates
+from tests.views.pictures import keyed
 
 
 async def call(lab: Lab, subject: str, body: dict[str, Any] | None = None) -> dict[str, Any]:
@@ -68,7 +70,10 @@ def agree_everywhere(lab: Lab, stream: str, consumer: str, received: list[int]) 
         assert (known.deleted, known.delivered, known.attributed) == (False, deliveries, deliveries), name
     lane = lab.view("slow").state.lanes.get(f"consumer/{stream}/{consumer}")
     assert (lane.unacked, lane.waiting) == counts if lane else not info["num_pending"], "slow view"
-    if stream.startswith("KV_"):
+    if not stream.startswith("KV_"):
+        row = keyed(lab.view("flow", stream).scene())[f"consumer/{stream}/{consumer}"].state
+        assert (row["ack pending"], row["pending"]) == tuple(map(format_int, counts)), "flow view"
+    else:
         watcher = lab.view("kv").state.buckets[stream[3:]].watchers[consumer]
         assert (watcher.told, watcher.rev) == (deliveries, deliveries and position[1]), "kv view"
 

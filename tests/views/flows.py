@@ -48,10 +48,14 @@ class System(Replay):
         self.add(*(Recv(id=id, client=name, sid=1, subject=subject, reply=reply) for name in receivers))
         return id
 
-    def create(self, stream="S"):
-        self.stored[stream] = self.delivered[stream] = 0
-        self.snap("stream", {"name": stream, "config": {"subjects": [f"{stream}.>"]}})
-        return self.snap("consumer", {"stream": stream, "name": "c", "config": {"ack_wait": 5e9}})
+    def create(self, stream="S", **config):
+        self.stored[stream] = 0
+        self.snap("stream", {"name": stream, "config": {"subjects": [f"{stream}.>"], **config}})
+        return self.add_consumer("c", stream)
+
+    def add_consumer(self, name, stream="S", **config):
+        self.delivered[stream, name] = 0
+        return self.snap("consumer", {"stream": stream, "name": name, "config": {"ack_wait": 5e9, **config}})
 
     def store(self, stream="S", by="shop", number=0, confirmed=True):
         id, fields = f"c/1/{self.n}", {"subject": f"{stream}.new", "payload": str(number).encode()}
@@ -64,10 +68,9 @@ class System(Replay):
             self.add(Store(stream=stream, seq=self.stored[stream], id=id, client=by)) if confirmed else self
         )
 
-    def deliver(self, name, seq, stream="S", attempt=1):
-        self.delivered[stream] += 1
-        cseq = self.delivered[stream]
-        self.add(Deliver(stream=stream, consumer="c", seq=seq, cseq=cseq, attempt=attempt, client=name))
+    def deliver(self, name, seq, stream="S", attempt=1, consumer="c"):
+        cseq = self.delivered[stream, consumer] = self.delivered[stream, consumer] + 1
+        self.add(Deliver(stream=stream, consumer=consumer, seq=seq, cseq=cseq, attempt=attempt, client=name))
         return self.work(name, "started", stream=stream, seq=seq, seconds=2)
 
     def ack(self, name, seq, stream="S"):
@@ -97,10 +100,12 @@ def grow_system(seed, steps=240):
     for name in names:
         system.connect(name, rng.choice(["", "w.*", ">"]), rng.choice(["", "q"]), rng.random() < 0.5)
     for i in range(rng.choice([0, 1, 12])):
-        system.create(f"{rng.choice(['', 'KV_'])}{rng.choice(stems).upper()}{i}")
+        sources = [{"name": each} for each in system.stored if rng.random() < 0.1]
+        system.create(f"{rng.choice(['', 'KV_'])}{rng.choice(stems).upper()}{i}", sources=sources)
     for _ in range(steps):
         name, other, roll = rng.choice(names), rng.choice(names), rng.random()
         stream = rng.choice([*system.stored] or [""])
+        consumer = rng.choice([each for owner, each in system.delivered if owner == stream] or [""])
         if roll < 0.06:
             (system.kill if roll < 0.03 else system.connect)(name)
         elif roll < 0.1:
@@ -112,9 +117,11 @@ def grow_system(seed, steps=240):
                 system.work(other, "started", id=id, seconds=1)
         elif roll < 0.8:
             system.store(stream, name)
-        elif (seq := system.delivered[stream] + 1) <= system.stored[stream]:
-            system.deliver(name, seq, stream)
-            if roll > 0.9:
+        elif roll < 0.84:
+            system.add_consumer(other, stream, filter_subject=f"{stream}.{rng.choice(['new', name])}")
+        elif (seq := system.delivered[stream, consumer] + 1) <= system.stored[stream]:
+            system.deliver(name, seq, stream, consumer=consumer)
+            if roll > 0.9 and consumer == "c":
                 system.ack(name, seq, stream)
         yield system
 

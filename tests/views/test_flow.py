@@ -10,7 +10,7 @@ from natslab.drawing.svg import to_svg
 from natslab.playback.player import Player
 from natslab.playback.steps import find_steps
 from natslab.playback.timeline import Timeline
-from natslab.tape.event import Conn, Deliver, End, Pub, Recv, Sub
+from natslab.tape.event import Conn, End, Pub, Recv, Sub
 from natslab.tape.observations.faults import SEVERED
 from natslab.tape.tape import Tape
 from natslab.views import flow
@@ -82,9 +82,10 @@ def test_message_of_a_crashed_worker_counts_down_in_the_stream():
     system = System().create().store().store().store().store()
     system.deliver("w1", 1).work("w1", "finished", stream="S", seq=1).ack("w1", 1)
     system.deliver("w1", 2).deliver("w2", 3).kill("w1")
-    start, end = system.check("w1", 2)["msg/S/2/timer"].span
+    start, end = system.check("w1", 2)["msg/consumer/S/c/2/timer"].span
     assert end - start == pytest.approx(5)
-    assert system.dots("msg/S/") == [(4, "stored"), (3, "flight"), (2, "retry"), (1, "done")]
+    assert system.dots("msg/consumer/") == [(1, "done"), (2, "retry"), (3, "flight"), (4, "stored")]
+    assert system.dots("msg/S/") == [(seq, "stored") for seq in (1, 2, 3, 4)]
     assert system.dots("msg/client/w1") == [(2, "retry")]
     system.deliver("w3", 2, attempt=2).check("w3", 2)
     assert not system.dots("msg/client/w1")
@@ -93,7 +94,7 @@ def test_message_of_a_crashed_worker_counts_down_in_the_stream():
 def test_message_that_was_acked_before_a_crash_is_lost():
     system = System().connect("w", works=True).create().store().deliver("w", 1).ack("w", 1).kill("w")
     system.check("w", 1)
-    assert (system.dots("msg/S/"), system.dots("msg/client/w")) == ([(1, "done")], [(1, "dead")])
+    assert (system.dots("msg/consumer/"), system.dots("msg/client/w")) == ([(1, "done")], [(1, "dead")])
 
 
 def test_backlog_keeps_the_oldest_unacked_message_in_sight():
@@ -101,14 +102,14 @@ def test_backlog_keeps_the_oldest_unacked_message_in_sight():
     for _ in range(19):
         system.store()
     more = int(system.check("S")["msg/stream/S/more"].runs[0][0])
-    assert [number for number, _ in system.dots("msg/S/")] == list(range(20 - more, 0, -1))
+    assert [number for number, _ in system.dots("msg/S/")] == list(range(1, 21 - more))
 
 
 def test_retried_message_keeps_its_number_in_both_copies():
     system = System().create().store(number=41, confirmed=False).work("shop", "retrying", number=41)
     assert system.dots("msg/sender") == [(41, "retry")]
     system.store(number=41).work("shop", "sent", number=41).check(41)
-    assert system.dots("msg/") == [(41, "stored")] * 2
+    assert system.dots("msg/S") == [(41, "stored")] * 2
 
 
 def test_exited_program_still_shows_its_request_and_no_plumbing():
@@ -156,12 +157,13 @@ def test_every_drop_of_a_burst_is_counted():
     assert system.state.channels["subject/a"].dropped == 500
 
 
-def test_stream_with_several_consumers_names_the_one_that_it_shows():
-    system = System().create().store().store().deliver("w", 1).deliver("w", 2)
-    system.add(Deliver(stream="S", consumer="audit", seq=1, cseq=1, client="a"))
-    system.add(Deliver(stream="S", consumer="JS_MIRROR_x", seq=1, cseq=1))
-    assert mentions(system.check()["stream/S/line/0"].runs[0][0], "audit")
-    assert system.dots("msg/S/") == [(2, "stored"), (1, "flight")]
+@pytest.mark.parametrize(("pause", "quiet", "is_kept"), [(1, 0.1, True), (1, 10, False), (0.1, 10, True)])
+def test_quiet_lab_has_the_latest_message_in_its_headline(pause, quiet, is_kept):
+    system = System().connect("billing", "orders.*")
+    system.publish("orders.eu.paris")
+    system.publish("orders.eu", "billing", after=pause)
+    system.state.now += quiet
+    assert ("paris" in flow.describe(system.state)[0]) == is_kept
 
 
 def test_headline_does_not_invent_the_sender_of_a_receipt():

@@ -6,6 +6,7 @@ import pytest
 
 from natslab._util.jetstream_protocol import strip_domain
 from natslab._util.subjects import covers
+from natslab._util.text import format_int
 from natslab.drawing.scene import NARROW
 from natslab.tape.event import Ack, Conn, Deliver, Drop, Leader, Link, Many, Pub, Recv, Store, Sub
 from natslab.views import flow
@@ -90,12 +91,13 @@ def test_puback_moves_a_publish_to_the_stream_that_took_it(subject):
     assert {c.name: c.sent for c in system.state.channels.values()} == {"S": 1, "T": 1}
 
 
-def test_stored_and_delivered_publish_is_counted_on_one_arrow_from_one_box():
+def test_stored_and_delivered_publish_is_listed_once_in_one_box():
     system = System().connect("w", "S.>")
     system.publish("S.eu", "w")
     system.create().publish("S.us", "w")
     assert_counts(system.events)
-    assert read(system, "line/sender", width=NARROW).count("1×") == 2
+    assert sorted(read(system, "sender/shop/").split()) == ["1", "1", "S.eu", "S.us", "shop"]
+    assert sum(key.startswith("line/sender") and key.endswith("/way") for key in keyed(system.draw())) == 3
     assert sum(key.endswith("/box") for key in keyed(system.draw())) == 3
     assert mentions(keyed(system.draw())["sender/shop"].title, 2)
     assert mentions(flow.describe(system.create("T").store("T").state)[0], "T")
@@ -125,8 +127,8 @@ def test_full_buffer_holds_the_headline_and_its_drops_are_counted():
 
 def test_throttled_gets_are_a_lower_bound():
     system, data = System().create("KV_A"), {"client": "w", "stream": "KV_A", "revision": 1}
-    assert read(system.snap("kv read", data), "line/") == "1×"
-    assert read(system.snap("kv read", data | {"revision": 0, "last": True}), "line/") == "1+"
+    assert read(system.snap("kv read", data), "client/w/count") == "1"
+    assert read(system.snap("kv read", data | {"revision": 0, "last": True}), "client/w/count") == "1+"
     assert system.column(3)[:2] == ["1+", "1+"]
 
 
@@ -141,21 +143,21 @@ def test_lane_admits_messages_without_a_receipt_despite_fan_out():
 
 def test_stream_remarks_on_unknown_senders_removals_and_its_predecessor():
     system = System().create().store().store()
-    assert not read(system, "stream/S/line")
-    assert read(system.add(Store(stream="S", seq=3)), "stream/S/line")
+    assert read(system, "stream/S/line") == "S.>"
+    assert read(system.add(Store(stream="S", seq=3)), "stream/S/line/1")
     system.add(Drop(stream="S", seq=1, why="max_age"), Drop(stream="S", seq=2, why="purged"))
     assert mentions(read(system, "stream/S/line"), "max_age", "purged")
     assert mentions(read(system.snap("stream", {"name": "S", "gone": True}).create(), "stream/S/line"), 2)
 
 
-def test_note_counts_only_the_unacked_messages_that_are_drawn():
+def test_note_counts_the_unacked_messages_of_all_consumers():
     system = System().create()
     for seq in (1, 2, 3):
         system.store().deliver("w", seq)
     system.add(
         Deliver(stream="S", consumer="new", seq=1, cseq=1, client="w"), Conn(client="w", state="closed")
     )
-    assert mentions(flow.describe(system.state)[1], 1)
+    assert mentions(flow.describe(system.state)[1], 4)
 
 
 def test_filter_ignores_merged_lanes_without_a_match_and_unrelated_clients():
@@ -225,9 +227,9 @@ def test_lane_admits_that_a_matching_subscriber_got_nothing():
     assert mentions(read(system, "subject/a/line"), 1)
 
 
-def test_rounded_count_is_a_lower_bound():
-    system = System().add(Many(client="shop", way="pub", subject="a", count=1732))
-    assert read(system, "line/sender", width=NARROW) == "1k+"
+def test_large_count_is_exact_in_a_narrow_box():
+    system = System().add(Many(client="shop", way="pub", subject="a", count=1_732_000))
+    assert read(system, "sender/shop/count", width=NARROW) == format_int(1_732_000)
 
 
 @pytest.mark.parametrize(("delivered", "kind"), [(1, "full"), (10, "backlog")])

@@ -1,8 +1,11 @@
 """The flow view's lanes: who sent what to whom, and what its counts cover."""
 
+import re
+
 import pytest
 
 from natslab.drawing.scene import NARROW
+from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
 from natslab.tape.event import Conn, End, Many, Pub, Recv
 from natslab.tape.tape import Tape
@@ -13,23 +16,38 @@ from tests.views.pictures import keyed
 
 
 def read_counts(scene):
-    """Return the texts on all arrows, those of the senders first."""
-    return [
-        m.runs[0][0] for key, m in keyed(scene).items() if key.startswith("line/") and key.endswith("/count")
-    ]
+    """Return the counts in all clients' boxes, those of the senders first."""
+    return [m.runs[0][0] for key, m in keyed(scene).items() if re.match(r"(sender|client)/.*/count/", key)]
 
 
-def test_each_client_is_beside_its_lane_and_stays_when_lanes_are_added():
-    system, before = System(), {}
-    for subject, sender, receiver in ("xab", "yba", "zab"):
+def test_each_client_has_one_box_on_each_side_and_no_lines_cross():
+    system = System()
+    for subject, sender, receiver in ("uab", "vba", "wab", "xba", "yab", "zba"):
         system.publish(subject, receiver, by=sender)
-        assert_apart(scene := system.draw(width=NARROW))
-        marks = keyed(scene)
-        boxes = {k: m.y for k, m in marks.items() if k.endswith("/box")}
-        new = [y for key, y in boxes.items() if key not in (*before, "servers/box")]
-        assert new == [marks[f"subject/{subject}/pill"].y] * 2
-        assert before.items() <= boxes.items()
-        before = boxes
+    assert_apart(scene := system.draw(width=NARROW))
+    marks = keyed(scene)
+    boxes = {key.removesuffix("/box") for key in marks if key.endswith("/box")}
+    assert boxes == {"servers", "sender/a", "sender/b", "client/a", "client/b"}
+    for side in ("line/sender", "line/client"):
+        ways = [path_points(m.d) for key, m in marks.items() if key.startswith(side) and key.endswith("/way")]
+        ends = [way[-1][1] for way in sorted(ways, key=lambda way: way[0][1])]
+        assert len(ways) == 6 and ends == sorted(ends)
+
+
+def test_client_with_one_row_is_level_with_it():
+    system = System()
+    for subject in "xyz":
+        system.publish(subject, f"to-{subject}", by=f"from-{subject}")
+    ways = [path_points(m.d) for key, m in keyed(system.draw()).items() if key.endswith("/way")]
+    assert len(ways) == 6 and all(abs(way[0][1] - way[-1][1]) <= 1 for way in ways)
+
+
+def test_subscription_that_serves_several_rows_is_named_once():
+    system = System().connect("w", "a.*")
+    for subject in ("a.x", "a.y"):
+        system.add(Recv(id="", client="w", sid=1, subject=subject, pattern="a.*"))
+    texts = [m.runs[0][0] for key, m in system.check().items() if key.startswith("client/w/line")]
+    assert texts[:2] == ["a.x", "a.y"] and mentions(texts[2], "a.*") and len(texts) == 3
 
 
 def test_headline_names_only_the_latest_exchange():
@@ -49,7 +67,7 @@ def test_arguments_limit_the_counts(argument, counts):
     system = System(argument).create().store()
     for subject, pause in (("a", 1), ("b", 1), ("a", 100), ("a", 1)):
         system.publish(subject, "w", after=pause)
-    assert read_counts(system.draw()) == [f"{count}×" for count in counts]
+    assert read_counts(system.draw()) == [str(count) for count in counts]
     assert "S" not in system.column(0)
 
 
@@ -63,7 +81,7 @@ def test_only_a_late_ack_is_a_step_of_its_own():
 def test_recreated_stream_has_only_its_own_clients():
     system = System().create().store(by="old").snap("stream", {"name": "S", "gone": True})
     assert system.column(0)[:-1] == ["old", "S"]
-    assert system.create().store(by="new").column(0)[:-1] == ["new", "S"]
+    assert system.create().store(by="new").column(0)[:-1] == ["new", "S", "c"]
 
 
 def test_publish_that_no_stream_confirmed_is_marked():
@@ -80,14 +98,15 @@ def test_request_crosses_accounts_only_through_an_import(is_imported):
     system.add(Pub(id="c/1/1", client="shop", subject="vat", reply="_INBOX.x", traced=True))
     marks = system.add(Recv(id="", client="rates", sid=1, subject="tax", reply="_R_.x")).check()
     assert ("line/client/rates/subject/vat" in marks) == is_imported
-    assert sum(key.startswith("unknown/") for key in marks) == (0 if is_imported else 2)
+    assert ("subject/tax B" in marks) != is_imported
 
 
 def test_drops_of_a_fast_sender_are_a_lower_bound():
     system = System()
     system.publish("a")
     system.add(Many(way="pub", client="shop", subject="a", count=99))
-    assert read_counts(system.draw()) == ["100×", "1+"]
+    assert read_counts(scene := system.draw()) == ["100"]
+    assert keyed(scene)["dropped/subject/a"].runs[0][0].startswith("1+")
 
 
 def test_only_a_player_that_missed_discarded_events_shows_lower_bounds():
@@ -98,7 +117,7 @@ def test_only_a_player_that_missed_discarded_events_shows_lower_bounds():
         tape.append(Recv(id="", client="w", sid=1, subject="a", t=i))
         early.describe()
     late = Player(tape, "flow")
-    assert read_counts(early.scene()) == ["300×"]
+    assert read_counts(early.scene()) == ["300"]
     assert read_counts(late.scene()) == [f"{300 - tape.cut}+"]
     assert keyed(flow.draw(late.at(), EMBEDDED))["client/w/received"].runs[0][0].endswith("+")
     tape.close()

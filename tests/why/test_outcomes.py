@@ -52,7 +52,8 @@ def test_each_pull_ends_once(steps, ends):
     counter.abandon()
     counter.report()
     counter.report()
-    assert [(n.data["end"], n.data["count"], n.data["received"]) for n in notes] == ends
+    assert [(n.data["end"], n.data["count"], n.data["received"]) for n in notes[1:]] == ends
+    assert (notes[0].kind, notes[0].data) == ("first pull", {"stream": "S", "consumer": "c"})
 
 
 def stream(name, report=None, **config):

@@ -1,158 +1,133 @@
-"""Draw a stream's messages as a row of dots, in the states that the ledger has for them."""
+"""Draw a stream's messages as a row of dots, and below it each consumer's state of the same messages."""
 
 from __future__ import annotations
 
-import heapq
-import math
 from collections.abc import Iterator
-from itertools import groupby, islice
-from typing import NamedTuple
+from itertools import pairwise
 
-from natslab.drawing.pen import circle, label, path
+from natslab._util.text import format_int, pluralize
+from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import arc_path, px
-from natslab.drawing.text import text_width
+from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer, Stream
+from natslab.views.flow.consumers import (
+    COLOURS,
+    LEGEND_GAP,
+    LEGEND_SIGN,
+    PITCH,
+    count_progress,
+    find_status,
+    measure_entry,
+)
 from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.gaps import describe_removals
-from natslab.views.flow.plan import Row, choose_consumer
+from natslab.views.flow.layout import SMALL_LINE, ConsumerRow, Row
 from natslab.views.flow.state import Options, State
 
-PITCH = 35.0
-COLOURS = {
-    "due again": "retry",
-    "unacked": "flight",
-    "waiting": "stored",
-    "given up": "dead",
-    "acked": "done",
-    "delivered": "done",
-    "stored": "stored",
-}
-_WORDS = {
-    "flight": "unacked", "nak": "due again", "expired": "due again", "stored": "waiting", "acked": "acked",
-    "settled": "delivered", "terminated": "given up", "exhausted": "given up",
-}  # fmt: skip
-_KEY = ("waiting", "unacked", "acked")
 _RING = arc_path(0, 0, RADIUS + 2.25, 0, 0.9999)
-_MAX_SCANNED = 300  # sequences that are searched for stored messages
 
 
-class Status(NamedTuple):
-    """A stored message's delivery status at one consumer."""
-
-    words: str
-    span: tuple[float, float] | None = None  # the wait before it can be delivered again, in tape seconds
-    ack: str = ""  # the trip that has settled it
-
-
-def find_status(state: State, consumer: Consumer | None, seq: int) -> Status:
-    """Return a stored message's status at a consumer."""
-    if consumer is None:
-        return Status("stored")
-    cell = consumer.cells.get(seq)
-    if cell is None:
-        return Status(_WORDS.get(state._ledger.status(consumer, seq), "stored"))
-    words, last, due = _WORDS.get(consumer.shown(cell, state.now), "stored"), cell.last, consumer.due(cell)
-    if words == "acked" and consumer.ack == "none":
-        return Status("delivered")
-    if words == "due again" and consumer.last_chance(cell):
-        return Status("given up")
-    if last is None or due is None or due <= state.now:
-        return Status(words, ack=f"ack/{consumer.key}/{seq}/{cell._acked}" if cell._acked else "")
-    holder = state.clients.get(last.client)
-    if holder and holder.left >= last.t and not consumer.last_chance(cell):
-        words = "due again"
-    return Status(words, (round(last.ended if cell.state == "nak" else last.since, 3), round(due, 3)))
+def locate_slot(row: Row, seq: int = 0) -> float:
+    """Return the x of a message's dot in a row. Without one, return that of the place after the last dot."""
+    room = int((row.box.w - row.indent - 10) // PITCH)
+    index = row.sequences.index(seq) if seq in row.sequences else min(len(row.sequences), room - 1)
+    return row.box.x + row.indent + 4 + PITCH * (index + 0.5)
 
 
-def _choose_sequences(stream: Stream, consumer: Consumer | None, room: int) -> tuple[list[int], int]:
-    """Return the sequences to draw, newest first, and how many newer ones are left out.
-
-    Unacked messages come first, then those that are next in line, then the latest of the others.
-    """
-    cells = consumer.cells.values() if consumer and consumer.waiting else ()
-    chosen = set(
-        heapq.nsmallest(room - 1, (cell.seq for cell in cells if cell.waits and stream.holds(cell.seq)))
-    )
-    front = max(stream.first - 1, consumer.delivered if consumer and consumer.dseq else stream.last)
-    ahead = filter(stream.holds, range(front + 1, min(stream.last, front + _MAX_SCANNED) + 1))
-    chosen.update(islice(ahead, max(0, room - len(chosen) - (front >= stream.first and room > 4))))
-    behind = (s for s in range(front, max(stream.first - 1, front - _MAX_SCANNED), -1) if stream.holds(s))
-    chosen.update([*islice((s for s in behind if s not in chosen), room - len(chosen))])
-    sequences = sorted(chosen, reverse=True)
-    if len(sequences) == room and stream.within(sequences[0] + 1, stream.last):
-        del sequences[0]
-    return sequences, stream.within(sequences[0] + 1 if sequences else 0, stream.last)
+def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float) -> None:
+    """Draw "stream ORDERS" or the like within `room` pixels, in smaller type if necessary."""
+    size = "t13" if text_width(f"{kind} ", "t13") + text_width(name, "t13 w6") <= room else "t11"
+    rest = room - text_width(f"{kind} ", size)
+    pen.label("name", x, y, [(f"{kind} ", f"{size} ink2"), (fit(name, rest, f"{size} w6", 3), f"{size} w6")])
 
 
 def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
-    """Yield a stream's dots, the newest on the left, with their timers and captions."""
-    box, channel, consumer = row.box, row.channel, choose_consumer(state, stream.name)
-    room, y = int((box.w - 20) // PITCH), box.y + box.port
-    left = box.x + (box.w - PITCH * (room - 1)) / 2
-    sequences, newer = _choose_sequences(stream, consumer, room)
-    if newer:
-        yield label(f"msg/{row.key}/more", left, y + 4, format_more(newer), "t11 w6 middle")
-    if not stream.messages and stream.dropped >= 0:
-        text = describe_removals(channel) or "all removed"
-        yield label(
-            f"removed/{row.key}", box.x + box.w / 2, y + 4, text, "t11 ink2 middle", max_width=box.w - 24
+    """Yield a stream's dots, with the oldest on the left."""
+    box, channel, y = row.box, row.channel, row.box.y + row.box.port
+    if row.newer:
+        yield label(f"msg/{row.key}/more", locate_slot(row), y + 4, format_more(row.newer), "t11 w6 middle")
+    if not stream.messages:
+        text = describe_removals(channel) or ("all removed" if stream.dropped >= 0 else "empty")
+        x, room = box.x + row.indent + 8, box.w - row.indent - 22
+        yield label(f"removed/{row.key}", x, y + 4, text, "t11 ink3", max_width=room)
+    for seq in row.sequences:
+        number, arrival = channel.find_number(seq), channel.arrivals.get(seq, "")
+        title = f"{name_message(options, number)} is stored at sequence {format_int(seq)}."
+        at = locate_slot(row, seq), y
+        yield draw_dot(
+            f"msg/{stream.name}/{seq}", at, number, "stored", title, f"{stream.name} {seq}", arrival
         )
-    placed: list[tuple[float, Status]] = []
-    for i, seq in enumerate(sequences, bool(newer)):
-        status, number, x = find_status(state, consumer, seq), channel.find_number(seq), left + PITCH * i
-        title, colour = f"{name_message(options, number)} is {status.words}.", COLOURS[status.words]
-        key, arrival = f"msg/{stream.name}/{seq}", channel.arrivals.get(seq, "")
-        ack = state.trips.get(status.ack)
-        if ack and state.mode == "live" and state.now - ack.t < STREAM_LEG_TIME:
-            colour, status = "flight", status._replace(ack="")  # its ack is still seen travelling
-        dot = draw_dot(key, (x, y), number, colour, title, f"{stream.name} {seq}", arrival, status.ack)
-        if status.span:
-            dot.marks.append(path(f"{key}/track", _RING, "edge odd", 2))
-            dot.marks.append(path(f"{key}/timer", _RING, f"edge {colour}", 2, span=status.span))
-        if placed and stream.within(seq + 1, sequences[len(placed) - 1] - 1):
-            gap = f"M{px(-PITCH / 2)} -20V20"
-            dot.marks.append(
-                path(f"{key}/gap", gap, "edge ink2 dash", title="Some messages are left out here.")
-            )
-        placed.append((x, status))
-        yield dot
-    yield from _draw_captions(state, row, placed)
+    yield from _draw_gaps(row, stream, row.key, y)
 
 
-def _draw_captions(state: State, row: Row, placed: list[tuple[float, Status]]) -> Iterator[Mark]:
-    """Yield the captions or the key of the colours, and a countdown for the message that is due first."""
-    box, y = row.box, row.box.y + row.box.port
-    taken: dict[str, tuple[float, float]] = {}
-    shown = {status.words for _, status in placed}
-    # Moving dots change their colour only when their ack arrives, which a caption below them would precede.
-    has_key = state.mode == "live" and box.w > 240 and bool(shown) and shown <= {*_KEY, "due again"}
-    base = y + (38 if has_key else 54)
+def _draw_gaps(row: Row, stream: Stream, key: str, y: float) -> Iterator[Mark]:
+    """Yield a dashed line between neighbouring dots that have stored messages between them."""
+    for before, seq in pairwise(row.sequences):
+        if stream.within(before + 1, seq - 1):
+            d = f"M{px(locate_slot(row, seq) - PITCH / 2)} {px(y - 16)}V{px(y + 16)}"
+            yield path(f"gap/{key}/{before}", d, "edge ink2 dash", title="Some messages are left out here.")
 
-    def clamp(x: float, half: float) -> float:
-        return min(max(x, box.x + 6 + half), box.right - 6 - half)
 
-    if due := [
-        (status.span[1] if status.span else 0, x) for x, status in placed if status.words == "due again"
-    ]:
-        t, x = min(due)
-        text = f"due again in {math.ceil(t - state.now)} s" if t else "due again"
-        yield path(f"due/{row.key}/stem", f"M{px(x)} {px(y + 18)}V{px(base - 13)}", "edge retry", 1.5)
-        yield label(f"due/{row.key}", clamp(x, text_width(text, "t12 w6") / 2), base, text, "t12 w6 middle")
-        taken["due again"] = x - 1, x + 1
-    if has_key:
-        for i, words in enumerate(_KEY):
-            x, classes = (
-                box.x + box.w / 2 - 100 + 78 * i,
-                f"fill {COLOURS[words]}" if i else "edge stored base-panel2",
-            )
-            yield circle(f"key/{row.key}/{words}/sign", x, y + 52, 5, classes)
-            yield label(f"key/{row.key}/{words}", x + 9, y + 56, words, "t11 ink2")
-        return
-    runs = [(words, [x for x, _ in run]) for words, run in groupby(placed, lambda each: each[1].words)]
-    for words, xs in sorted(runs, key=lambda run: -len(run[1])):
-        half = text_width(words, "t11") / 2 + 2
-        x = clamp((xs[0] + xs[-1]) / 2, half)
-        if words not in taken and all(x + half <= a or x - half >= b for a, b in taken.values()):
-            taken[words] = x - half, x + half
-            yield label(f"caption/{row.key}/{words}", x, y + 36, words, "t11 ink2 middle")
+def draw_consumers(state: State, options: Options, row: Row) -> Iterator[Mark]:
+    """Yield the rows of a stream's consumers."""
+    for entry in row.consumers:
+        yield _draw_texts(state, row, entry)
+        if entry.consumer and entry.has_dots:
+            y = entry.box.y + entry.box.port
+            for seq in row.sequences:
+                yield _draw_message(state, options, row, entry.consumer, seq, y)
+            yield from _draw_gaps(row, state._ledger.streams[row.channel.name], entry.key, y)
+
+
+def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
+    """Return a consumer's name and settings, and the legend with its counts."""
+    pen, box, stream = Pen(entry.key), entry.box, row.channel.name
+    left, room = box.x + row.indent + 8, box.w - row.indent - 22
+    pen.rect("area", left - 8, box.y, room + 16, box.h, "fill ground", opacity=0)  # it takes the clicks
+    if box.y > row.box.y + 3:
+        pen.path("divider", f"M{px(left - 8)} {px(box.y)}H{px(box.right - 6)}", "edge line")
+    if is_group := len(entry.names) > 1:
+        name = pluralize(len(entry.names), "more consumer" if len(row.consumers) > 1 else "consumer")
+        pen.label("name", left, box.y + 17, name, "t12 w6", max_width=room)
+    else:
+        name = f"Consumer {short_name(entry.names[0], 60)}"
+        draw_heading(pen, left, box.y + 17, "consumer", entry.names[0], room)
+    y = box.y + 17
+    for i, line in enumerate(entry.remarks):
+        pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)
+    y = box.y + box.port + 18 if entry.has_dots else y
+    for entries in entry.legend:
+        x, y = left, y + SMALL_LINE
+        for colour, text in entries:
+            key = f"key/{text.lstrip('≈0123456789 ').partition(' in ')[0]}"
+            paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
+            pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)
+            pen.label(key, x + LEGEND_SIGN, y, text, "t11 ink2", max_width=room - LEGEND_SIGN)
+            x += measure_entry(text) + LEGEND_GAP
+    consumers = [each for n in entry.names if (each := state._ledger.find(stream, n))]
+    if not consumers:
+        return pen.group(f"{name}: deleted.")
+    counts = count_progress(state, consumers)
+    title = f"{name}: {', '.join(f'{count} {words}' for words, count in counts.items())}."
+    return pen.group(title, state=counts, opens=["acks", stream, *entry.names * (not is_group)])
+
+
+def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, seq: int, y: float) -> Mark:
+    """Return the dot of a message at a consumer, with its timer; a dash if it is not for that consumer."""
+    status, number, x = find_status(state, consumer, seq), row.channel.find_number(seq), locate_slot(row, seq)
+    key, message = f"msg/consumer/{consumer.key}/{seq}", name_message(options, number)
+    if not status.words:
+        title = f"As far as natslab knows, {message} is not for this consumer."
+        return path(f"{key}/none", f"M{px(x - 4)} {px(y)}H{px(x + 4)}", "edge ink3", 1.5, title=title)
+    verb = "has" if status.words.startswith("reached") else "is"
+    title, colour = f"{message} {verb} {status.words} at {short_name(consumer.name)}.", COLOURS[status.words]
+    ack = state.trips.get(status.ack)
+    if ack and state.mode == "live" and state.now - ack.t < STREAM_LEG_TIME:
+        colour, status = "flight", status._replace(ack="")  # its ack is still seen travelling
+    arrival = row.channel.arrivals.get(seq, "")
+    dot = draw_dot(key, (x, y), number, colour, title, f"{consumer.stream} {seq}", arrival, status.ack)
+    if status.span:
+        dot.marks.append(path(f"{key}/track", _RING, "edge odd", 2))
+        dot.marks.append(path(f"{key}/timer", _RING, f"edge {colour}", 2, span=status.span))
+    return dot

@@ -13,8 +13,8 @@ from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.work import MAX_HELD
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_dot, format_more, name_message
-from natslab.views.flow.lanes import COMPACT_LINE
-from natslab.views.flow.plan import HEAD, LINE, Box, Part, Plan, format_total
+from natslab.views.flow.layout import HEAD, LINE, SMALL_LINE, Box, Part, Plan
+from natslab.views.flow.plan import format_total
 from natslab.views.flow.state import Client, Item, Options, State
 
 _IDLE_TIME = 0.3  # seconds; the word would flash in shorter pauses
@@ -87,12 +87,14 @@ def _describe_part(state: State, options: Options, part: Part, verb: str) -> str
     """Return a box's tooltip."""
     total = "at least " * (state.is_partial or part.is_partial) + pluralize(part.count, options.noun)
     status = part.status and f" ({part.status})"
-    return f"{short_name(part.name, 60)}{status} {verb} {total}{' here' * bool(part.ports)}."
+    return (
+        f"{short_name(part.name, 60)}{status} {verb} {total}{' here' * (part.is_group and bool(part.ports))}."
+    )
 
 
-def _draw_compact(state: State, part: Part) -> Pen:
+def _draw_compact(state: State, part: Part, after: str = "") -> Pen:
     """Return a pen with a box that has no dots. Its status or server follows its name if there is room."""
-    pen, box, client = _start_box(part, 32), part.box, part.clients[0]
+    pen, box, client = _start_box(part, 32, after), part.box, part.clients[0]
     pad = 12 if box.w > 126 else 8
     _draw_name(pen, part.name, box.x + pad, box.y + 18, box.w - 2 * pad)
     is_placed = len(state.servers) > 1 and client.server and not part.is_group
@@ -108,12 +110,9 @@ def _start_box(part: Part, top: float, after: str = "") -> Pen:
     pen, box, status = Pen(part.key), part.box, part.status
     colour = "dead" if status == "crashed" else "ink3" if status else "ink2"
     draw_frame(pen, box, colour, status not in ("", "exited"))
-    pad, pitch = 12 if box.w > 126 else 8, COMPACT_LINE if part.is_compact else LINE
-    placed = [(box.y + top + pitch * i, line) for i, line in enumerate(part.lines)]
-    for i, (y, lines) in enumerate(part.sections.items()):
-        pen.path(f"divider/{i}", f"M{px(box.x + pad)} {px(y - 2)}H{px(box.right - pad)}", "edge odd")
-        placed += [(y + 17 + pitch * j, line) for j, line in enumerate(lines)]
-    for i, (y, (text, classes, count)) in enumerate(placed):
+    pad, pitch = 12 if box.w > 126 else 8, SMALL_LINE if part.is_compact else LINE
+    for i, (text, classes, count) in enumerate(part.lines):
+        y = box.y + top + pitch * i
         room = box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
         if " " in text:  # words, whose beginning matters
             text = fit(text, room, "t11")
@@ -156,7 +155,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
     """Yield a receiver's box, and the messages in it."""
     box, client, title = part.box, part.clients[0], _describe_part(state, options, part, "received")
     if part.is_compact:
-        yield _draw_compact(state, part).group(title, opens=_choose_view(client))
+        yield _draw_compact(state, part, client.arrival).group(title, opens=_choose_view(client))
         return
     if part.is_group:
         client = max(part.clients, key=lambda c: (bool(c.working), c.last.t if c.last else 0))
@@ -279,7 +278,7 @@ def _choose_view(client: Client) -> list[str]:
     """Return the view, and its filters, that shows a receiver in detail."""
     item = client.working[0] if client.working else client.last
     if item and item.consumer and not item.stream.startswith(("KV_", "OBJ_")):
-        return ["acks", item.stream]
+        return ["acks", item.stream, item.consumer]
     if queue := find_queue(client):
         return ["queue", queue[0]]
     return ["sequence" if item and item.stream else "routing"]

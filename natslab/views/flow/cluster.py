@@ -8,16 +8,17 @@ from itertools import combinations
 
 from msgspec.structs import replace
 
-from natslab._util.text import pluralize
+from natslab._util.text import format_int, pluralize
 from natslab.drawing.layout import Point
-from natslab.drawing.pen import Pen, circle, rect
+from natslab.drawing.pen import Pen, circle, label, rect
 from natslab.drawing.scene import RECENTLY, Flight, Mark
 from natslab.drawing.shapes import cross, points_path, px
 from natslab.drawing.text import fit, short_name, text_width
-from natslab.views.flow.belt import COLOURS, find_status
+from natslab.views.flow.belt import draw_consumers
 from natslab.views.flow.boxes import draw_frame
 from natslab.views.flow.dots import PITCH, RADIUS, draw_dot, name_message
-from natslab.views.flow.plan import Plan, choose_consumer
+from natslab.views.flow.layout import Plan
+from natslab.views.flow.rows import describe_numbers
 from natslab.views.flow.state import State
 from natslab.views.raft import state as raft
 from natslab.views.raft.replicas import count_uncommitted, find_stored
@@ -48,6 +49,12 @@ def draw_cluster(state: State, plan: Plan) -> Iterator[Mark]:
         )
     )
     yield links.group()
+    if group and (text := describe_numbers(plan, state.channels[f"stream/{group.stream}"])):
+        yield label("numbers", plan.hub.x + 14, plan.hub.bottom + 14, text, "t11 ink3")
+    if card := plan.card:
+        box = card.box
+        yield rect("card", box.x + 6, box.y, box.w - 12, box.h, "edge line none", 13)
+        yield from draw_consumers(state, plan.options, card)
     width, height = plan.options.server_slot
     for name, box in plan.replicas.items():
         yield _draw_server(state, plan, group, name)
@@ -149,11 +156,29 @@ def _draw_server(state: State, plan: Plan, group: raft.Group | None, name: str) 
 
 
 def _draw_replica(state: State, plan: Plan, group: raft.Group, name: str) -> Iterator[Mark]:
-    """Yield the newest messages that a server holds, after a count of those that are not committed."""
+    """Yield the newest messages that a server holds, and a count of those that are not committed."""
     box, channel = plan.replicas[name], state.channels[f"stream/{group.stream}"]
     room, x, y = int((box.w - plan.options.server_slot[0] - 24) // PITCH), box.x + 27, box.y + 53
     is_late = any(entry.late and entry.done < 0 for entry in group.entries.values())
-    if is_late and (uncommitted := count_uncommitted(group, name)):
+    uncommitted = count_uncommitted(group, name) if is_late else 0
+    stored = find_stored(replace(state.raft, now=state.now), group, name)
+    sequences: list[int] = []
+    if stored and (stream := state._ledger.streams.get(group.stream)):
+        newest = range(stored.last, max(stored.first - 1, stored.last - 100), -1)
+        is_complete = stored.last < stream.last and stored.messages == stored.last - stored.first + 1
+        sequences = [seq for seq in newest if is_complete or stream.holds(seq)]
+    for seq in reversed(sequences[: max(0, room - 4 * bool(uncommitted))]):
+        number, key = channel.find_number(seq), f"msg/{group.stream}/{seq}@{name}"
+        title = f"{name_message(plan.options, number)} is stored at sequence {format_int(seq)}."
+        dot = draw_dot(
+            key, (x, y), number, "stored", title, f"{group.stream} {seq}", channel.arrivals.get(seq, "")
+        )
+        if seq in channel.copies:
+            dot.marks.append(circle(f"{key}/copy", 0, 0, RADIUS, "edge retry", 3))
+            dot.title += " It is a duplicate."
+        dot.opacity, x = 1 if raft.is_up(state.raft, name) else 0.5, x + PITCH
+        yield dot
+    if uncommitted:
         # Several entries may be attempts to send the same message of the application.
         text = (
             f"{pluralize(uncommitted, 'try', 'tries')} pending"
@@ -164,29 +189,6 @@ def _draw_replica(state: State, plan: Plan, group: raft.Group, name: str) -> Ite
         pen.rect("pill", x - 13, y - 13, 4 * PITCH - 4, 26, "edge retry dash base-ground", 13, width=1.5)
         pen.label("n", x + 1.5 * PITCH, y + 4, text, "t11 middle")
         yield pen.group(f"These are in the log of {name}, but no majority has confirmed them.")
-        room, x = room - 4, x + 4 * PITCH
-    stored = find_stored(replace(state.raft, now=state.now), group, name)
-    stream, consumer = state._ledger.streams.get(group.stream), choose_consumer(state, group.stream)
-    if stored is None or stream is None:
-        return
-    is_up = raft.is_up(state.raft, name)
-    newest = range(stored.last, max(stored.first - 1, stored.last - 100), -1)
-    is_complete = stored.last < stream.last and stored.messages == stored.last - stored.first + 1
-    for i, seq in enumerate([seq for seq in newest if is_complete or stream.holds(seq)][:room]):
-        status, number = find_status(state, consumer if is_up else None, seq), channel.find_number(seq)
-        title, key = (
-            f"{name_message(plan.options, number)} is {status.words}.",
-            f"msg/{group.stream}/{seq}@{name}",
-        )
-        arrival, message = channel.arrivals.get(seq, ""), f"{group.stream} {seq}"
-        dot = draw_dot(
-            key, (x + PITCH * i, y), number, COLOURS[status.words], title, message, arrival, status.ack
-        )
-        if seq in channel.copies:
-            dot.marks.append(circle(f"{key}/copy", 0, 0, RADIUS, "edge retry", 3))
-            dot.title += " It is a duplicate."
-        dot.opacity = 1 if is_up else 0.5
-        yield dot
 
 
 def draw_raft_flights(state: State, plan: Plan) -> Iterator[Flight]:

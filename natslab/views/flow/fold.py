@@ -58,6 +58,7 @@ _HANDLERS: dict[object, Callable[[State, Any], None]] = {
     events.Store: traffic.on_store,
     events.Ack: traffic.on_ack,
     "stream": traffic.on_stream_report,
+    "first pull": traffic.on_first_pull,
     "empty fetch": clients.on_response,
     "api error": clients.on_response,
     "settings differ": clients.on_response,

@@ -23,28 +23,34 @@ def describe_removals(channel: Channel) -> str:
     return f"removed{several}: {', '.join(channel.removals)}" if channel.removals else ""
 
 
-def list_gaps(state: State, channel: Channel) -> list[str]:
+def list_gaps(state: State, channel: Channel, has_belt: bool) -> list[str]:
     """Return a lane's remarks on the messages that its arrows and dots do not show."""
     # While messages are on their way, a difference comes and goes, and the lanes would jump.
     is_settled = state.mode == "paused" or state.now - channel.last_used >= _SETTLE_TIME
     if channel.kind == "subject":
         count = _count_unaccounted(state, channel) if is_settled else 0
-        return [f"{format_int(count)} unaccounted for"] * (count > 0)
+        lines = ["sender unknown"] * (not channel.senders)
+        lines += ["no receiver seen"] * (is_settled and not _has_end(state, channel))
+        return lines + [f"{format_int(count)} unaccounted for"] * (count > 0)
     stream, lines = state._ledger.streams.get(channel.name), []
     if channel.earlier:
         lines.append(f"predecessor got {format_int(channel.earlier)}")
-    if is_settled and channel.senders and has_unknown_sender(state, channel):
-        lines.append("some senders unknown")
-    if stream and stream.messages and channel.removals and not channel.is_bucket:
-        lines.append(f"some {describe_removals(channel)}")
+    if is_settled and has_unknown_sender(state, channel):
+        lines.append("some senders unknown" if channel.senders else "sender unknown")
+    if stream and channel.removals and not channel.is_bucket and (stream.messages or not has_belt):
+        lines.append("some " * bool(stream.messages) + describe_removals(channel))
     return lines
+
+
+def _has_end(state: State, channel: Channel) -> bool:
+    """Return whether a subject has a receiver, a matching subscription or a dropped message."""
+    patterns = (i.text for client in state.clients.values() for i in client.interests.values() if i.is_open)
+    return bool(channel.receivers or channel.dropped) or any(covers(each, channel.name) for each in patterns)
 
 
 def _count_unaccounted(state: State, channel: Channel) -> int:
     """Return how many core messages were not seen to arrive or fail, unless the lane says so already."""
-    patterns = (i.text for client in state.clients.values() for i in client.interests.values() if i.is_open)
-    has_end = channel.receivers or channel.dropped or any(covers(each, channel.name) for each in patterns)
-    if channel.is_sampled or not has_end:
+    if channel.is_sampled or not _has_end(state, channel):
         return 0
     refused = sum(edge.problems.get("refused", 0) for edge in channel.senders.values())
     return channel.sent - channel.arrived - refused - channel.dropped

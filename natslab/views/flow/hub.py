@@ -10,21 +10,21 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name, text_width
-from natslab.tape.ledger.records import Stream
 from natslab.views._contract import describe_outage
-from natslab.views.flow.belt import draw_belt
+from natslab.views.flow.belt import draw_belt, draw_consumers, draw_heading
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
-from natslab.views.flow.gaps import describe_removals, has_unknown_sender
-from natslab.views.flow.plan import LINE, Plan, Row, format_total, list_faults
-from natslab.views.flow.state import Channel, Message, Options, State
+from natslab.views.flow.layout import LINE, SMALL_LINE, Plan, Row
+from natslab.views.flow.plan import format_total, list_faults
+from natslab.views.flow.rows import MAX_TRUNKS, TRUNK_PITCH
+from natslab.views.flow.state import Message, Options, State
 
 
 def locate_drop(plan: Plan, row: Row) -> Point:
     """Return where a row's dropped messages come to rest."""
     if plan.has_lanes:
-        return plan.hub.right + (98 if plan.hub.w > 200 else 50), row.drop_y
+        return plan.hub.right + (96 if plan.hub.w > 200 else 48), row.drop_y
     return plan.hub.right - 30, plan.hub.bottom + 28
 
 
@@ -47,19 +47,14 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
             yield _draw_subject(plan.options, row)
         else:
             yield from _draw_stream(state, plan, row)
-        if plan.has_lanes:
-            yield from _draw_unknowns(state, plan, row)
+    yield from _draw_copies(plan)
     drops = [(row, row.channel.last_dropped) for row in plan.rows if row.channel.last_dropped]
     if plan.has_lanes:
         for row, message in drops:
-            yield label(
-                f"dropped/{row.key}",
-                locate_drop(plan, row)[0] + 18,
-                row.drop_y + 4,
-                "to nobody",
-                "t11",
-                after=f"drop/{message.id}",
-            )
+            channel, x = row.channel, locate_drop(plan, row)[0] + 18
+            total = format_total(state, channel.dropped, channel.is_sampled or channel.is_partial)
+            text, room, key = f"{total} to nobody", state.width - x - 2, f"dropped/{row.key}"
+            yield label(key, x, row.drop_y + 4, text, "t11", max_width=room, after=f"drop/{message.id}")
             yield _draw_dropped(plan, f"msg/dropped/{row.key}", row, message)
     elif drops:
         row, message = max(drops, key=lambda drop: drop[1].t)
@@ -70,15 +65,19 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
         yield _draw_dropped(plan, "msg/dropped", row, message)
 
 
-def _draw_unknowns(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
-    """Yield a label for each empty side of a lane on which a client may have gone unobserved."""
-    channel, box, is_subject = row.channel, row.box, row.channel.kind == "subject"
-    if not channel.senders and has_unknown_sender(state, channel):
-        yield label(f"unknown/sender/{row.key}", box.x - 10, box.y + 20, "sender unknown", "t11 ink3 end")
-    if is_subject and not (
-        channel.dropped or channel.receivers or any(row.key in part.ports for part in plan.receivers)
-    ):
-        yield label(f"unknown/client/{row.key}", box.right + 10, box.y + 20, "no receiver seen", "t11 ink3")
+def _draw_copies(plan: Plan) -> Iterator[Mark]:
+    """Yield an arrow from each drawn stream to those that mirror it, or have it as a source."""
+    rows = {row.channel.name: row for row in plan.rows if row.channel.kind == "stream"}
+    copies = [row for row in rows.values() if rows.keys() & row.channel._origins]
+    for i, copy in enumerate(copies[:MAX_TRUNKS]):  # each has its own trunk, or their origins would mix
+        x, y1 = copy.box.x + copy.indent, copy.box.y + 14
+        trunk = px(x - 12 - TRUNK_PITCH * i)
+        for origin in (rows[name] for name in dict.fromkeys(copy.channel._origins) if name in rows):
+            pen, y0 = Pen(f"copy/{origin.key}/{copy.key}"), origin.box.y + 32 - 4 * i
+            pen.path("way", f"M{px(x)} {px(y0)}H{trunk}V{px(y1)}H{px(x - 7)}", "edge ink2 round", 1.5)
+            pen.path("head", f"M{px(x)} {px(y1)}L{px(x - 7)} {px(y1 - 4)}V{px(y1 + 4)}Z", "fill ink2")
+            title = f"{short_name(copy.channel.label)} copies from {short_name(origin.channel.label)}."
+            yield pen.group(title, light=[origin.key, copy.key], opens=["mirrors"])
 
 
 def _draw_dropped(plan: Plan, key: str, row: Row, message: Message) -> Mark:
@@ -93,17 +92,17 @@ def _draw_subject(options: Options, row: Row) -> Mark:
     """Return a subject's row. With a constant height, it has only its name and a track."""
     pen, box, channel = Pen(row.key), row.box, row.channel
     name = "other subjects" if row.key == OTHERS else format_sent(channel.name)
-    room = box.w - 28
+    left, room = box.x + row.indent + 8, box.w - row.indent - 22
     font = "t13 mono" if text_width(name, "t13 mono") <= room and box.w > 200 else "t11 mono"
     if options.height:
         pen.path(
             "lane", f"M{px(box.x)} {px(box.y + box.port)}H{px(box.right)}", "edge stored", 2, opacity=0.6
         )
     else:
-        pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
-    pen.label("name", box.x + 15, box.y + 20, fit_subject(name, room, font), font)
+        _draw_pill(pen, row)
+    pen.label("name", left, box.y + 20, fit_subject(name, room, font), font)
     for i, line in enumerate([] if options.height else row.remarks):
-        pen.label(f"line/{i}", box.x + 15, box.y + 35 + 14 * i, line, "t11 ink2", max_width=box.w - 28)
+        pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
     has_replies = any(edge.replies for edge in channel.senders.values())
     opens = (
         ["requests"]
@@ -115,50 +114,30 @@ def _draw_subject(options: Options, row: Row) -> Mark:
     return pen.group(f"Core NATS passes on {short_name(name, 80)} without storing it.", opens=opens)
 
 
-def _list_keys(channel: Channel, stream: Stream) -> str:
-    """Return the number of a bucket's revisions, and its most recently written keys."""
-    latest = {subject: seq for seq, subject in sorted(stream.subjects.items()) if stream.holds(seq)}
-    newest = sorted(latest, key=latest.__getitem__, reverse=True)[:20]
-    keys = ", ".join(s.split(".", 2)[-1] + " (deleted)" * (latest[s] in channel.markers) for s in newest)
-    return pluralize(stream.messages, "revision") + (keys and f": {keys[:80]}")
-
-
 def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
-    """Yield the row of a stream or bucket, and a stream's messages."""
+    """Yield the row of a stream or bucket, and a stream's messages and consumers."""
     pen, box, channel = Pen(row.key), row.box, row.channel
     stream = state._ledger.streams.get(channel.name)
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
-    name = f"{'bucket' if channel.is_bucket else 'stream'} {channel.label}"
+    kind = "bucket" if channel.is_bucket else "stream"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"
-    has_belt, room = row.has_belt, box.w - 26
-    if has_belt and not plan.has_lanes:
-        pen.rect("pill", box.x + 6, box.y + box.port - 21, box.w - 12, 42, "edge line base-ground", 21)
-    else:
-        pen.rect("pill", box.x + 6, box.y + 3, box.w - 12, box.h - 6, "edge line base-ground", 13)
-    if has_belt:
+    left, room = box.x + row.indent + 8, box.w - row.indent - 22
+    _draw_pill(pen, row)
+    for i, line in enumerate(row.remarks):
+        pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
+    if row.has_belt:
         text = count if box.w > 200 else count.removesuffix(" stored")
-        pen.label("count", box.right - 12, box.y + 18, text, "t11 ink2 num end")
+        pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
-        for i, line in enumerate(row.remarks):
-            pen.label(f"line/{i}", box.x + 14, box.y + 33 + 14 * i, line, "t11 ink2", max_width=box.w - 26)
-    else:
-        text = "object store" if stream and view == "objects" else count
-        if stream and view == "kv":
-            text = _list_keys(channel, stream)
-        elif stream and not stream.messages and channel.removals:
-            text = describe_removals(channel)
-        for i, line in enumerate(row.remarks):
-            pen.label(f"line/{i}", box.x + 14, box.y + 49 + 14 * i, line, "t11 ink2", max_width=room)
-        pen.label("count", box.x + 14, box.y + 35, text, "t11 ink2", max_width=room)
-    font = "t13 w6" if text_width(name, "t13 w6") <= room else "t11 w6"
-    pen.label(
-        "name",
-        box.x + 14,
-        box.y + 19,
-        name if text_width(name, font) <= room else channel.label,
-        font,
-        max_width=room,
-    )
-    yield pen.group(f"The {short_name(name, 80)}: {count}.", opens=[view, channel.label])
-    if stream and has_belt:
+    draw_heading(pen, left, box.y + 20, kind, channel.label, room)
+    yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])
+    if stream and row.has_belt:
         yield from draw_belt(state, plan.options, row, stream)
+    yield from draw_consumers(state, plan.options, row)
+
+
+def _draw_pill(pen: Pen, row: Row) -> None:
+    box = row.box
+    pen.rect(
+        "pill", box.x + row.indent, box.y + 3, box.w - row.indent - 6, box.h - 6, "edge line base-ground", 13
+    )

@@ -1,62 +1,66 @@
-"""The layout in lanes: each channel has its senders and receivers beside it, so that no lines cross."""
+"""The layout in lanes: each client has one box on each side, near the rows that it uses."""
 
 from __future__ import annotations
 
+from collections import Counter
+from statistics import fmean
+
 from natslab.drawing.scene import WIDTH
 from natslab.views._accounts import has_interest
-from natslab.views.flow.gaps import has_unknown_sender
-from natslab.views.flow.labels import list_backlog, list_discarded, list_received, list_retries, list_sent
+from natslab.views.flow.labels import (
+    list_backlog,
+    list_discarded,
+    list_notes,
+    list_retries,
+    list_shares,
+    list_subscriptions,
+)
+from natslab.views.flow.layout import GAP, HEAD, LINE, SMALL_LINE, TOP, Box, Column, Part, Plan, Row
 from natslab.views.flow.plan import (
-    GAP,
-    HEAD,
-    LINE,
-    TOP,
-    Box,
-    Column,
-    Part,
-    Plan,
-    Row,
-    build_rows,
     count_messages,
+    format_total,
     has_buffer,
     is_undercounted,
     list_faults,
     plan_columns,
-    select_channels,
     shows_replicas,
 )
-from natslab.views.flow.state import Channel, Client, Options, State
+from natslab.views.flow.rows import build_rows, select_channels
+from natslab.views.flow.state import Channel, Client, Edge, Options, State
 
-COMPACT_HEAD, COMPACT_LINE = 26.0, 14.0  # heights in a box without dots
-_WIDE = (16, 190), (290, 300), (674, 210)
-_NARROW = (4, 120), (160, 160), (356, 119)
-_MAX_CLIENTS, _MAX_CROWDED = 12, 5  # on one side of a lane; and if there are more than two lanes
+COMPACT_HEAD = 26.0  # height of the name in a box without dots
+_WIDE = (16, 176), (286, 322), (690, 194)
+_NARROW = (4, 100), (138, 186), (358, 117)
+_MAX_CLIENTS, _MAX_CROWDED = 12, 5  # at one end of a row; and if there are more than two rows
+_MAX_SEATS = 5  # receivers that have room for their latest message
 
 
 def make_plan(state: State, options: Options) -> Plan:
-    """Return the layout: in lanes, unless controls or replicas need a single box for each client."""
+    """Return the layout: in lanes, unless controls or replicas need fixed columns."""
     channels = select_channels(state)
     if options != Options(options.noun) or shows_replicas(state, options, channels):
         return plan_columns(state, options, channels)
     left, middle, right = _WIDE if state.width == WIDTH else _NARROW
     plan = Plan(options, False, Box(middle[0], TOP, middle[1], 0, 16), has_lanes=True)
     build_rows(state, plan, channels)
-    senders, receivers = _Side(state, plan, left, True), _Side(state, plan, right, False)
-    idle, y = _list_idle(state), TOP + 28 + LINE * bool(plan.omitted)
-    served = {name for row in plan.rows for name in row.channel.receivers}
+    _sort_rows(plan.rows)
+    plan.senders, plan.receivers = (
+        _Side(state, plan, left, True).build(),
+        _Side(state, plan, right, False).build(),
+    )
+    drops = {
+        row.key: Part("", "", [], Box(right[0], 0, right[1], COMPACT_HEAD), ports={row.key: COMPACT_HEAD / 2})
+        for row in plan.rows
+        if row.channel.dropped
+    }
+    sides = plan.senders, [*plan.receivers, *drops.values()]
+    _place_rows(state, plan, sides)
+    ends = {key: box.y + box.port for row in plan.rows for key, box in row.list_boxes().items()}
+    bottoms = [_place_parts(parts, ends, plan.hub.bottom if plan.rows else TOP + 28) for parts in sides]
     for row in plan.rows:
-        channel = row.channel
-        listeners = [n for n in idle if n not in served and is_subscribed(state, state.clients[n], channel)]
-        idle = [name for name in idle if name not in listeners]
-        end = receivers.place(row, [*channel.receivers, *listeners], y + 3)
-        if channel.dropped:
-            row.drop_y, end = end + COMPACT_HEAD / 2, end + COMPACT_HEAD + 3
-        end = max(end, senders.place(row, list(channel.senders), y + 3))
-        row.box.y, row.box.h = y, max(row.box.h, end - y)
-        y = row.box.bottom + 4
-    y = receivers.place(None, [name for name in idle if not state.of or name in state.of], y + 3)
-    plan.hub.h = max(y - TOP, 72) + LINE * len(list_faults(state))
-    plan.height = plan.hub.bottom + GAP
+        row.drop_y = drops[row.key].box.y + COMPACT_HEAD / 2 if row.key in drops else 0
+    plan.receivers.sort(key=lambda part: part.box.y)
+    plan.height = max(plan.hub.bottom, *bottoms) + GAP
     return plan
 
 
@@ -66,114 +70,227 @@ def is_subscribed(state: State, client: Client, channel: Channel) -> bool:
     return any(has_interest(state, client.name, each, channel.account, channel.name) for each in patterns)
 
 
-def _list_idle(state: State) -> list[str]:
-    """Return the names of the clients with a subscription that got nothing, and of workers without work."""
-    served = {name for channel in state.channels.values() for name in channel.receivers}
-    has_drops = any(channel.dropped for channel in state.channels.values())
+def _sort_rows(rows: list[Row]) -> None:
+    """Move rows with the same first sender together, and then by first receiver, so that few lines cross."""
+    firsts: dict[tuple[str, ...], int] = {}
+    ranks = {}
+    for i, row in enumerate(rows):
+        sender, receiver = (
+            next(iter(row.channel.senders), row.key),
+            next(iter(row.channel.receivers), row.key),
+        )
+        ranks[row.key] = firsts.setdefault((sender,), i), firsts.setdefault((sender, receiver), i)
+    rows.sort(key=lambda row: ranks[row.key])
 
-    def is_idle(client: Client) -> bool:
-        if client.name in served:  # its other subscriptions matter only if they may be a mistake
-            return bool((has_drops or client.status) and client.list_unused())
-        return bool(client.list_unused()) or (client.reports_work and client.era >= state.first_era)
 
-    return [client.name for client in state.clients.values() if is_idle(client)]
+def _measure(part: Part) -> float:
+    """Return the height of a box, with the gap below it."""
+    return part.box.h + (5 if part.is_compact else GAP)
+
+
+def _place_rows(state: State, plan: Plan, sides: tuple[list[Part], list[Part]]) -> None:
+    """Stack the rows, each with enough room for its share of the boxes beside it; set the hub's height."""
+    owners = {key: row.key for row in plan.rows for key in row.list_boxes()}
+    needs: list[dict[str, float]] = [dict.fromkeys(owners, 0.0) for _ in sides]
+    for parts, need in zip(sides, needs, strict=True):
+        for part in parts:
+            for key in (keys := {owners[end] for end in part.ports}):
+                need[key] += _measure(part) / len(keys)
+    y = TOP + 28 + LINE * bool(plan.omitted)
+    for i, row in enumerate(plan.rows):
+        spare = max(0, *(need[row.key] - row.box.h for need in needs))
+        above = max(0, spare / 2 - 28) if i == 0 else spare / 2  # boxes may begin beside the hub's name
+        row.move_to(round(y + above))
+        y = row.box.bottom + spare / 2
+    plan.hub.h = max(round(y) + 4 - TOP, 72) + LINE * len(list_faults(state))
+
+
+def _place_parts(parts: list[Part], ends: dict[str, float], low: float) -> float:
+    """Put each box as close to the ends of its lines as the others allow, and return the y below them.
+
+    Boxes without such a line go to about `low`.
+    """
+
+    def find_middle(part: Part) -> float:
+        return fmean(ends[key] for key in part.ports) if part.ports else low
+
+    # Boxes that would overlap form a stack, whose top is the mean of what its members ask for.
+    stacks: list[tuple[list[Part], list[float]]] = []
+    for part in sorted(parts, key=find_middle):
+        stacks.append(([part], [find_middle(part) - fmean(part.ports.values() or [part.box.h])]))
+        while len(stacks) > 1:
+            (upper, upper_tops), (lower, lower_tops) = stacks[-2:]
+            height = sum(map(_measure, upper))
+            if max(TOP, fmean(upper_tops)) + height <= fmean(lower_tops):
+                break
+            stacks[-2:] = [(upper + lower, upper_tops + [top - height for top in lower_tops])]
+    y = TOP
+    for members, tops in stacks:
+        y = max(y, round(fmean(tops)))
+        for part in members:
+            part.box.y, y = y, y + _measure(part)
+    return y - 5
 
 
 class _Side:
-    """Adds the boxes of the senders, or of the receivers, to a plan."""
+    """Builds the boxes of the senders, or of the receivers, without their y."""
 
     def __init__(self, state: State, plan: Plan, column: Column, is_sender: bool) -> None:
         self.state, self.plan, self.column, self.is_sender = state, plan, column, is_sender
-        self.parts = plan.senders if is_sender else plan.receivers
         self.prefix = "sender" if is_sender else "client"
-        self.above: Part | None = None  # the latest box, unless another mark is below it
+        self.rows = {key: row for row in plan.rows for key in row.list_boxes()}
+        self.limit = 6 if len(plan.rows) < 3 else 4 if state.detail else 3
+        #: For each client, the keys of the rows that it has a line to, with its messages there.
+        self.ends: dict[str, dict[str, int]] = {}
 
-    def place(self, row: Row | None, names: list[str], y: float) -> float:
-        """Stack the boxes of a row's clients, or of those without a row, from `y`; return the next y."""
-        clients = [self.state.clients[name] for name in names if name in self.state.clients]
-        if (
-            row and row.channel.kind == "subject" and not self.is_sender
-        ):  # so that a subscriber's first message does not move it
-            clients.sort(key=lambda client: client.receiver_rank)
+    def build(self) -> list[Part]:
+        """Return a box for each client, except for the least active ones of a crowded row, who share one."""
+        self._find_ends()
+        clients = [self.state.clients[name] for name in self.ends]
+        clients.sort(key=lambda c: c.sender_rank if self.is_sender else c.receiver_rank)
+        members: dict[str, list[Client]] = {}
+        for client in clients:
+            for key in self.ends[client.name] or ["servers"]:
+                members.setdefault(key, []).append(client)
         room = _MAX_CLIENTS if self.state.detail and len(self.plan.rows) < 3 else _MAX_CROWDED
-        rest = sorted(clients, key=lambda c: -c.era)[room - 1 :] if len(clients) > room else []
-        grouped, key = {client.name for client in rest}, row.key if row else "servers"
-        parts = [self._build(client, row) for client in clients if client.name not in grouped]
-        if rest:
-            name = f"{len(rest)}{'+' * ('' in names)} more"
-            parts.append(
-                Part(f"{self.prefix}s/{key}", name, rest, self._make_box(), is_group=True, is_compact=True)
-            )
-        if row and not parts and self._is_blank(row.channel):
-            return y
-        self.above = self.above if row else None
-        for part in parts:
-            part.box.y, part.ports = y, {key: y + part.box.port}
-            part.count = count_messages(part.clients, [row.channel] if row else [], self.is_sender)
-            part.is_partial = is_undercounted(part.clients, [row.channel] if row else [], self.is_sender)
-            y = part.box.bottom + (3 if part.is_compact else GAP)
-            self._add(part, row)
-            self.above = None
-        is_last = self.is_sender or not (row and row.channel.dropped)
-        self.above = self.parts[-1] if parts and is_last else None
-        return y
+        named = set()
+        for key, group in members.items():
+            limit = 1 if key.startswith("consumers/") else room  # grouped consumers have grouped workers
+            chosen = sorted(group, key=lambda c: -c.era)[: limit - 1] if len(group) > limit else group
+            named |= {client.name for client in chosen}
+        has_seats = len(named) <= _MAX_SEATS or self.state.detail
+        parts = [self._build_client(client, has_seats) for client in clients if client.name in named]
+        for key, group in members.items():
+            if rest := [client for client in group if client.name not in named]:
+                parts.append(self._build_group(key, rest))
+        return parts
 
-    def _is_blank(self, channel: Channel) -> bool:
-        """Return whether a lane without clients on this side has no label there either."""
-        return channel.kind == "stream" and not (self.is_sender and has_unknown_sender(self.state, channel))
-
-    def _make_box(self) -> Box:
-        return Box(self.column[0], 0, self.column[1], COMPACT_HEAD, COMPACT_HEAD / 2)
-
-    def _add(self, part: Part, row: Row | None) -> None:
-        """Add a part, or extend the box above it if that is the same client's."""
-        above = self.above
-        if above and above.is_compact and part.is_compact and above.name == part.name and not part.is_group:
-            if row and self.is_sender and f"stream/{row.channel.stream}" in above.ports:
-                part.count -= row.channel.senders[part.name].shared
-            previous = next(reversed(above.sections.values()), above.lines)
-            if part.lines != previous or any(count for _, _, count in part.lines):
-                above.sections[part.box.y] = part.lines
-            above.box.h, above.count = part.box.bottom - above.box.y, above.count + part.count
-            above.is_partial |= part.is_partial
-            above.ports |= part.ports
-            return
-        if any(other.key == part.key for other in self.parts):
-            part.key += f"@{row.key if row else 'servers'}"
-        self.parts.append(part)
-
-    def _build(self, client: Client, row: Row | None) -> Part:
-        """Return a client's box in a lane. What concerns the whole client is only in its main lane."""
-        part = Part(f"{self.prefix}/{client.name}", client.name, [client], self._make_box())
-        channels, is_main = [row.channel] if row else [], self._is_main_lane(client, row)
-        limit = 6 if len(self.plan.rows) < 3 else 4 if self.state.detail else 3
+    def _find_ends(self) -> None:
+        state = self.state
+        for row in self.plan.rows:
+            for name in row.channel.senders if self.is_sender else row.channel.receivers:
+                if name in state.clients and (counts := row.count_by_end(name, self.is_sender)):
+                    self.ends.setdefault(name, {}).update(counts)
         if self.is_sender:
-            part.lines = list_sent(client, channels, limit) + list_retries(client) * is_main
-            part.is_compact = not (is_main and client.retrying)
-        else:
-            part.lines = list_received(client, channels, limit) + list_backlog(client, channels)
-            if row is None and (client.status or client.received) and client.list_unused():
-                part.lines.append(("got nothing", "w6", ""))
-            part.lines += list_discarded(client) * is_main
-            is_alone = len(self.state.channels) <= 1 and not self.state.since and client.status != "exited"
-            is_worker = client.reports_work or any(client.sources.values())
-            part.is_compact = not (is_main and (is_alone or is_worker))
-        if part.is_compact:
-            part.lines += [(client.status, "w6", "")] * (client.status in ("crashed", "frozen"))
-            part.box.h += COMPACT_LINE * len(part.lines)
-        else:
-            part.box.h, part.box.port = (
-                HEAD + LINE * len(part.lines) + (32 if self.is_sender else 4),
-                COMPACT_HEAD / 2,
-            )
-            part.shows_buffer = has_buffer(client, part.box.w)
+            return
+        served = {name for channel in state.channels.values() for name in channel.receivers}
+        for client in (each for each in state.clients.values() if each.name not in served):
+            if client.list_unused() or (client.reports_work and client.era >= state.first_era):
+                ends = {row.key: 0 for row in self.plan.rows if is_subscribed(state, client, row.channel)}
+                if ends or not state.of or client.name in state.of:
+                    self.ends[client.name] = ends
+
+    def _make_part(self, key: str, name: str, clients: list[Client], rows: list[Row]) -> Part:
+        part = Part(key, name, clients, Box(self.column[0], 0, self.column[1], 0), is_compact=True)
+        channels = list({row.key: row.channel for row in rows}.values())
+        part.count = count_messages(clients, channels, self.is_sender)
+        part.is_partial = is_undercounted(clients, channels, self.is_sender)
         return part
 
-    def _is_main_lane(self, client: Client, row: Row | None) -> bool:
-        """Return whether a row is the client's first on this side; buckets come last."""
-        own = (
-            each
-            for each in self.plan.rows
-            if client.name in (each.channel.senders if self.is_sender else each.channel.receivers)
+    def _build_group(self, key: str, clients: list[Client]) -> Part:
+        """Return the box of the clients at the end `key` that have none of their own."""
+        rows = [self.rows[key]] if key in self.rows else []
+        edges = (row.channel.senders if self.is_sender else row.channel.receivers for row in rows)
+        name = f"{len(clients)}{'+' * any('' in each for each in edges)} more"
+        part = self._make_part(f"{self.prefix}s/{key}", name, clients, rows)
+        part.is_group, part.count = True, sum(self.ends[client.name].get(key, 0) for client in clients)
+        total = format_total(self.state, part.count, part.is_partial)
+        part.lines = [("sent" if self.is_sender else "received", "", total)]
+        part.box.h = COMPACT_HEAD + SMALL_LINE
+        part.ports = {key: part.box.h / 2} if rows else {}
+        return part
+
+    def _build_client(self, client: Client, has_seats: bool) -> Part:
+        """Return a client's box, which lists what it has sent to, or received from, each of its rows."""
+        state, ends = self.state, self.ends[client.name]
+        part = self._make_part(
+            f"{self.prefix}/{client.name}", client.name, [client], [self.rows[k] for k in ends]
         )
-        return min(own, key=lambda each: each.channel.is_bucket, default=row) is row
+        starts = self._list_sent(part, client) if self.is_sender else self._list_received(part, client)
+        if self.is_sender:
+            part.lines += list_retries(client)
+            part.is_compact = not client.retrying
+        else:
+            part.lines += list_discarded(client)
+            is_alone = len(state.channels) <= 1 and not state.since and client.status != "exited"
+            is_worker = client.reports_work or any(client.sources.values())
+            part.is_compact = not ((is_alone and has_seats) or is_worker)
+        if part.is_compact:
+            part.lines += [(client.status, "w6", "")] * (client.status in ("crashed", "frozen"))
+            part.box.h = COMPACT_HEAD + SMALL_LINE * len(part.lines)
+            first, pitch, part.box.port = 28.0, SMALL_LINE, min(part.box.h / 2, 27)
+        else:
+            part.box.h = HEAD + LINE * len(part.lines) + (32 if self.is_sender else 4)
+            first, pitch = HEAD + (-1 if self.is_sender else 6), LINE
+            part.shows_buffer = has_buffer(client, part.box.w)
+        part.ports = {key: first + pitch * starts[key] if len(ends) > 1 else part.box.port for key in ends}
+        return part
+
+    def _list_sent(self, part: Part, client: Client) -> dict[str, int]:
+        """Add a sender's lines to its box, and return the index of the first for each row."""
+        starts, ends = {}, self.ends[client.name]
+        shared = {}
+        for key, count in ends.items():
+            channel = self.rows[key].channel
+            edge, starts[key] = channel.senders[client.name], len(part.lines)
+            if edge.shared and (stream := f"stream/{channel.stream}") in ends:  # each publish is listed once
+                count, part.count = count - edge.shared, part.count - edge.shared
+                if not count:
+                    shared[key] = stream
+                    continue
+            counts = edge.subjects if channel.kind == "stream" else {channel.name: count}
+            part.lines += list_shares(self.state, counts, count, edge, self.limit) + list_notes([edge])
+        for key, stream in shared.items():
+            texts = [text for text, _, _ in part.lines]
+            name = self.rows[key].channel.name
+            starts[key] = (
+                texts.index(name, starts[stream]) if name in texts[starts[stream] :] else starts[stream]
+            )
+        return starts
+
+    def _list_received(self, part: Part, client: Client) -> dict[str, int]:
+        """Add a receiver's lines to its box, and return the index of the first for each row."""
+        state, ends = self.state, self.ends[client.name]
+        starts = dict.fromkeys(ends, 0)
+        rows = list({self.rows[key].key: self.rows[key] for key in ends}.values())
+        edges = [(row, edge) for row in rows if (edge := row.channel.receivers.get(client.name))]
+        if not edges:
+            part.lines += list_subscriptions(client, [row.channel for row in rows], self.limit)
+            part.lines += [("got nothing", "w6", "")] * bool(client.status and not client.received)
+            return starts
+        uses = Counter(label for row, edge in edges if row.channel.kind == "subject" for label in edge.labels)
+        shared = {label for label, count in uses.items() if count > 1}  # one subscription for several rows
+        for row, edge in edges:
+            keys = [key for key in row.list_boxes() if key in ends]
+            for key in keys:
+                counts, are_subjects = self._choose_counts(row, key, edge, bool(keys[1:]), shared)
+                starts[key] = len(part.lines)
+                part.lines += list_shares(
+                    state, counts, ends[key], edge, self.limit, are_subjects=are_subjects
+                )
+            uses.subtract(edge.labels.keys())
+            for label in (each for each in edge.labels if each in shared and not uses[each]):
+                part.lines.append((label if " " in label else f"via {label}", "ink3", ""))
+            part.lines += list_notes([edge])
+        part.lines += list_backlog(client, [row.channel for row in rows])
+        if client.status or any(channel.dropped for channel in state.channels.values()):
+            # Its unused subscriptions matter only if they may be a mistake.
+            patterns = dict.fromkeys(each.text for each in client.list_unused())
+            part.lines += [(text, "mono", "0") for text in patterns][: self.limit]
+        return starts
+
+    def _choose_counts(
+        self, row: Row, key: str, edge: Edge, has_several: bool, shared: set[str]
+    ) -> tuple[dict[str, int], bool]:
+        """Return how a receiver's box divides the messages from one end, and whether that is by subject."""
+        channel = row.channel
+        if has_several:  # the subjects are known only for all of its consumers together
+            names = next((each.names for each in row.consumers if each.key == key), [])
+            return {f"via {name}": n for name, n in edge._consumers.items() if name in names}, False
+        if channel.kind == "subject":
+            is_only_responder = bool(edge.reply) and len(channel.receivers) == 1 and not edge.account
+            if is_only_responder or shared & edge.labels.keys():
+                return {channel.name: edge.count}, True
+        elif not channel.is_bucket:
+            return edge.subjects if len(edge.subjects) == 1 or self.state.detail else {}, True
+        return edge.labels, False

@@ -1,20 +1,13 @@
-"""The parts that the flow view shows, and their layout in columns, with one box for each client."""
+"""The flow view's layout in fixed columns, for a page with controls and for a stream's replicas."""
 
 from __future__ import annotations
 
 import re
 
-import msgspec
-
-from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.scene import WIDTH
-from natslab.drawing.text import short_name
-from natslab.tape.event import COPYING_CONSUMERS
-from natslab.tape.ledger.records import Consumer
-from natslab.views.flow.gaps import list_gaps
+from natslab.views.flow.consumers import add_consumers, list_consumers
 from natslab.views.flow.labels import (
-    TextLine,
     list_backlog,
     list_discarded,
     list_only_subject,
@@ -22,99 +15,12 @@ from natslab.views.flow.labels import (
     list_retries,
     list_sent,
 )
+from natslab.views.flow.layout import GAP, HEAD, LINE, TOP, Box, Column, Part, Plan, Row
+from natslab.views.flow.rows import build_rows
 from natslab.views.flow.state import Channel, Client, Options, State
 
-MAX_CLIENTS, MAX_BELTS, MAX_REPLICAS = 12, 4, 3
-MAX_ROWS, MAX_SIMPLE_ROWS = 12, 8
-TOP = 116.0
-HEAD = 40.0  # height of a client's first row
-LINE = 16.0  # of each further line
-GAP = 8.0
-
-Column = tuple[float, float]  # x and width
-
-
-class Box(msgspec.Struct):
-    """A rectangle. Lines meet it `port` below its top."""
-
-    x: float
-    y: float
-    w: float
-    h: float
-    port: float = HEAD / 2
-
-    @property
-    def right(self) -> float:
-        """The x of its right edge."""
-        return self.x + self.w
-
-    @property
-    def bottom(self) -> float:
-        """The y of its lower edge."""
-        return self.y + self.h
-
-
-class Part(msgspec.Struct):
-    """The box of one client, or of several."""
-
-    key: str
-    name: str
-    clients: list[Client]
-    box: Box
-    lines: list[TextLine] = []
-    is_group: bool = False
-    shows_buffer: bool = False
-    is_compact: bool = False  # it has no room for dots
-    sections: dict[float, list[TextLine]] = {}  # the lines for further lanes, by the y at which each begins
-    ports: dict[str, float] = {}  # in lanes: a row's key -> the y of its line
-    count: int = 0  # of its messages on the rows that it is connected to
-    is_partial: bool = False  # that count is a lower bound
-
-    @property
-    def status(self) -> str:
-        """A single client's status; "" for a group."""
-        return "" if self.is_group else self.clients[0].status
-
-
-class Row(msgspec.Struct):
-    """A channel within the servers' box."""
-
-    key: str
-    channel: Channel
-    box: Box
-    has_belt: bool = False  # it shows its messages as dots
-    remarks: list[str] = []  # the lines below its name
-    drop_y: float = 0  # in lanes: where its dropped messages end
-
-
-class Plan(msgspec.Struct):
-    """Everything that is drawn, with its place."""
-
-    options: Options
-    is_stacked: bool  # the columns lie below each other
-    hub: Box  # around the servers
-    rows: list[Row] = []
-    has_lanes: bool = False  # each row has its own boxes of clients
-    omitted: int = 0  # channels without a row
-    replicas: dict[str, Box] = {}  # by server, if each has a box of its own
-    senders: list[Part] = []
-    receivers: list[Part] = []
-    add: Box | None = None
-    height: float = 0
-
-
-def select_channels(state: State) -> dict[str, Channel]:
-    """Return the channels that the view's filters name, by key."""
-
-    def is_named(channel: Channel, name: str) -> bool:
-        subjects = state.consumers.subjects.get(channel.name, []) if channel.kind == "stream" else []
-        names = (channel.name, channel.label, *channel.senders, *channel.receivers)
-        return name in names or channel.has_match or any(overlaps(name, subject) for subject in subjects)
-
-    if state.since and not state.first_era:
-        return {}
-    recent = {key: channel for key, channel in state.channels.items() if channel.era >= state.first_era}
-    return {k: c for k, c in recent.items() if not state.of or any(is_named(c, n) for n in state.of)}
+MAX_CLIENTS, MAX_REPLICAS = 12, 3
+_CARD_HEIGHT = 133  # of a consumer beside replicas, at least
 
 
 def plan_columns(state: State, options: Options, channels: dict[str, Channel]) -> Plan:
@@ -131,19 +37,26 @@ def plan_columns(state: State, options: Options, channels: dict[str, Channel]) -
     if is_stacked:
         plan.hub.y = bottom + 36
     elif limit and not has_replicas and len(channels) < 3:
-        plan.hub.y = axis - 83
+        plan.hub.y = axis - (112 if state.consumers.subjects else 83)
     _place_rows(state, plan, channels, bool(limit))
     if has_replicas:
         for i, name in enumerate(state.servers):
             plan.replicas[name] = Box(middle[0], plan.hub.y + 114 * i, middle[1], 78, 39)
         plan.hub.h = 114 * len(plan.replicas) - 36
     if (limit or has_replicas) and not is_stacked and plan.senders:
-        bottom = _stack(plan.senders, axis - plan.senders[0].box.port)
+        belt = next((row.box for row in plan.rows[:1] if row.has_belt and not has_replicas), None)
+        bottom = _stack(plan.senders, (belt.y + belt.port if belt else axis) - plan.senders[0].box.port)
     below = plan.hub.bottom + (64 if is_stacked else 46 if any(c.dropped for c in channels.values()) else 0)
     top = below if is_stacked else TOP if limit else TOP + 26
     if limit and len(plan.receivers) < 4:  # as low as leaves room for three, and for the row that adds one
         top = max(TOP, limit - 33 - 3 * (HEAD + options.client_slot[1] + 6 + GAP))
-    end = _stack(plan.receivers, TOP + 133 if options.merge_receivers and not is_stacked else top)
+    if has_replicas:
+        top = _add_card(state, plan, right, top if is_stacked else TOP - 3)
+    if options.merge_receivers and not (is_stacked or plan.card):
+        top = TOP + _CARD_HEIGHT
+    end = _stack(plan.receivers, top)
+    if plan.card:
+        plan.card.box.h, end = end - plan.card.box.y, end + GAP
     if options.add_slot and (not limit or end + 26 <= limit - 5):
         plan.add = Box(right[0], end + 2, right[1], 26)
         end += 26 + GAP
@@ -152,10 +65,14 @@ def plan_columns(state: State, options: Options, channels: dict[str, Channel]) -
 
 
 def shows_replicas(state: State, options: Options, channels: dict[str, Channel]) -> bool:
-    """Return whether each server gets a box: if it needs a slot, or the lab is one replicated stream."""
+    """Return whether each server gets a box: if it needs a slot, or the lab is one replicated stream.
+
+    With several consumers, it matters more who reads from which.
+    """
     if not 0 < len(state.servers) <= MAX_REPLICAS:
         return False
-    replicated = [[f"stream/{s.name}"] for s in state.raft.streams.values() if s.replicas > 1]
+    streams = (each.name for each in state.raft.streams.values() if each.replicas > 1)
+    replicated = [[f"stream/{name}"] for name in streams if len(list_consumers(state, name)) < 2]
     return bool(options.server_slot[0]) or list(channels) in replicated
 
 
@@ -166,7 +83,7 @@ def _choose_columns(
     if is_stacked:
         return (70, 170), (56, 368), (70, 320)
     if state.width != WIDTH:
-        return (4, 122), (157, 160), (348, 126)
+        return (4, 108), (140, 176), (348, 120)
     if has_replicas and (options.merge_receivers or not options.client_slot[0]):
         return (24, 136), (256, 380), (726, 150)
     if not options.client_slot[0]:
@@ -185,73 +102,26 @@ def _stack(parts: list[Part], y: float) -> float:
     return y
 
 
-def build_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool = False) -> None:
-    """Give the most recently active channels a row each, without its y."""
-    live = state._ledger.streams
-    ranked = sorted(channels, key=lambda key: channels[key].era)[::-1]
-    del ranked[MAX_ROWS if state.detail else MAX_SIMPLE_ROWS :]
-    streams = {key: c for key in ranked if (c := channels[key]).kind == "stream" and not c.is_bucket}
-    belts = [key for key, c in streams.items() if c.name in live]
-    belts.sort(key=lambda key: (not streams[key].receivers, not streams[key].senders))
-    del belts[MAX_BELTS if state.detail or len(ranked) <= MAX_BELTS else 1 :]
-    plan.omitted = len(channels) - len(ranked)
-    for key, channel in channels.items():
-        if key not in ranked:
-            continue
-        remarks = _list_remarks(state, channel, key in belts)
-        remarks += list_gaps(state, channel) if plan.has_lanes else []
-        if key in belts:
-            port = (53 if is_roomy else 47) + 14 * len(remarks)
-            height = port + (65 if plan.has_lanes else 61)
-        elif channel.kind == "stream":
-            height, port = 46 + 14 * len(remarks), 16
-        elif plan.options.height:  # its name is above a track for the dots
-            height, port = 56, 38
-        else:
-            height, port = 32 + 14 * len(remarks), 16
-        plan.rows.append(
-            Row(key, channel, Box(plan.hub.x, 0, plan.hub.w, height, port), key in belts, remarks)
-        )
-
-
 def _place_rows(state: State, plan: Plan, channels: dict[str, Channel], is_roomy: bool) -> None:
     """Stack the rows, and set the hub's height."""
-    build_rows(state, plan, channels, is_roomy)
+    build_rows(state, plan, channels)
     is_centred = plan.options.height and [row.channel.kind for row in plan.rows] == ["subject"]
     y = plan.hub.y + (45 if is_centred else 30) + LINE * bool(plan.omitted)
     for row in plan.rows:
-        row.box.y = y
+        row.move_to(y)
         y += row.box.h
     plan.hub.h = max(y + 6 - plan.hub.y, 166 if is_roomy else 72) + LINE * len(list_faults(state))
 
 
-def list_consumers(state: State, stream: str) -> list[Consumer]:
-    """Return a stream's consumers, except those through which the server feeds a mirror or source."""
-    return [each for each in state._ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
-
-
-def choose_consumer(state: State, stream: str) -> Consumer | None:
-    """Return the consumer whose progress a stream's dots show: the newest, preferably with deliveries."""
-    return max(reversed(list_consumers(state, stream)), key=lambda each: bool(each.dseq), default=None)
-
-
-def _list_remarks(state: State, channel: Channel, has_belt: bool) -> list[str]:
-    """Return the lines below a channel's name."""
-    if channel.kind == "stream":
-        count, shown = len(list_consumers(state, channel.name)), choose_consumer(state, channel.name)
-        shown = shown if has_belt else None
-        lines = [channel.origin, f"as {short_name(shown.name, 14)} sees it" if shown and count > 1 else ""]
-    else:
-        replies = sum(edge.replies for edge in channel.senders.values())
-        lines = [
-            f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
-            f"{format_int(channel.shared)} also to {channel.stream}" if channel.shared else "",
-            "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
-            + pluralize(replies, "reply", "replies")
-            if replies or channel.requests
-            else "",
-        ]
-    return list(filter(None, lines))
+def _add_card(state: State, plan: Plan, column: Column, y: float) -> float:
+    """Put the consumer of a replicated stream at `y`, above its workers; return the y below it."""
+    if stream := next((row for row in plan.rows if row.has_belt), None):
+        card = Row(stream.key, stream.channel, Box(column[0] - 11, y, column[1] + 22, 3), True)
+        add_consumers(state, card, 1)
+        if card.consumers:
+            plan.card = card
+            return max(card.box.bottom, y + _CARD_HEIGHT * bool(plan.options.height))
+    return y
 
 
 def list_faults(state: State) -> list[str]:
@@ -288,7 +158,9 @@ def _build_parts(
             box = Box(x, 0, width, HEAD)
             if side == "sender":
                 lines = (
-                    list_only_subject(client, shown) if options.height else list_sent(client, shown, limit)
+                    list_only_subject(client, shown)
+                    if options.height
+                    else list_sent(state, client, shown, limit)
                 )
                 lines += [(client.status, "w6", "")] * bool(client.status) + list_retries(client)
                 box.h += LINE * len(lines) + 32 * bool(client.retrying)
@@ -296,7 +168,9 @@ def _build_parts(
                 lines, box.h = [], HEAD + options.client_slot[1] + 6
             else:
                 lines = (
-                    list_received(client, shown, limit) + list_backlog(client, shown) + list_discarded(client)
+                    list_received(state, client, shown, limit)
+                    + list_backlog(client, shown)
+                    + list_discarded(client)
                 )
                 box.h += LINE * len(lines) + 4
             if client.earlier_server and options == Options(options.noun):  # its arrow shows only the latest

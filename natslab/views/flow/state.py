@@ -79,6 +79,7 @@ class Edge(msgspec.Struct, omit_defaults=True):
     shared: int = 0  # of a sender's core messages, those that a stream's lane counts too
     subscriptions: int = 0  # the most that a receiver had to one pattern at once, outside queue groups
     is_partial: bool = False  # its counts are lower bounds
+    _consumers: dict[str, int] = {}  # a receiver's messages by consumer; 0 while it waits for the first
 
     def add(self, t: float, count: int = 1, label: str = "") -> None:
         """Count messages at tape time `t`, also under `label`."""
@@ -146,6 +147,8 @@ class Channel(msgspec.Struct, omit_defaults=True):
     originals: dict[str, int] = {}  # first attempt -> the sequence of its first copy
     copies: dict[int, bool] = {}  # the sequences whose number was stored before
     arrivals: dict[int, str] = {}  # stream sequence -> the trip that brought it
+    _origins: list[str] = []  # the lab's streams from which it copies
+    _values: dict[int, str] = {}  # a bucket's latest revisions -> the beginning of each value
 
     @property
     def is_bucket(self) -> bool:
@@ -266,6 +269,7 @@ class Trip(msgspec.Struct, omit_defaults=True):
     after: str = ""  # the previous leg
     is_retry: bool = False
     is_queued: bool = False  # it joins a queue, whose end it must not cover
+    _consumer: str = ""  # from which it comes, or to which it returns
 
 
 class News(msgspec.Struct, omit_defaults=True):

@@ -10,27 +10,29 @@ from natslab.drawing.text import short_name, shorten
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
 from natslab.views.flow.cluster import find_group
+from natslab.views.flow.consumers import choose_consumer, count_progress, list_consumers
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.exchanges import choose_exchange, describe_exchange
 from natslab.views.flow.gaps import has_unknown_sender
 from natslab.views.flow.lanes import make_plan
+from natslab.views.flow.layout import Part, Row
 from natslab.views.flow.plan import (
-    Part,
-    choose_consumer,
     count_messages,
     format_total,
     is_undercounted,
-    list_consumers,
     list_faults,
     name_clients,
-    select_channels,
 )
+from natslab.views.flow.rows import select_channels
 from natslab.views.flow.state import DEFAULTS, READING_TIME, Channel, Client, News, Options, State
 from natslab.views.raft import state as raft
 from natslab.views.raft.analysis import commit_blocker, find_partitions
 
 DESCRIBES_STATE = False
 NOTICE_TIME = READING_TIME + 3  # seconds of later traffic for which a notice stays
+_QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
+_SAME_BURST = 0.5  # seconds after a notice within which other messages belong to the same happening
+_TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 _PARTIAL = "The tape has discarded its oldest events, so the counts leave them out."
 
 #: kind of news -> the words of its step, its headline and its note
@@ -220,6 +222,9 @@ def _is_current(state: State, notice: News) -> bool:
             return False
     if any(c.kind == "stream" and c.first_era > notice.era and c.senders for c in state.channels.values()):
         return False  # another experiment has begun
+    is_overtaken = state.latest.kind in _TRAFFIC and state.latest.t - notice.t > _SAME_BURST
+    if is_overtaken and state.now - state.latest.t >= _QUIET_TIME:
+        return False
     return state.latest.t - notice.t < NOTICE_TIME
 
 
@@ -310,7 +315,7 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
     details = details or _describe_rest(options, channels, exchange)
-    consumers = filter(None, (choose_consumer(state, c.name) for c in exchange if c.kind == "stream"))
+    consumers = (each for c in exchange if c.kind == "stream" for each in list_consumers(state, c.name))
     is_over = all(state.clients[name].status for name in exchange[0].receivers if name in state.clients)
     if is_over and (unacked := sum(map(state._ledger.count_unacked, consumers))):
         details = f"{pluralize(unacked, 'delivery has', 'deliveries have')} not been acked."
@@ -364,38 +369,46 @@ def table(state: State) -> Table:
 
     plan = make_plan(state, DEFAULTS)
 
-    def add_clients(parts: list[Part], key: str, channels: list[Channel], is_sender: bool) -> None:
-        for part in (part for part in parts if key in part.ports or not plan.has_lanes):
-            count = count_messages(part.clients, channels, is_sender)
+    def add_clients(parts: list[Part], row: Row | None, key: str, is_sender: bool) -> None:
+        for part in parts:
+            if plan.has_lanes and key not in (part.ports or ["servers"]):
+                continue
+            count = sum(row.count_by_end(c.name, is_sender).get(key, 0) for c in part.clients) if row else 0
+            if plan.replicas and row:
+                count = count_messages(part.clients, [row.channel], is_sender)
             is_first = next(iter(part.ports), key) == key
             dropped = sum(c.discarded for c in part.clients if is_first and part.key == f"client/{c.name}")
-            counts = (count, 0, 0) if is_sender else (0, count, dropped)
             add(
                 part.key if is_first else f"line/{part.key}/{key}",
                 part.name,
                 "sender" if is_sender else "receiver",
-                counts,
+                (count, 0, 0) if is_sender else (0, count, dropped),
                 part.status,
-                is_undercounted(part.clients, channels, is_sender),
+                is_undercounted(part.clients, [row.channel] if row else [], is_sender),
             )
 
     for row in plan.rows:
         channel = row.channel
-        add_clients(plan.senders, row.key, [channel], True)
+        add_clients(plan.senders, row, row.key, True)
         sent, received = (
             sum(e.count for e in edges.values()) for edges in (channel.senders, channel.receivers)
         )
-        key = f"srv/{next(iter(plan.replicas))}" if plan.replicas else row.key
         add(
-            key,
+            f"srv/{next(iter(plan.replicas))}" if plan.replicas else row.key,
             channel.label,
             "bucket" if channel.is_bucket else channel.kind,
             (sent, received, channel.dropped),
             is_partial=channel.is_partial or any(edge.is_partial for edge in channel.receivers.values()),
         )
-        add_clients(plan.receivers, row.key, [channel], False)
+        for entry in (plan.card.consumers if plan.card else []) if plan.replicas else row.consumers:
+            live = [each for name in entry.names if (each := state._ledger.find(channel.name, name))]
+            progress = ", ".join(f"{n} {words}" for words, n in count_progress(state, live).items())
+            name = f"{len(entry.names)} more" if entry.names[1:] else entry.names[0]
+            add(entry.key, name, "consumer", (0, 0, 0), progress if live else "deleted")
+            add_clients(plan.receivers * plan.has_lanes, row, entry.key, False)
+        add_clients(plan.receivers, row, row.key, False)
     if plan.has_lanes:
-        add_clients(plan.receivers, "servers", [], False)
+        add_clients(plan.receivers, None, "servers", False)
     if result.rows:
         add("servers", state.lab, "lab", (0, 0, 0), " ".join(describe(state)).strip())
     return result

@@ -27,7 +27,7 @@ from natslab.views.flow.channels import (
     is_plumbing,
 )
 from natslab.views.flow.clients import accept_item, mark_throttled, on_response
-from natslab.views.flow.plan import choose_consumer
+from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.state import (
     BLUR_RATE,
     MAX_INTERESTS,
@@ -379,6 +379,8 @@ def on_stream_report(state: State, event: Snap) -> None:
     if not isinstance(report, StreamReport) or report.name.startswith("$"):
         return
     channel = ensure_stream(state, report.name)
+    suffix = report.name[len(report.name.partition("@")[0]) :]  # its account and domain
+    channel._origins = [origin.name + suffix for origin in report.config.select()]
     if report.gone:
         channel.is_deleted, channel.originals = True, {}
         for client in state.clients.values():  # a new stream of this name reuses the sequences
@@ -386,6 +388,7 @@ def on_stream_report(state: State, event: Snap) -> None:
                 if item.stream == report.name:
                     item.number, item.stream = state.find_number(item), ""
         channel.numbers, channel.copies, channel.markers, channel.arrivals = {}, {}, {}, {}
+        channel._values = {}
         if not (channel.senders or channel.receivers or channel.earlier):
             del state.channels[f"stream/{report.name}"]
     elif report.config.mirror:
@@ -399,6 +402,9 @@ def on_store(state: State, event: Store) -> None:
     """Connect a stored message with its publish, or report that the stream did not take it."""
     if event.stream.startswith("KV_") and any(name in _MARKER_HEADERS for name, _ in event.headers):
         remember(ensure_stream(state, event.stream).markers, event.seq, True, MAX_MESSAGES)
+    elif event.stream.startswith("KV_") and event.count == 1 and event.payload and not event.duplicate:
+        value = preview_payload(event.payload, event.size)
+        remember(ensure_stream(state, event.stream)._values, event.seq, value, MAX_INTERESTS)
     message = state.messages.get(event.id) if event.id else _match_stored(state, event)
     if message is None or message.answers:
         return
@@ -482,6 +488,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     if receipt.messages or not channel.name.startswith("OBJ_"):
         _count_interest(state, client.name, "", f"{channel.name} {text}", "", receipt.messages)
     edge = _ensure_edge(state, channel, channel.receivers, client.name)
+    _count_consumer(channel, edge, consumer.name, receipt.messages)
     if receipt.messages:
         edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
@@ -489,12 +496,27 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
             _count_subject(edge.subjects, event.subject, receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
+        trip._consumer = event.consumer
         if event.attempt > 1:
             trip.is_retry = True
             edge.add_problem("redelivered")
         state.add_trip(name, trip, edge)
         _report_delivery(state, channel, event)
         accept_item(state, client, Item.from_receipt(event), name)
+
+
+def on_first_pull(state: State, event: Snap) -> None:
+    """Connect a client with the consumer that it has begun to pull from."""
+    stream, name = str(event.data.get("stream")), str(event.data.get("consumer"))
+    if (channel := state.channels.get(f"stream/{stream}")) and not channel.is_bucket:
+        client = state.ensure_receiver(str(event.data.get("client")))
+        _count_consumer(channel, _ensure_edge(state, channel, channel.receivers, client.name), name, 0)
+
+
+def _count_consumer(channel: Channel, edge: Edge, consumer: str, count: int) -> None:
+    """Add to the messages that a stream's receiver got from a consumer. A bucket's are not drawn."""
+    if not channel.is_bucket:
+        remember(edge._consumers, consumer, edge._consumers.get(consumer, 0) + count, MAX_INTERESTS)
 
 
 def _name_delivery(event: Deliver | Ack) -> str:
@@ -528,7 +550,7 @@ def on_ack(state: State, event: Ack) -> None:
         state.report(news)
     elif event.client in channel.receivers and event.verb != "expired":
         trip = Trip(event.verb, event.client, key, event.t, f"{event.stream} {event.seq}")
-        trip.after = _name_delivery(event)
+        trip.after, trip._consumer = _name_delivery(event), event.consumer
         name = f"{event.verb}/{event.stream}/{event.consumer}/{event.seq}/{event.attempt}"
         state.add_trip(name, trip, channel.receivers[event.client])
         last = state.clients[event.client].last

@@ -1,0 +1,133 @@
+"""The parts of the flow view's picture, each with its place."""
+
+from __future__ import annotations
+
+import msgspec
+
+from natslab.tape.ledger.records import Consumer
+from natslab.views.flow.labels import TextLine
+from natslab.views.flow.state import Channel, Client, Options
+
+TOP = 116.0
+HEAD = 40.0  # height of a client's first row
+LINE = 16.0  # of each further line
+SMALL_LINE = 14.0  # of a line in a row, or in a client's box without dots
+GAP = 8.0
+
+Column = tuple[float, float]  # x and width
+
+
+class Box(msgspec.Struct):
+    """A rectangle. Lines meet it `port` below its top."""
+
+    x: float
+    y: float
+    w: float
+    h: float
+    port: float = HEAD / 2
+
+    @property
+    def right(self) -> float:
+        """The x of its right edge."""
+        return self.x + self.w
+
+    @property
+    def bottom(self) -> float:
+        """The y of its lower edge."""
+        return self.y + self.h
+
+
+class Part(msgspec.Struct):
+    """The box of one client, or of several."""
+
+    key: str
+    name: str
+    clients: list[Client]
+    box: Box
+    lines: list[TextLine] = []
+    is_group: bool = False
+    shows_buffer: bool = False
+    is_compact: bool = False  # it has no room for dots
+    ports: dict[str, float] = {}  # in lanes: the key of a line's other end -> its distance from the box's top
+    count: int = 0  # of its messages on the rows that it is connected to
+    is_partial: bool = False  # that count is a lower bound
+
+    @property
+    def status(self) -> str:
+        """A single client's status; "" for a group."""
+        return "" if self.is_group else self.clients[0].status
+
+
+class ConsumerRow(msgspec.Struct):
+    """A consumer below its stream, or all of the stream's consumers that have no row of their own."""
+
+    key: str
+    names: list[str]
+    consumer: Consumer | None  # None if it was deleted, or the row is a group
+    box: Box
+    has_dots: bool = False
+    remarks: list[str] = []  # the lines below its name
+    legend: list[list[tuple[str, str]]] = []  # the lines below its dots, as pairs of a colour and its words
+
+
+class Row(msgspec.Struct):
+    """A channel within the servers' box. A stream's `box` includes its consumers."""
+
+    key: str
+    channel: Channel
+    box: Box
+    has_belt: bool = False  # it shows its messages as dots
+    remarks: list[str] = []  # the lines below its name
+    drop_y: float = 0  # in lanes: where its dropped messages end
+    indent: float = 6  # of its outline, from the left edge
+    consumers: list[ConsumerRow] = []
+    sequences: list[int] = []  # of its dots, from left to right
+    newer: int = 0  # stored messages after the last of them
+
+    def move_to(self, y: float) -> None:
+        """Put its top at `y`, with its consumers."""
+        distance = y - self.box.y
+        for box in (self.box, *(each.box for each in self.consumers)):
+            box.y += distance
+
+    def find_end(self, consumer: str) -> tuple[str, Box]:
+        """Return the key and box of the row that stands for a consumer; its own if there is none."""
+        owner = next((each for each in self.consumers if consumer in each.names), self)
+        return owner.key, owner.box
+
+    def count_by_end(self, client: str, is_sender: bool) -> dict[str, int]:
+        """Return a client's messages, by the key of this row or of the consumer's row that they passed."""
+        edge = (self.channel.senders if is_sender else self.channel.receivers).get(client)
+        if edge is None:
+            return {}
+        counts: dict[str, int] = {}
+        for each in self.consumers:
+            if shares := [edge._consumers[name] for name in edge._consumers if name in each.names]:
+                counts[each.key] = sum(shares)
+        rest = edge.count - sum(counts.values())
+        return (
+            {self.key: rest} | counts
+            if rest or not (counts or (self.consumers and edge._consumers))
+            else counts
+        )
+
+    def list_boxes(self) -> dict[str, Box]:
+        """Return its own box and those of its consumers, by key."""
+        return {self.key: self.box} | {each.key: each.box for each in self.consumers}
+
+
+class Plan(msgspec.Struct):
+    """Everything that is drawn, with its place."""
+
+    options: Options
+    is_stacked: bool  # the columns lie below each other
+    hub: Box  # around the servers
+    rows: list[Row] = []
+    has_lanes: bool = False  # each client is beside the rows that it uses
+    omitted: int = 0  # channels without a row
+    replicas: dict[str, Box] = {}  # by server, if each has a box of its own
+    card: Row | None = None  # beside replicas: the consumer, in a box that includes its workers
+    senders: list[Part] = []
+    receivers: list[Part] = []
+    add: Box | None = None
+    height: float = 0

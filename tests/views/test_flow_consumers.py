@@ -1,0 +1,147 @@
+"""What the flow view draws inside the servers: consumers, a bucket's keys, and copies of streams."""
+
+import pytest
+
+from natslab.drawing.scene import NARROW
+from natslab.drawing.shapes import path_points
+from natslab.playback.player import Player
+from natslab.tape.event import Deliver, Store
+from natslab.views import flow
+from tests.kit.waiting import wait_until
+from tests.kit.wording import mentions
+from tests.views.flows import EMBEDDED, System, assert_apart
+from tests.views.pictures import keyed
+
+
+def list_lines(scene):
+    """Return the receivers' lines, as the client's name and the key of the other end."""
+    keys = (key for key in keyed(scene) if key.startswith("line/client/") and key.endswith("/way"))
+    return sorted(tuple(key[len("line/client/") : -len("/way")].split("/", 1)) for key in keys)
+
+
+def read(scene, prefix):
+    return [m.runs[0][0] for key, m in keyed(scene).items() if key.startswith(prefix) and hasattr(m, "runs")]
+
+
+@pytest.mark.parametrize("options", [None, EMBEDDED], ids=["lanes", "columns"])
+@pytest.mark.parametrize("second", ["c", "d"])
+def test_each_worker_is_connected_to_its_consumer(second, options):
+    system = System().create().store().store()
+    if second != "c":
+        system.add_consumer(second)
+    system.deliver("w1", 1).deliver("w2", 2 if second == "c" else 1, consumer=second)
+    assert_apart(scene := system.draw(options))
+    assert list_lines(scene) == [("w1", "consumer/S/c"), ("w2", f"consumer/S/{second}")]
+
+
+def test_each_consumer_has_its_own_state_below_the_same_messages():
+    system = System().create().add_consumer("audit").store().store().store()
+    system.deliver("w", 1).ack("w", 1).deliver("w", 2).deliver("a", 1, consumer="audit")
+    marks = system.add(Deliver(stream="S", consumer="JS_MIRROR_x", seq=1, cseq=1)).check()
+    assert system.dots("msg/consumer/S/c/") == [(1, "done"), (2, "flight"), (3, "stored")]
+    assert system.dots("msg/consumer/S/audit/") == [(1, "flight"), (2, "stored"), (3, "stored")]
+    assert len({marks[f"msg/{row}/2"].x for row in ("S", "consumer/S/c", "consumer/S/audit")}) == 1
+    assert marks["consumer/S/audit"].state == {"ack pending": "1", "pending": "2"}
+    assert not any("JS_MIRROR" in key for key in marks)
+
+
+def test_distant_consumers_both_show_their_position():
+    system = System().create().add_consumer("late")
+    for seq in range(1, 31):
+        system.store().deliver("w", seq)
+        if seq < 30:
+            system.ack("w", seq)
+    marks = system.deliver("slow", 1, consumer="late").check()
+    assert (30, "flight") in system.dots("msg/consumer/S/c/")
+    assert (1, "flight") in system.dots("msg/consumer/S/late/")
+    assert sum(key.startswith("gap/stream/") for key in marks) == 1
+
+
+def test_filtered_consumer_has_no_dot_for_other_subjects_and_shows_its_next_message():
+    system = System().create().add_consumer("eu", filter_subject="S.eu")
+    system.add(Store(stream="S", seq=1, subject="S.eu")).deliver("w", 1, consumer="eu")
+    system.add(*(Store(stream="S", seq=n, subject="S.eu" if n == 15 else "S.us") for n in range(2, 40)))
+    assert system.dots("msg/consumer/S/eu/") == [(1, "flight"), (15, "stored")]
+
+
+def test_dots_travel_between_a_worker_and_its_consumers_row():
+    system = System().create().add_consumer("d").store().deliver("w", 1, consumer="d")
+    marks = keyed(scene := system.draw(mode="live"))
+    send, delivery = scene.flights
+    assert (send.x, send.y) == (marks["msg/S/1"].x, marks["msg/S/1"].y)
+    assert path_points(delivery.d)[0] == (marks["msg/consumer/S/d/1"].x, marks["msg/consumer/S/d/1"].y)
+
+
+def test_client_of_two_consumers_has_one_box_with_a_count_for_each():
+    system = System().create().add_consumer("d").store().store()
+    system.deliver("w", 1).deliver("w", 2).deliver("w", 1, consumer="d").check()
+    assert list_lines(system.scene) == [("w", "consumer/S/c"), ("w", "consumer/S/d")]
+    assert read(system.scene, "client/w/count") == ["2", "1"]
+
+
+def test_deleted_consumer_keeps_its_workers_but_not_one_that_only_waited():
+    system = System().create().add_consumer("idle").store().deliver("w", 1)
+    system.snap("first pull", {"client": "x", "stream": "S", "consumer": "idle"})
+    assert len(list_lines(system.draw())) == 2
+    for name in ("c", "idle"):
+        system.snap("consumer", {"stream": "S", "name": name, "gone": True})
+    system.check()
+    assert list_lines(system.scene) == [("w", "consumer/S/c")]
+    assert not system.dots("msg/consumer/")
+
+
+@pytest.mark.parametrize("of", [(), ("c7",)])
+def test_fifty_consumers_are_grouped_with_their_totals(of):
+    system = System(*of).create().store().store()
+    for i in range(49):
+        system.add_consumer(f"c{i}").deliver(f"w{i}", 1, consumer=f"c{i}")
+    assert_apart(scene := system.draw(width=NARROW, detail=False))
+    rows = {key: m.state for key, m in keyed(scene).items() if key.startswith("consumer") and m.state}
+    assert len(rows) == 4 and scene.height < 640 and ("consumer/S/c7" in rows) == bool(of)
+    assert sum(int(each["ack pending"]) for each in rows.values()) == 49
+    assert sum(int(each["pending"]) for each in rows.values()) == 51
+
+
+def test_numbers_that_are_no_sequences_are_labelled():
+    system = System().create().store(number=1)
+    assert not read(system.draw(EMBEDDED), "stream/S/line")
+    assert mentions(read(system.store(number=7).draw(EMBEDDED), "stream/S/line")[0], "order")
+
+
+def put(system, seq, key, value, **fields):
+    fields = {"subject": f"$KV.cfg.{key}", "payload": value, "size": len(value), **fields}
+    return system.add(Store(stream="KV_cfg", seq=seq, **fields))
+
+
+def test_bucket_shows_the_latest_value_of_each_key_as_long_as_that_is_known():
+    system = System().create("KV_cfg")
+    for seq, (key, value) in enumerate([("color", b"blue"), ("size", b"3"), ("color", b"red")], 1):
+        put(system, seq, key, value)
+    assert read(system.draw(), "stream/KV_cfg/line")[:2] == ["color = red", "size = 3"]
+    put(system, 4, "size", b"", headers=[("KV-Operation", "DEL")])
+    assert "3" not in read(system.draw(), "stream/KV_cfg/line")[0]
+    system.add(Store(stream="KV_cfg", seq=900, count=896))
+    assert not any("red" in line for line in read(system.draw(), "stream/KV_cfg/line"))
+
+
+def test_each_copy_has_its_own_arrows_from_its_local_origins():
+    system = System().create("A").create("B").create("M", mirror={"name": "A"})
+    system.create("ALL", sources=[{"name": "B"}, {"name": "A", "external": {"api": "$JS.hub.API"}}])
+    ways = {key: m for key, m in system.check().items() if key.startswith("copy/") and key.endswith("/way")}
+    assert list(ways) == ["copy/stream/A/stream/M/way", "copy/stream/B/stream/ALL/way"]
+    assert len({min(x for x, _ in path_points(way.d)) for way in ways.values()}) == 2
+
+
+def test_worker_is_drawn_before_its_first_message(lab):
+    lab.run("js stream add WAIT --subjects wait --defaults")
+    lab.run("js consumer add WAIT crew --pull --defaults")
+
+    async def pull():
+        client = await lab.client("early")
+        await client.subscribe(inbox := client.new_inbox())
+        await client.publish("$JS.API.CONSUMER.MSG.NEXT.WAIT.crew", b"1", reply=inbox)
+
+    lab.do(pull())
+    wait_until(
+        lambda: list_lines(flow.draw(Player(lab.tape, "flow").at())) == [("early", "consumer/WAIT/crew")]
+    )
