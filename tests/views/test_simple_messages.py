@@ -199,4 +199,4 @@ def test_stream_labels_each_message_with_its_payload():
     story.store(1, payload=b"ab")
     story.store(2, payload=b"cd")
     scene = draw(stream, story.state)
-    assert [text(scene, f"msg/ORDERS/{seq}/text") for seq in (1, 2)] == ["ab", "cd"]
+    assert [text(scene, f"msg/ORDERS/{seq}/note") for seq in (1, 2)] == ["ab", "cd"]

@@ -3,22 +3,22 @@
 from __future__ import annotations
 
 from natslab._util.text import format_elapsed, format_int, pluralize
-from natslab.drawing import glyphs
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Path, Scene
+from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, runs_width, short_name, text_width
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.tape.observations.observation import is_user
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._contract import describe_outage, describe_staleness
+from natslab.views._dots import COLOURS, choose_font, draw_face, draw_timer
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import REPLIES, fetch_actions, find_target, reply_action
 from natslab.views.acks.lanes import Lanes, ack_actions
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, compute_totals
 from natslab.views.acks.summary import describe, describe_reset, format_counts, format_messages
-from natslab.views.acks.workers import draw_workers
+from natslab.views.acks.workers import draw_workers, is_abandoned
 
 LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
 MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
@@ -36,8 +36,6 @@ _CAPTIONS = {
     "removed": "removed",
     "exhausted": "reached\nmax_deliver",
 }
-#: The glyphs differ in size, which would distract when they are this large.
-_SCALES = {"stored": 1.3, "removed": 1.3, "flight": 1, "acked": 0.95, "settled": 0.95}
 
 
 def draw_simple(state: State, scene: Scene) -> bool:
@@ -145,6 +143,10 @@ class _Canvas:
         self.pitch = (RIGHT - LEFT) / max(len(self.seqs), min(size, (RIGHT - LEFT) / MAX_PITCH))
         self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
         self.r = self.box / 2 - (2 if self.box > 40 else 0)
+        self.font = choose_font(str(self.last), 2 * self.r)
+        self.width = min(
+            self.pitch - 4, text_width(str(self.last), self.font) + 5
+        )  # a long number needs more
         self.is_roomy = len(consumers) == 1 and all(map(is_user, consumers[0].clients))  # no workers to draw
         self.held = [(c, seq) for c in consumers for seq in self.seqs if ack_actions(c, c.cells.get(seq))]
         self.target = find_target(state, self.held) if state.mode == "live" else None
@@ -152,6 +154,11 @@ class _Canvas:
     def x(self, seq: float) -> float:
         """Return the x of the centre of a sequence's column."""
         return round(LEFT + self.pitch * (seq - self.seqs.start + 0.5), 2)
+
+    def draw_dot(self, pen: Pen, x: float, y: float, seq: int, colour: str, note: str = "") -> None:
+        """Draw a message with its sequence number."""
+        font = "t15" if note and self.font == "t20" else self.font
+        draw_face(pen, x, y, self.r, str(seq), colour, font=font, width=self.width, note=note)
 
     def is_known(self) -> bool:
         """Return whether the state of every message in the window is known, and the server agrees."""
@@ -179,8 +186,8 @@ class _Canvas:
         return y + 10
 
     def draw_stream(self) -> float:
-        """Draw the stream's name and a box for each message, and return the y below them."""
-        stream, top, width = self.stream, TOP + 10, self.pitch - 6
+        """Draw the stream's name and a dot for each message, and return the y below them."""
+        stream, top = self.stream, TOP + 10
         heading = Pen(f"stream/{stream.name}")
         heading.label(
             "name", LEFT, TOP, [("stream ", "t13 ink2"), (fit(stream.name, 140, "t13 w6"), "t13 w6")]
@@ -190,12 +197,9 @@ class _Canvas:
         text = f"showing {visible} of {count}" if visible < stream.messages else f"{count} stored"
         heading.label("count", RIGHT, TOP, text, "t12 ink2 end", max_width=236)
         self.pen.add(heading.group(f"Stream {short_name(stream.name, 60)} stores {count}."))
-        font = next((f for f in ("t20", "t15") if text_width(str(self.last), f) + 10 <= width), "t12")
         for seq in self.seqs:
             pen, kept = Pen(f"col/{stream.name}/{seq}"), stream.holds(seq)
-            pen.rect("box", -width / 2, 0, width, self.box, "stored edge base-panel2" if kept else "ghost", 7)
-            ink = "" if kept else " ink3 strike"
-            pen.label("n", 0, self.box / 2 + int(font[1:]) * 0.36, str(seq), f"{font} num middle{ink}")
+            self.draw_dot(pen, 0, self.box / 2, seq, "stored" if kept else "ghost")
             title = f"Message {format_int(seq)} is {'stored' if kept else 'no longer'} in the stream."
             self.pen.add(pen.group(title, x=self.x(seq), y=top, message=f"{stream.name} {seq}"))
         return top + self.box
@@ -246,21 +250,20 @@ class _Canvas:
         """Draw a message's state at a consumer, with its timer, and its flight if it was just delivered."""
         assert self.lanes is not None
         cell, x, now = consumer.cells.get(seq), self.x(seq), self.state.now
-        r = self.r * _SCALES.get(status, 0.85)
-        mark = self.lanes.draw_current(consumer, seq, cell, x, y, r)[0]
+        mark = self.lanes.draw_current(consumer, seq, cell, x, y, self.r)[0]
         assert isinstance(mark, Group)
-        pen, side = Pen(mark.key), self.lanes.side_key(consumer, seq)
+        pen, side, r = Pen(mark.key), self.lanes.side_key(consumer, seq), self.r
         due = consumer.deadline(cell) if cell and status == "flight" else None
-        if due is not None and text_width("30m", "t11") <= 2 * r:
-            pen.circle("o", x, y, r, "flight fill")
-            font = "t13 w6" if r > 21 else "t11"
-            pen.label("left", x, y + 4.5, _format_timer(max(0, due - now)), f"on flight {font} num middle")
-        elif status in ("acked", "settled", "terminated", "removed"):  # full size below the floor too
-            pen.add(*glyphs.message(mark.key, status, x, y, r))
-            for part in pen.marks[1:]:
-                if isinstance(part, Path):
-                    part.width = 3
-        mark.marks = pen.marks or mark.marks
+        left = _format_timer(max(0, due - now)) if due is not None and r >= 19 else ""
+        is_due = cell and status == "flight" and not consumer.last_chance(cell)
+        colour = "retry" if is_due and is_abandoned(self.state, consumer, seq) else COLOURS[status]
+        self.draw_dot(pen, x, y, seq, colour, left)
+        end = consumer.due(cell) if cell and status in ("flight", "nak") else None
+        if cell and cell.last and end is not None and end > now and self.width <= 2 * r:
+            draw_timer(
+                pen, x, y, r, colour, (cell.last.ended if status == "nak" else cell.last.since, end)
+            )
+        mark.marks = pen.marks
         mark.classes = "card" if mark.actions and self.target else ""
         mark.state = {**mark.state, "state": _CAPTIONS[status].replace("\n", " ")}
         if cell is None and status == "flight":
@@ -271,7 +274,7 @@ class _Canvas:
             self.pen.label(
                 f"{side}/times",
                 x,
-                y - self.r - 6,
+                y - self.r - 7,
                 f"×{cell.attempt}",
                 "t11 w6 middle",
                 title=title,
@@ -289,7 +292,7 @@ class _Canvas:
             and self.target[1] == seq
             and self.state.selection != mark.key
         ):
-            self.pen.circle("target", x, y, self.r + 3, "edge ink none", 1.5)
+            self.pen.circle("target", x, y, self.r + 4.5, "edge ink none", 1.5)
 
     def draw_floor(self, consumer: Consumer, x: float, top: float, y: float) -> float:
         """Draw the ack floor's line at `x` (0 if outside the window) and its label; return the y below."""

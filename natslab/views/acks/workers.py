@@ -25,16 +25,21 @@ _STYLES = {
 }
 
 
+def is_abandoned(state: State, consumer: Consumer, seq: int) -> bool:
+    """Return whether the worker that got a message last has gone without answering it."""
+    stream = state.observed.context.streams.get(consumer.stream) if state.observed else None
+    record = stream.consumers.get(consumer.name) if stream else None
+    return record is not None and record.fates.get(seq) == "gone"
+
+
 def _find_holdings(state: State, consumer: Consumer) -> dict[str, dict[int, str]]:
     """Return each named worker's unanswered deliveries of pending messages: sequence -> a key of _STYLES."""
     holdings: dict[str, dict[int, str]] = {name: {} for name in consumer.clients if not is_user(name)}
-    stream = state.observed and state.observed.context.streams.get(consumer.stream)
-    fates = stream.consumers[consumer.name].fates if stream and consumer.name in stream.consumers else {}
     for cell in unsettled_cells(consumer):
         for attempt in cell.attempts if cell.waits else ():
             if attempt.client in holdings and attempt.end in ("", "expired"):
                 status = "again" if attempt.n > 1 else "held"
-                if attempt is cell.last and fates.get(cell.seq) == "gone":
+                if attempt is cell.last and is_abandoned(state, consumer, cell.seq):
                     status = "abandoned"
                 elif attempt is not cell.last or consumer.shown(cell, state.now) == "expired":
                     status = "overdue"

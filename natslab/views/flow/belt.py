@@ -8,9 +8,10 @@ from itertools import pairwise
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
-from natslab.drawing.shapes import arc_path, px
+from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer, Stream
+from natslab.views._dots import draw_timer
 from natslab.views.flow.consumers import (
     COLOURS,
     LEGEND_GAP,
@@ -24,8 +25,6 @@ from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_mo
 from natslab.views.flow.gaps import describe_removals
 from natslab.views.flow.layout import SMALL_LINE, ConsumerRow, Row
 from natslab.views.flow.state import Options, State
-
-_RING = arc_path(0, 0, RADIUS + 2.25, 0, 0.9999)
 
 
 def locate_slot(row: Row, seq: int = 0) -> float:
@@ -128,6 +127,6 @@ def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, 
     arrival = row.channel.arrivals.get(seq, "")
     dot = draw_dot(key, (x, y), number, colour, title, f"{consumer.stream} {seq}", arrival, status.ack)
     if status.span:
-        dot.marks.append(path(f"{key}/track", _RING, "edge odd", 2))
-        dot.marks.append(path(f"{key}/timer", _RING, f"edge {colour}", 2, span=status.span))
+        draw_timer(ring := Pen(key), 0, 0, RADIUS, colour, status.span)
+        dot.marks += ring.marks
     return dot

@@ -11,25 +11,17 @@ from natslab._util.text import format_int
 from natslab.drawing.text import text_width
 from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, Stream
+from natslab.views import _dots
 from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
 from natslab.views.flow.state import State
 
 PITCH = 33.0  # between two dots of a row
 LEGEND_SIGN, LEGEND_GAP = 13.0, 9.0  # the room for a legend entry's colour, and between two entries
-COLOURS = {
-    "stored": "stored",
-    "pending": "stored",
-    "ack pending": "flight",
-    "due again": "retry",
-    "acked": "done",
-    "delivered": "done",
-    "terminated": "dead",
-    "reached max_deliver": "dead",
-}
 _WORDS = {
     "stored": "pending", "flight": "ack pending", "nak": "due again", "expired": "due again",
     "acked": "acked", "settled": "delivered", "terminated": "terminated", "exhausted": "reached max_deliver",
 }  # fmt: skip
+COLOURS = {words: _dots.COLOURS[status] for status, words in _WORDS.items()}
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
 
 
@@ -66,7 +58,7 @@ def find_status(state: State, consumer: Consumer, seq: int) -> Status:
     holder = state.clients.get(last.client)
     if holder and holder.left >= last.t and not consumer.last_chance(cell):
         words = "due again"
-    return Status(words, (round(last.ended if cell.state == "nak" else last.since, 3), round(due, 3)))
+    return Status(words, (last.ended if cell.state == "nak" else last.since, due))
 
 
 def count_progress(state: State, consumers: list[Consumer]) -> dict[str, str]:

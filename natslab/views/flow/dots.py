@@ -6,6 +6,7 @@ from natslab._util.text import format_int
 from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen
 from natslab.drawing.scene import Group
+from natslab.views._dots import draw_face
 from natslab.views.flow.state import Options
 
 RADIUS = 13.0
@@ -46,9 +47,7 @@ def draw_dot(
     It appears when the trip `after` has arrived, and changes its colour when `colour_after` has.
     """
     face, pen, sign = Pen(f"{key}/face"), Pen(key), sign or format_sign(number)
-    font, is_framed = "t12 w6" if len(sign) < 3 else "t11 w5", colour == "stored"
-    face.circle("o", 0, 0, RADIUS, "edge stored base-panel2" if is_framed else f"fill {colour}")
-    face.label("n", 0, 4, sign, f"{font} middle" if is_framed else f"{font} on {colour} middle")
+    draw_face(face, 0, 0, RADIUS, sign, colour)
     pen.add(face.group(after=colour_after))
     title, classes = title[:1].upper() + title[1:], "button" if message else ""
     return pen.group(title, x=at[0], y=at[1], classes=classes, message=message, after=after)

@@ -13,6 +13,7 @@ from natslab.drawing.shapes import arrow_head
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.subject import example
 from natslab.views._contract import describe_outage
+from natslab.views._dots import draw_face
 from natslab.views.raft import analysis
 from natslab.views.raft.narration import Change, find_change, narrate
 from natslab.views.raft.replicas import count_uncommitted, find_stored
@@ -30,7 +31,7 @@ from natslab.views.raft.wires import (
 
 HEIGHT = 500
 RADIUS = 40.0
-ROW_WIDTH, CELL, GAP = 162.0, 22.0, 3.0  # a server's row of messages
+ROW_WIDTH, CELL, GAP = 162.0, 24.0, 3.0  # a server's row of messages
 MIDDLE = 290.0  # servers above this y have their messages above them
 #: The servers' centres, clockwise, by the size of the group.
 PLACES: dict[int, list[Point]] = {
@@ -151,7 +152,6 @@ def _draw_server(state: State, group: Group, member: Member, x: float, y: float)
 def _draw_messages(state: State, group: Group, name: str, x: float, y: float) -> Mark:
     """Return the row of a server's newest messages, numbered by stream sequence, with their count."""
     stored, uncommitted = find_stored(state, group, name), count_uncommitted(group, name)
-    colour = "done" if is_up(state, name) else "stored"
     cells = [("new", f"+{format_int(uncommitted)}", "flight")] if uncommitted else []
     caption = f"{pluralize(stored.messages, 'message')} stored" if stored else "not reported yet"
     if uncommitted:
@@ -164,18 +164,19 @@ def _draw_messages(state: State, group: Group, name: str, x: float, y: float) ->
     if stored and stored.messages == stored.last - stored.first + 1:
         for seq in range(stored.last, stored.first - 1, -1):
             if sum(measure(text) for _, text, _ in cells) + measure(str(seq)) > ROW_WIDTH:
-                cells[0] = ("older", "…", colour)
+                cells[0] = ("older", "…", "stored")
                 break
-            cells.insert(0, (str(seq), str(seq), colour))
+            cells.insert(0, (str(seq), str(seq), "stored"))
     elif stored and stored.messages:
-        cells.insert(0, ("older", "…", colour))
+        cells.insert(0, ("older", "…", "stored"))
     top = y - RADIUS - 12 - CELL if y < MIDDLE else y + RADIUS + 12
     left = x - (sum(measure(text) for _, text, _ in cells) - GAP) / 2
     pen = Pen(f"messages/{name}")
     for key, text, fill in cells:
         width = measure(text) - GAP
-        pen.rect(f"{key}/box", left, top, width, CELL, f"fill {fill}", 4)
-        pen.label(key, left + width / 2, top + 15.5, text, f"t12 on {fill} middle")
+        dot = Pen(f"{pen.key}/{key}")
+        draw_face(dot, left + width / 2, top + CELL / 2, CELL / 2, text, fill, width=width)
+        pen.add(dot.group(opacity=1 if is_up(state, name) else 0.5))
         left += width + GAP
     base = top + 15 if not cells else top - 7 if y < MIDDLE else top + CELL + 16
     caption = (

@@ -9,6 +9,7 @@ from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._captions import Caption, draw_captions
 from natslab.views._contract import describe_outage
+from natslab.views._dots import choose_font, draw_face, draw_timer
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row
 from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
@@ -96,7 +97,7 @@ def _describe_wait(stream: Stream, slot: Slot) -> str:
     if stream.limits.retention == "limits":
         if slot.marker or slot.ttl > 0:
             return "marker" if slot.marker else f"TTL\n{format_duration(slot.ttl)}"
-        return "bar:\ntime left" if stream.expires(slot) else ""
+        return "ring:\nits age" if stream.expires(slot) else ""
     if is_exhausted(stream, slot):
         return "reached\nmax_deliver"
     if is_unwanted(stream, slot):
@@ -217,35 +218,33 @@ class _Strip:
     def draw_column(self, column: Column, y: float) -> None:
         """Draw one column centred on `y`, with the key, tooltip and actions of the detailed level."""
         w, h, text = column.w, self.height, str(column.first)
-        font = next((f for f in ("t20", "t15") if text_width(str(self.stream.last), f) + 10 <= w), "t12")
+        r, colour, note = min(w, h) / 2, "stored" if column.kind in ("slot", "rest") else "ghost", ""
+        font = choose_font(str(self.stream.last), 2 * r)
         if column.kind == "slot":
             mark = self.row.draw_slot(column, y)
         elif column.kind == "gone":
-            mark, font = self.row.draw_ghost(column, y), f"{font} ink3 strike"
+            mark = self.row.draw_ghost(column, y)
         elif column.kind == "gap":
-            mark, text, font = self.row.draw_gap(column, y, y), "…", "t12 ink3"
+            mark, text, font = self.row.draw_gap(column, y, y), "…", "t12"
         else:
-            text, font = f"{column.first} … {column.last}", "t12 ink2"
+            text, font = f"{column.first} … {column.last}", "t12"
             title = f"Messages {column.first} to {column.last} are not drawn individually."
             mark = Pen(f"rest/{self.stream.name}/{column.first}").group(title, x=column.x, y=y)
         assert isinstance(mark, Group)
         pen = Pen(mark.key)
-        paint = {"slot": "stored edge base-panel2", "rest": "line edge base-panel"}.get(column.kind, "ghost")
-        pen.rect("box", -w / 2, -h / 2, w, h, paint, 7)
-        base = int(font[1:3]) * 0.36
-        if column.kind == "slot":
-            slot = self.stream.slots[column.first]
-            if slot.text and h > 40 and (w > 60 or text_width(slot.text, "t11") <= w - 2):
-                base -= 7
-                pen.label("text", 0, base + 14, slot.text, "t11 ink2 middle", max_width=w - 2)
-            if due := self.stream.expires(slot):
-                left = min(1.0, max(0.0, due - self.state.now) / max(0.001, due - slot.t))
-                pen.rect("life", 5 - w / 2, h / 2 - 5, (w - 10) * left, 3, "ink2 fill level", 1.5)
-            self.add_flight(slot, column.x + w / 2 - 3, y - h / 2 + 3)
+        slot = self.stream.slots[column.first] if column.kind == "slot" else None
+        due = self.stream.expires(slot) if slot else 0
+        if slot and slot.text and h > 40 and (w > 60 or text_width(slot.text, "t11") <= w - 6):
+            note = slot.text
+        width = min(w, max(text_width(text, font), 0 if due else text_width(note, "t11")) + 10)
+        draw_face(pen, 0, 0, r, fit(text, w, font), colour, font=font, width=width, note=note)
+        if slot:
+            if due and due > self.state.now and width <= 2 * r:
+                draw_timer(pen, 0, 0, r, "ink2", (slot.t, due))
+            self.add_flight(slot, column.x + max(r, width / 2) - 0.3 * r, y - 0.7 * r)
             if delivery := self.row.find_delivery(slot.seq):
                 mark.actions = [*self.row.ack_actions(*delivery, slot.seq, delivery[1].state), *mark.actions]
             mark.classes = "menu"
-        pen.label("n", 0, base, text, f"{font} num middle", max_width=w)
         mark.marks = pen.marks
         self.pen.add(mark)
 
