@@ -41,7 +41,7 @@ def draw_face(
         pen.rect("o", x - width / 2, y - r, width, 2 * r, paint, r)
     else:
         pen.circle("o", x, y, r, paint)
-    is_tight = text_width(text, f"{font} w6") > max(width, 2 * r) - 4
+    is_tight = len(text) > 2 and text_width(text, f"{font} w6") > max(width, 2 * r) - 4
     base = y + round(int(font[1:]) * 0.35) - 6 * bool(note)
     pen.label("n", x, base, text, f"{'t11 w5' if is_tight else f'{font} w6'}{ink} middle")
     if note:

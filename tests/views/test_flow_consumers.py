@@ -1,11 +1,14 @@
 """What the flow view draws inside the servers: consumers, a bucket's keys, and copies of streams."""
 
+import re
+
 import pytest
 
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
 from natslab.tape.event import Deliver, Store
+from natslab.tape.tape import Tape
 from natslab.views import flow
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
@@ -70,6 +73,31 @@ def test_dots_travel_between_a_worker_and_its_consumers_row():
     send, delivery = scene.flights
     assert (send.x, send.y) == (marks["msg/S/1"].x, marks["msg/S/1"].y)
     assert path_points(delivery.d)[0] == (marks["msg/consumer/S/d/1"].x, marks["msg/consumer/S/d/1"].y)
+
+
+def test_counts_change_when_the_travelling_dot_arrives():
+    system = System().create().store().deliver("w", 1)
+    marks = keyed(scene := system.draw(mode="live"))
+    assert marks["stream/S/count"].after == marks["consumer/S/c/key/pending"].after == scene.flights[0].key
+    marks = keyed(scene := system.ack("w", 1).draw(mode="live"))
+    assert (
+        marks["consumer/S/c/key/ack pending"].after == scene.flights[-1].key != marks["stream/S/count"].after
+    )
+
+
+def test_acks_view_draws_the_same_dots():
+    system = System().create().store().store().store().store()
+    system.deliver("w", 1).ack("w", 1).deliver("w", 2).deliver("gone", 3).kill("gone")
+    tape = Tape()
+    for event in system.events:
+        tape.append(event)
+    marks = keyed(Player(tape, "acks").scene(detail=False, width=NARROW))
+    faces = sorted((m.x, key) for key, m in marks.items() if re.fullmatch(r"msg/.*/o", key))
+    colours = [(int(marks[f"{key[:-1]}n"].runs[0][0]), marks[key].classes.split()[1]) for _, key in faces]
+    assert (
+        colours == system.dots("msg/consumer/") == [(1, "done"), (2, "flight"), (3, "retry"), (4, "stored")]
+    )
+    tape.close()
 
 
 def test_client_of_two_consumers_has_one_box_with_a_count_for_each():

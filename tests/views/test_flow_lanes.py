@@ -34,6 +34,18 @@ def test_each_client_has_one_box_on_each_side_and_no_lines_cross():
         assert len(ways) == 6 and ends == sorted(ends)
 
 
+def test_crowded_system_names_at_most_twelve_clients_on_a_side():
+    system = System()
+    for i in range(120):
+        system.publish(f"s{i % 8}", "w", by=f"c{i}")
+    assert_apart(scene := system.draw(width=NARROW, detail=False))
+    assert 0 < sum(bool(re.fullmatch(r"sender/\w+/box", key)) for key in keyed(scene)) <= 12
+    assert (
+        sum(map(int, (m.runs[0][0] for k, m in keyed(scene).items() if re.match("sender.*/count/", k))))
+        == 120
+    )
+
+
 def test_client_with_one_row_is_level_with_it():
     system = System()
     for subject in "xyz":

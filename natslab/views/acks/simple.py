@@ -260,9 +260,7 @@ class _Canvas:
         self.draw_dot(pen, x, y, seq, colour, left)
         end = consumer.due(cell) if cell and status in ("flight", "nak") else None
         if cell and cell.last and end is not None and end > now and self.width <= 2 * r:
-            draw_timer(
-                pen, x, y, r, colour, (cell.last.ended if status == "nak" else cell.last.since, end)
-            )
+            draw_timer(pen, x, y, r, colour, (cell.last.ended if status == "nak" else cell.last.since, end))
         mark.marks = pen.marks
         mark.classes = "card" if mark.actions and self.target else ""
         mark.state = {**mark.state, "state": _CAPTIONS[status].replace("\n", " ")}

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from itertools import pairwise
 
 from natslab._util.text import format_int, pluralize
@@ -32,6 +32,15 @@ def locate_slot(row: Row, seq: int = 0) -> float:
     room = int((row.box.w - row.indent - 10) // PITCH)
     index = row.sequences.index(seq) if seq in row.sequences else min(len(row.sequences), room - 1)
     return row.box.x + row.indent + 4 + PITCH * (index + 0.5)
+
+
+def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> str:
+    """Return the latest dot to travel to a stream, or back to these consumers. Counts wait for it."""
+    for key, trip in reversed(state.trips.items()):
+        is_answer = trip.kind != "deliver" and trip._consumer in consumers
+        if trip.channel == row.key and (trip.kind == "send" or is_answer):
+            return key
+    return ""
 
 
 def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float) -> None:
@@ -96,13 +105,14 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
     for i, line in enumerate(entry.remarks):
         pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)
     y = box.y + box.port + 18 if entry.has_dots else y
+    after = find_latest_trip(state, row, entry.names)
     for entries in entry.legend:
         x, y = left, y + SMALL_LINE
         for colour, text in entries:
             key = f"key/{text.lstrip('≈0123456789 ').partition(' in ')[0]}"
             paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
             pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)
-            pen.label(key, x + LEGEND_SIGN, y, text, "t11 ink2", max_width=room - LEGEND_SIGN)
+            pen.label(key, x + LEGEND_SIGN, y, text, "t11 ink2", max_width=room - LEGEND_SIGN, after=after)
             x += measure_entry(text) + LEGEND_GAP
     consumers = [each for n in entry.names if (each := state._ledger.find(stream, n))]
     if not consumers:

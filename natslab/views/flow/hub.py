@@ -11,7 +11,7 @@ from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name, text_width
 from natslab.views._contract import describe_outage
-from natslab.views.flow.belt import draw_belt, draw_consumers, draw_heading
+from natslab.views.flow.belt import draw_belt, draw_consumers, draw_heading, find_latest_trip
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
@@ -127,7 +127,9 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
     if row.has_belt:
         text = count if box.w > 200 else count.removesuffix(" stored")
-        pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
+        pen.label(
+            "count", box.right - 14, box.y + 20, text, "t11 ink2 num end", after=find_latest_trip(state, row)
+        )
         room -= text_width(text, "t11") + 5
     draw_heading(pen, left, box.y + 20, kind, channel.label, room)
     yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])

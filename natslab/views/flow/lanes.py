@@ -132,6 +132,16 @@ def _place_parts(parts: list[Part], ends: dict[str, float], low: float) -> float
     return y - 5
 
 
+def _choose_named(members: dict[str, list[Client]], room: int) -> set[str]:
+    """Return the clients that get a box of their own, if each row has `room` for that many boxes."""
+    named = set()
+    for key, group in members.items():
+        limit = 1 if key.startswith("consumers/") else room  # grouped consumers have grouped workers
+        chosen = sorted(group, key=lambda c: -c.era)[: limit - 1] if len(group) > limit else group
+        named |= {client.name for client in chosen}
+    return named
+
+
 class _Side:
     """Builds the boxes of the senders, or of the receivers, without their y."""
 
@@ -153,11 +163,9 @@ class _Side:
             for key in self.ends[client.name] or ["servers"]:
                 members.setdefault(key, []).append(client)
         room = _MAX_CLIENTS if self.state.detail and len(self.plan.rows) < 3 else _MAX_CROWDED
-        named = set()
-        for key, group in members.items():
-            limit = 1 if key.startswith("consumers/") else room  # grouped consumers have grouped workers
-            chosen = sorted(group, key=lambda c: -c.era)[: limit - 1] if len(group) > limit else group
-            named |= {client.name for client in chosen}
+        most = _MAX_CLIENTS * (2 if self.state.detail else 1)
+        while len(named := _choose_named(members, room)) > most and room > 1:
+            room -= 1
         has_seats = len(named) <= _MAX_SEATS or self.state.detail
         parts = [self._build_client(client, has_seats) for client in clients if client.name in named]
         for key, group in members.items():
@@ -191,7 +199,8 @@ class _Side:
         """Return the box of the clients at the end `key` that have none of their own."""
         rows = [self.rows[key]] if key in self.rows else []
         edges = (row.channel.senders if self.is_sender else row.channel.receivers for row in rows)
-        name = f"{len(clients)}{'+' * any('' in each for each in edges)} more"
+        has_named = len(clients) < sum(key in (ends or ["servers"]) for ends in self.ends.values())
+        name = f"{len(clients)}{'+' * any('' in each for each in edges)} {'more' if has_named else 'clients'}"
         part = self._make_part(f"{self.prefix}s/{key}", name, clients, rows)
         part.is_group, part.count = True, sum(self.ends[client.name].get(key, 0) for client in clients)
         total = format_total(self.state, part.count, part.is_partial)
