@@ -37,6 +37,9 @@ class Connection(BaseReport, frozen=True, kw_only=True, gc=False):
     cid: int = 0
     account: str = ""  # known only for the lab's own users
     why: str = ""
+    name: str = ""  # in a program's CONNECT; untrusted
+    program: str = ""  # this and `alias` are as for the tape's Conn
+    alias: str = ""
 
 
 class Subscription(BaseReport, frozen=True, kw_only=True, gc=False):

@@ -177,6 +177,10 @@ class ClientRegistry:
             self._labels.update(labels)
             return True
 
+    def is_reserved(self, label: str) -> bool:
+        """Return whether a client or a program has this label."""
+        return label in self._labels
+
     def free_labels(self, labels: Collection[str]) -> None:
         """Free the labels of `reserve_labels`."""
         with self._lock:

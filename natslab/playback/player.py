@@ -18,6 +18,7 @@ import msgspec
 
 from natslab._util import plugins
 from natslab.drawing.scene import NARROW, WIDTH, Scene, read_only
+from natslab.playback.alias_keys import add_alias_keys
 from natslab.playback.narration import Captioned, lay_out, to_sentences
 from natslab.playback.spill import Spill, Spilled
 from natslab.tape.cursor import BURST_GAP
@@ -142,7 +143,10 @@ class Player(Reader):
         with self._lock:
             position = None if n is None else self.tape.order.locate(n)
             state = self._decode(self._encode(self._seek(position)))
-            return self.view.unwrap(state) if self._is_added else state
+            if self._is_added:
+                return self.view.unwrap(state)
+            add_alias_keys(state)
+            return state
 
     def scene(
         self,

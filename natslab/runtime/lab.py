@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal, Never, TypeVar, Unpack
 import natslab
 from natslab import frontend
 from natslab._util import fence_hooks
+from natslab._util.aliases import AliasDict
 from natslab._util.text import available_hint
 from natslab.clients.client import Client
 from natslab.clients.registry import ClientRegistry
@@ -838,8 +839,13 @@ class Lab(metaclass=_LabType):
 
     @property
     def programs(self) -> dict[str, Program]:
-        """The programs that `program` has added, by name."""
-        return {name: Program(self.program_manager, name) for name in tuple(self.program_manager.copies)}
+        """The programs that `program` has added, and the snippets, by name.
+
+        A snippet is listed as "snippet", "snippet2" and so on. You can also look it up by its name in views.
+        """
+        manager = self.program_manager
+        programs = {name: Program(manager, name) for name in tuple(manager.copies)}
+        return AliasDict(programs, lambda name: [manager.find_snippet(name)])
 
     async def client(self, name: str) -> Client:
         """Return the lab's cached client called `name`, connecting it if needed; on natslab's loop."""
@@ -861,8 +867,8 @@ class Lab(metaclass=_LabType):
         """
         client = self.hub.clients.get(label)
         if client is None:
-            servers = list(self.fleet.servers)
-            names = available_hint([*servers, *self.programs, *sorted(self.hub.clients)], len(servers) + 6)
+            servers, programs = list(self.fleet.servers), map(self.program_manager.get_label, self.programs)
+            names = available_hint([*servers, *programs, *sorted(self.hub.clients)], len(servers) + 6)
             if self.hub.is_external(label):
                 raise CommandError(
                     f"{label} connects directly to a server, so natslab cannot stop it.",

@@ -15,6 +15,7 @@ from natslab.errors import CommandError, LabError, Timeout
 from natslab.loop import loop, run
 from natslab.servers.process import disk
 from natslab.servers.programs.copy import POLL_INTERVAL, Copy
+from natslab.servers.programs.labels import Naming
 from natslab.servers.programs.launch import CommandLike, Launch, merge_variables, prepare
 from natslab.servers.programs.manager import Programs
 
@@ -64,6 +65,11 @@ class Program:
 
     def __repr__(self) -> str:
         return f"program {self.name}: {self.state}"
+
+    @property
+    def label(self) -> str:
+        """What views call it. It differs from `name` mainly for a snippet that you have named."""
+        return self._manager.get_label(self.name)
 
     @property
     def copies(self) -> list[Program]:
@@ -119,7 +125,7 @@ class Program:
         if not chosen:
             condition = "has exited" if self.state == "exited" else f"is {self.state}"
             raise LabError(
-                f"natslab cannot {verb} {self.name}, because it {condition}.",
+                f"natslab cannot {verb} {self.label}, because it {condition}.",
                 "To see the state of each copy, run: %natslab program ls",
             )
 
@@ -285,13 +291,14 @@ def launch_program(
     user: str,
     port: int = 0,
     timeout: float | None,
+    naming: Naming | None = None,
 ) -> Program:
-    """Add and start a program whose command is already prepared; otherwise like `add_program`."""
+    """Add and start a program whose command is prepared, or with `naming` a snippet; see `add_program`."""
     progress = frontend.Progress()
-    progress.update(f"{name} is starting")
+    progress.update(f"{(naming and (naming.given or naming.file)) or name} is starting")
 
     async def add() -> None:
-        added = await manager.add(name, launch, copies, user, port)
+        added = await manager.add(name, launch, copies, user, port, naming=naming)
         starts = [asyncio.ensure_future(_start_until_ready(copy, timeout)) for copy in added if launch]
         try:
             await asyncio.gather(*starts)

@@ -268,6 +268,8 @@ class ClientSource:
                     account=report.account,
                     state=report.state,
                     why=report.why,
+                    program=report.program,
+                    alias=report.alias,
                 )
             case records.Subscription():
                 return event.Sub(

@@ -122,6 +122,8 @@ class Conn(Base, tag="conn", kw_only=True, omit_defaults=True):
     account: the name of its account.
     state: the connection's new state.
     why: the reason for the change, if known.
+    program: the label of its program, if its own label is not that with or without +2, +3 and so on.
+    alias: for a snippet's connection that has a name, its numbered name, such as snippet2 or snippet2+2.
     """
 
     client: str
@@ -130,6 +132,8 @@ class Conn(Base, tag="conn", kw_only=True, omit_defaults=True):
     account: str = ""
     state: Literal["open", "lost", "closed"] = "open"
     why: str = ""
+    program: str = ""
+    alias: str = ""
 
 
 class Sub(Base, tag="sub", kw_only=True, omit_defaults=True):
@@ -504,7 +508,7 @@ class Snap(Base, tag="snap", kw_only=True, omit_defaults=True):
     services: `instances`, all replies to $SRV.STATS; with `name` only that of the instance with this id. For
         one of the lab's clients also `client`, each endpoint's `sid`, and gone=True in its last reading.
     program: a change of the program `client`: `state` is added, started, frozen, thawed or exited (`code`,
-        and as `error` the type of an exception in its output).
+        and as `error` the type of an exception in its output). A named snippet has an `alias`; see Conn.
     ack sent, kv get, kv value: a frame of the program `client` that no other event covers: the `verb` and the
         `reply` subject of an acknowledgement, or the `subject` and `revision` of a key. A value may also
         have its `stream`, and the `error` of a read that failed for another reason than a missing key.

@@ -62,6 +62,7 @@ from natslab._util.text import command, did_you_mean, quoted
 from natslab.drawing.scene import WIDTH, Scene
 from natslab.drawing.text import sanitize_text, short_name, shorten
 from natslab.errors import CommandError
+from natslab.tape.client_names import read_names
 from natslab.tape.event import Conn, Event, Leader, Server, Snap
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger
@@ -103,7 +104,7 @@ def fold_common(state: ViewState, event: Event) -> None:
     """Apply an event to the shared state in place.
 
     Advance `now`, and update the ledger, server states, client accounts, RAFT leaders and the RAFT group of
-    each stream or consumer.
+    each stream or consumer. If a filter is a client's alias, add that client's label to the filters.
     """
     if event.t > state.now:
         state.now = event.t
@@ -111,6 +112,8 @@ def fold_common(state: ViewState, event: Event) -> None:
         apply_event(state._ledger, event)
     if type(event) not in _COMMON_EVENTS:
         return  # most events; one lookup is much faster than the isinstance calls below
+    if state.of and (names := read_names(event)) and names.alias and names.alias in state.of:
+        state.of += () if names.label in state.of else (names.label,)
     if isinstance(event, Server) and event.state == "removed":
         state.servers.pop(event.name, None)
     elif isinstance(event, Server):

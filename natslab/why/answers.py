@@ -168,7 +168,7 @@ def _follow(history: History, message: Pub | None, stream: str, seq: int) -> lis
 def _survey(history: History, name: str) -> list[Finding]:
     """Return the findings about a stream, client or subject, or for "" all; the most surprising first."""
     observed = [each for each in history.observations if each.n > history.since]
-    _promote_last_fetches(observed)
+    _promote_last_fetches(history, observed)
     _add_standbys(history, observed)
     if name:
         observed = [each for each in observed if _concerns(history, name, _convert(each, ""))]
@@ -194,11 +194,11 @@ def _add_standbys(history: History, observed: list[Observation]) -> None:
         )
 
 
-def _promote_last_fetches(observed: list[Observation]) -> None:
+def _promote_last_fetches(history: History, observed: list[Observation]) -> None:
     """Rank an empty fetch as a surprise if it is the last thing that a program did before it crashed."""
     latest: dict[str, Observation] = {}
     for each in observed:
-        for program in (client.partition("+")[0] for client in each.actors):
+        for program in (history.find_names(client, each.n).program for client in each.actors):
             if each.reason == "crashed" and (last := latest.pop(program, None)):
                 if last.kind == "empty fetch" and each.t - last.t < MAX_EXIT_DELAY:
                     last.significance = SURPRISE
@@ -310,8 +310,9 @@ def _covers(ranges: list[tuple[int, int]] | tuple[tuple[int, int], ...], seq: in
 
 def _concerns(history: History, name: str, finding: Finding) -> bool:
     """Return whether a finding is about the stream, consumer, client or subject `name`; always for ""."""
-    programs = (client.partition("+")[0] for client in finding.clients)
-    if name in ("", finding.stream, finding.consumer, *finding.clients, *programs):
+    if name in ("", finding.stream, finding.consumer):
+        return True
+    if any(history.find_names(client, finding.n).is_called(name) for client in finding.clients):
         return True
     if any(overlaps(name, subject) for subject in finding.subjects if subject):
         return True

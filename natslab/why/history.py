@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Any, TypeVar
 
 from natslab._util.subjects import matches
+from natslab.tape.client_names import Names, read_names
 from natslab.tape.event import Conn, Deliver, End, Event, Hop, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.ledger.records import MAX_TRACKED, NEW_LIFE, Attempt, Cell, Consumer
 from natslab.tape.observations import Observation, Story, observe
@@ -105,6 +106,7 @@ class History:
         #: Every configuration that the server has reported, with its position, by stream and consumer.
         self.configs: dict[tuple[str, str], list[tuple[int, dict[str, Any]]]] = {}
         self._starts: dict[str, list[int]] = {}  # of each program
+        self._names: dict[str, list[tuple[int, Names]]] = {}  # by label, each with its position
         self._deleted: set[str] = set()
         self._by_type: dict[type, list[Any]] = {}
         self._open: dict[tuple[str, int], Subscription] = {}
@@ -112,6 +114,8 @@ class History:
             self._by_type.setdefault(type(event), []).append(event)
             if isinstance(event, Snap) and (event.what, event.data.get("state")) == ("program", "started"):
                 self._starts.setdefault(str(event.data["client"]), []).append(event.n)
+            if names := read_names(event):
+                self._names.setdefault(names.label, []).append((event.n, names))
             self._add_observations(event)
             self._follow_streams(event)
             self._follow_subscriptions(event)
@@ -182,9 +186,14 @@ class History:
         """Return the name of a client's account; "" if it is unknown."""
         return self.context.client_accounts.get(client, "")
 
+    def find_names(self, client: str, n: int) -> Names:
+        """Return the names of the client that had this label at position `n`; for 0, of the latest one."""
+        earlier = (names for start, names in reversed(self._names.get(client, ())) if start <= n or not n)
+        return next(earlier, None) or Names.from_label(client)
+
     def find_run(self, client: str, n: int) -> tuple[float, float]:
         """Return where the run of a client's program around position `n` begins, and where the next does."""
-        starts = self._starts.get(client.partition("+")[0], [])
+        starts = self._starts.get(self.find_names(client, n).program, [])
         return max((s for s in starts if s < n), default=0), min(
             (s for s in starts if s > n), default=math.inf
         )

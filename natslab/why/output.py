@@ -92,7 +92,7 @@ class RunReport(msgspec.Struct, omit_defaults=True):
     def covers(self, history: History, finding: Finding) -> bool:
         """Return whether a finding is about this run of the program."""
         start, end = history.find_run(self.client, self.n)
-        programs = {client.partition("+")[0] for client in finding.clients} or {self.client}
+        programs = {history.find_names(each, finding.n).program for each in finding.clients} or {self.client}
         return self.client in programs and (not finding.n or start < finding.n < end)
 
 
@@ -177,7 +177,8 @@ def _has_created(history: History, report: RunReport, code: str) -> bool:
     ]
     requests: dict[str, list[str]] = {}  # the tokens of their subjects, by reply subject
     for frame in history.list_snaps("frame"):
-        if not start < frame.n < end or str(frame.data.get("client")).partition("+")[0] != report.client:
+        client = str(frame.data.get("client"))
+        if not start < frame.n < end or history.find_names(client, frame.n).program != report.client:
             continue
         text = str(frame.data.get("text"))
         if (request := _REQUEST.match(text)) and not request[1].startswith(_DELETIONS):

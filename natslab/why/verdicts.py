@@ -86,13 +86,16 @@ class Verdicts:
     def _is_teardown(self, finding: Finding) -> bool:
         """Return whether a fetch was cut short because its own program deleted the consumer or the stream."""
         deleters = {
-            client.partition("+")[0]
+            self._history.find_names(client, each.n).program
             for each in self._history.observations
             if (each.kind, each.stream) == ("deleted", finding.stream)
             and each.consumer in ("", finding.consumer)
             for client in each.actors
         }
-        return "Consumer Deleted" in finding.cause and finding.clients[0].partition("+")[0] in deleters
+        return (
+            "Consumer Deleted" in finding.cause
+            and self._history.find_names(finding.clients[0], finding.n).program in deleters
+        )
 
     def _were_delivered(self, finding: Finding) -> bool:
         """Return whether a consumer has delivered each of a finding's messages."""

@@ -285,12 +285,13 @@ def test_story_survives_in_a_run_of_more_steps_than_the_view_keeps():
 
 
 def test_delivery_that_precedes_its_puback_belongs_to_its_publish():
-    steps = Shop(numbered(1)).work([1]).state.steps
+    state = Shop(numbered(1)).work([1]).state
+    steps = state.steps
     puback, delivery = (next(s for s in steps if s.label.startswith(verb)) for verb in ("PubAck", "deliver"))
     steps.remove(delivery)
     delivery.payload, delivery.size = "", -1  # nothing to guess from
     steps.insert(index := steps.index(puback), delivery)
-    assert Exchanges(steps, {"worker"}).of[index : index + 2] == [index - 1] * 2
+    assert Exchanges(steps, state).of[index : index + 2] == [index - 1] * 2
 
 
 def test_recording_of_an_earlier_release_keeps_its_difference():

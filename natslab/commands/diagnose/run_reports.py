@@ -25,11 +25,14 @@ def record_report(snippet: Snippet) -> RunReport:
     if not any(each.topic == "unsent" for each in pitfalls):
         pitfalls += _find_silence(snippet, events)
     errors = read_errors(snippet.output, snippet.source.language)
-    report = RunReport(snippet.name, snippet.exit_code, errors, pitfalls)
+    if errors or pitfalls:
+        run(snippet.lab.program_manager.settle_label(snippet.name))
+    report = RunReport(snippet.label, snippet.exit_code, errors, pitfalls)
     data = msgspec.to_builtins(report)
     is_known = any(isinstance(e, Snap) and (e.what, e.data) == (REPORT, data) for e in events)
 
     async def append() -> None:
+        snippet.lab.hub.flush()  # the start of its run comes first
         tape.append(Snap(t=tape.now(), source="lab", what=REPORT, data=data))
 
     if (errors or pitfalls) and not is_known:
@@ -39,8 +42,8 @@ def record_report(snippet: Snippet) -> RunReport:
 
 def _find_silence(snippet: Snippet, events: list[Event]) -> Iterator[Pitfall]:
     """Yield a finding if code that publishes has ended well, but sent no publish and no subscription."""
-    name = snippet.name
-    own = [e for e in events if isinstance(e, Conn | Pub | Many | Sub) and e.client.partition("+")[0] == name]
+    name = snippet.label
+    own = [e for e in events if isinstance(e, Conn | Pub | Many | Sub) and snippet.has_client(e.client)]
     is_silent = own and all(
         isinstance(e, Conn) or (isinstance(e, Sub) and e.subject.startswith(INBOXES)) for e in own
     )

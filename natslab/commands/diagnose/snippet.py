@@ -30,6 +30,7 @@ from natslab.runtime.lab import Lab
 from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.tools.snippets.launching import check
+from natslab.tools.snippets.names import check_given_name
 from natslab.tools.snippets.report import format_report
 from natslab.tools.snippets.run import Snippet, Snippets, identify
 from natslab.tools.snippets.source import LANGUAGES, Language, Source
@@ -77,7 +78,7 @@ class SnippetCard(WhyCard):
         self._omitted = [] if self._shows_all else [answer for answer in facts if answer not in remarks]
         caveats = found.caveats + ["The output has no NATS error that natslab knows."] * is_unexplained
         self.answers = Answers(facts if self._shows_all else remarks, caveats)
-        self._has_connected = any(isinstance(e, Conn) and e.client == snippet.name for e in events)
+        self._has_connected = any(isinstance(e, Conn) and snippet.has_client(e.client) for e in events)
         self._until = 0 if self.exit_code is None else lab.tape.head
         if self._in_cell is not None:
             self._in_cell.widget.replay = self._until
@@ -113,7 +114,7 @@ class SnippetCard(WhyCard):
         return lines
 
     def _describe_state(self) -> str:
-        name, code = self._snippet.name, self.exit_code
+        name, code = self._snippet.label, self.exit_code
         if self._snippet.is_removed or not self._snippet.lab.running:
             return f"{name} has ended."
         if code is None:
@@ -135,10 +136,11 @@ class SnippetCard(WhyCard):
         return "\n".join([*summary, *self.format_answers(with_steps=False), *self.aside()])
 
     def json(self) -> Any:
-        """Return the "program", its "exit_code" and "output", and the remarks as for `why`."""
+        """Return the "program", its "label", "exit_code" and "output", and the remarks as for `why`."""
         snippet = self._snippet
         return {
             "program": snippet.name,
+            "label": snippet.label,
             "exit_code": self.exit_code,
             "output": snippet.output,
             **super().json(),
@@ -206,6 +208,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 
 @NATSLAB.verb("snippet", example="%natslab snippet example.py --fresh", records="", takes_body=True)
 @click.argument("words", metavar="[FILE] [-- ARGUMENT...]", nargs=-1)
+@flag("--as", "as_name", metavar="NAME", help="its name in views (default: its connection's or its file's)")
 @switch("--fresh", help="replace the lab with an empty one first")
 @flag("--servers", type=click.IntRange(1, 9), help="number of servers, if a lab is started (default: 1)")
 @flag(
@@ -220,6 +223,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 def snippet(
     context: Context,
     words: tuple[str, ...],
+    as_name: str | None,
     fresh: bool,
     servers: int | None,
     wait: float | None,
@@ -234,6 +238,9 @@ def snippet(
     runs in its own process, and its NATS connections are redirected to the lab, which is started if
     necessary. This is not a sandbox: the code can do whatever you can. Running it again replaces its earlier
     run.
+
+    Views and remarks call each of its connections by the name from --as, or else by the connection's own name
+    or the file's. Commands such as `kill` accept those names, and also snippet, snippet2 and so on.
 
     Among shell commands without prompts, a line is a command if it begins with an installed program or with
     shell syntax, so output that looks exactly like one may be run. A subscription does not block the next
@@ -253,9 +260,13 @@ def snippet(
         raise CommandError("There is no code to run.", "Name a file, or paste code below %%natslab snippet.")
     target = _check_report(report, source)
     check(source, words, python)  # before --fresh replaces the lab
+    if as_name is not None:
+        check_given_name(as_name, context.session.lab.servers if context.session.lab else ())
     is_first = not (snippets := context.session.state(Snippets))
     lab = _prepare_lab(context, servers, fresh)
-    running = snippets.start(lab, identify(source, frontend.find_cell_id()), source, words, python)
+    running = snippets.start(
+        lab, identify(source, frontend.find_cell_id()), source, words, python, as_name or ""
+    )
     is_terminal, signalled = frontend.streams_output(), 0
     try:
         running.follow(
@@ -275,7 +286,7 @@ def snippet(
         claim = "Its NATS connections go to the lab. " * (result._has_connected and not running.has_warning)
         result.notes.append(f"{claim}This is not a sandbox: it runs with your rights.")
     if running.is_cut and not is_terminal:
-        result.notes.append(command("Its output was cut off. For the end, run: %natslab log", running.name))
+        result.notes.append(command("Its output was cut off. For the end, run: %natslab log", running.label))
     if is_terminal and running.exit_code is None and not signalled:
         result.notes.append("It was still running after --wait, and was stopped.")
         result.exits(_TIMED_OUT)

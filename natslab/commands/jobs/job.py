@@ -76,7 +76,7 @@ def next_name(session: Session, kind: str) -> str:
     while True:
         counts[kind] = counts.get(kind, 0) + 1
         name = f"{kind}{counts[kind]}"
-        if name not in lab.hub.clients:
+        if name not in lab.hub.clients and not lab.program_manager.find_snippet(name):
             return name
 
 

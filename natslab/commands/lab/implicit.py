@@ -87,7 +87,7 @@ def _list_contents(lab: Lab) -> list[str]:
     except NatslabError:  # it is down or frozen
         stored = ["whatever it stored"]
     jobs = [pluralize(len(lab.jobs), "background job")] if lab.jobs else []
-    return [*sorted(stored), *jobs, *(f"the program {name}" for name in lab.programs)]
+    return [*sorted(stored), *jobs, *(f"the program {each.label}" for each in lab.programs.values())]
 
 
 def _describe_stream(name: str, messages: int) -> str:

@@ -103,10 +103,10 @@ def ls(context: Context) -> Rows:
     lab = context.lab
     lab.settle()
     copies = [(name, copy) for name, program in lab.programs.items() for copy in program.copies]
-    rows = [[copy.name, _describe_state(copy), str(copy.connections)] for _, copy in copies]
+    rows = [[copy.label, _describe_state(copy), str(copy.connections)] for _, copy in copies]
     entries = [
         {"program": name, "name": copy.name, "state": copy.state, "pid": copy.pid, "url": copy.url,
-         "exit_code": copy.exit_code, "connections": copy.connections}
+         "exit_code": copy.exit_code, "connections": copy.connections, "label": copy.label}
         for name, copy in copies
     ]  # fmt: skip
     title = "" if rows else "This lab has no programs."
@@ -142,12 +142,14 @@ def _describe_state(copy: Program) -> str:
 def find(context: Context, name: str | None) -> Program | None:
     """Return the lab's program or copy with this name, or None."""
     manager = context.lab.program_manager
-    return Program(manager, name) if name and manager.find(name) else None
+    if not name or not (copies := manager.find(name)):
+        return None
+    return Program(manager, copies[0].label if copies[0].label in manager.proxy.labels else name)
 
 
 def report(program: Program, message: str) -> Text:
     """Return a Text that says "NAME <message>", with the program's name and state as its JSON."""
-    return Text(f"{program.name} {message}", program=program.name, state=program.state)
+    return Text(f"{program.label} {message}", program=program.name, state=program.state)
 
 
 def describe_ready(program: Program, ready: str) -> str:
@@ -160,7 +162,7 @@ def kill(program: Program) -> Text:
     program.kill()
     if program.state == "external":
         return report(program, "was disconnected. It was started elsewhere, so its process was not killed.")
-    return report(program, command("was killed. Start it again: %natslab restart", program.name))
+    return report(program, command("was killed. Start it again: %natslab restart", program.label))
 
 
 def stop(program: Program) -> Text:
@@ -168,14 +170,14 @@ def stop(program: Program) -> Text:
     ending = (
         "has shut down" if program.stop() else f"was killed, {STOP_GRACE:g} s after it ignored {TERMINATION}"
     )
-    return report(program, command(f"{ending}. Start it again: %natslab restart", program.name))
+    return report(program, command(f"{ending}. Start it again: %natslab restart", program.label))
 
 
 def freeze(program: Program, seconds: float | None) -> Text:
     """Freeze a program, for `seconds` if that is not None, and return the result."""
     program.freeze(seconds)
     if seconds is None:
-        return report(program, command("is frozen. Resume it: %natslab thaw", program.name))
+        return report(program, command("is frozen. Resume it: %natslab thaw", program.label))
     return report(program, f"is frozen for {seconds:g} s.")
 
 
@@ -190,7 +192,7 @@ def show_output(program: Program, grep: str | None, tail: int | None) -> Text:
     lines = matching[-(tail or _MAX_LOG_LINES) :]
     text = "\n".join(escape_text(line[:2000]) for line in lines)
     result = Text(
-        text or f"{program.name} has printed nothing{' that matches' if grep else ''}.", lines=lines
+        text or f"{program.label} has printed nothing{' that matches' if grep else ''}.", lines=lines
     )
     if not tail and len(lines) < len(matching):
         result.notes.append(f"These are the last {len(lines)} lines. For more, use --tail.")

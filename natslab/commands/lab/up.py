@@ -409,7 +409,7 @@ def status(context: Context) -> Rows:
         if wire["state"] != "open"
     ]
     rows += [[name, "client"] for name in fields["clients"]]
-    rows += [[name, f"program, {program.state}"] for name, program in lab.programs.items()]
+    rows += [[program.label, f"program, {program.state}"] for program in lab.programs.values()]
     rows += [[f"job {number}", one_line(text, 80)] for number, text in fields["jobs"].items()]
     rows += [[context.session.attached.name, "attached, not in use"]] if context.session.attached else []
     return Rows("", ["Name", "State"], rows, fields)

@@ -287,10 +287,10 @@ def _names(
         return [*_link_ends(lab, given), *_roles(lab)]
     if param in _SERVER_PARAMS or (command, param, group) in _SERVER_PARAMS_IN:
         servers = [(name, f"server, {s.state}") for name, s in lab.fleet.servers.items()]
-        programs = [(name, "program") for name in lab.programs if command in _PROGRAM_COMMANDS]
+        programs = [(each.label, "program") for each in lab.programs.values() if command in _PROGRAM_COMMANDS]
         return [*servers, *programs, *_roles(lab)] if group == "natslab" else servers
     if (group, command) == ("program", "rm"):
-        return [(name, "program") for name in lab.programs]
+        return [(each.label, "program") for each in lab.programs.values()]
     if param == "cluster":
         return [(name, "cluster") for name in lab.fleet.topology.clusters]
     if param in ("account", "filter_account"):

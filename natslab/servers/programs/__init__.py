@@ -4,5 +4,6 @@ In the kernel, `manager.Programs` owns the `copy.Copy` objects (one process each
 The proxy is a separate process (`child`), so that a busy cell delays neither messages nor faults. There each
 copy has an `endpoint`, and each connection a `relay`, which passes `frames` on, has them reported by an
 `observer`, and asks the `injector` whether a fault is due. In a lab with TLS, `tls` encrypts the relay's
-connection to the server. A workload's relay is `shielded` from faults.
+connection to the server. A workload's relay is `shielded` from faults. Back in the kernel, `labels` replaces
+a snippet's numbered labels by the names that the user gave it.
 """

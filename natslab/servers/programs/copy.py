@@ -30,10 +30,10 @@ POLL_INTERVAL = 0.01  # seconds
 
 
 class Copy:
-    """One process of a program, called `label` in views. Use it on natslab's loop.
+    """One process of a program, called `label` in views unless the proxy has `labels` for it.
 
-    It logs in as the lab's `user`, and connects to `server` first. Without `launch` it is only an address.
-    An exploration injects no faults into a `shielded` copy.
+    Use it on natslab's loop. It logs in as the lab's `user`, and connects to `server` first. Without
+    `launch` it is only an address. An exploration injects no faults into a `shielded` copy.
 
     Attributes
     ----------
@@ -104,11 +104,11 @@ class Copy:
         fields = {"state": state, **data}
         self._registry.read_relayed()  # its last frames come first
         note = records.Note(at=time.time(), client=self.label, kind="program", data=fields)
-        self._registry.add_relayed(note)
+        self._proxy.add_report(note)
 
     async def note(self, kind: str, **data: object) -> None:
         """Put a fact about this copy onto the tape, as a Snap of this `kind`."""
-        self._registry.add_relayed(records.Note(at=time.time(), client=self.label, kind=kind, data=data))
+        self._proxy.add_report(records.Note(at=time.time(), client=self.label, kind=kind, data=data))
 
     async def open(self) -> None:
         """Open its addresses, starting the proxy if necessary. Raises LabError if its port is in use."""

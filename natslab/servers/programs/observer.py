@@ -68,6 +68,7 @@ class Observer:
         self.label, self.number = label, number
         self.sent_frames, self.received_frames = FrameSplitter(), FrameSplitter()
         self.server, self.cid, self.account = "", 0, ""
+        self.name = ""  # in its CONNECT
         self.trace_limit = 0  # the largest message that may carry a trace header; 0 turns tracing off
         self._endpoint, self._shared = endpoint, endpoint.shared
         self._send = endpoint.shared.send
@@ -98,7 +99,8 @@ class Observer:
             self.pulls.abandon()
             self.pulls.report()
         place: dict[str, Any] = {"server": self.server, "cid": self.cid, "account": self.account}
-        self._send(records.Connection(**self._common(), **place, no=self.number, state=state, why=why))
+        fields = self._common() | place
+        self._send(records.Connection(**fields, no=self.number, state=state, why=why, name=self.name))
 
     def report_counts(self, *, force: bool = False) -> None:
         """Report the messages that were only counted; unless `force`, at most once per window."""

@@ -20,6 +20,7 @@ from natslab.loop import loop
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.cluster.user_accounts import find_user_accounts
 from natslab.servers.process.helper import HelperProcess
+from natslab.servers.programs.labels import Labels
 from natslab.servers.programs.messages import Notification, Status, Step, StreamSubjects, Struck
 
 T = TypeVar("T")
@@ -45,6 +46,7 @@ class ClientProxy(HelperProcess):
     Attributes
     ----------
     statuses: what each copy's process has done so far, by label.
+    labels: what relabels the reports of each snippet, by the label of its copy.
     steps: notified of each frame and fault of a program under exploration.
     starts: how often the process has been started. A new one has no addresses.
     """
@@ -53,6 +55,7 @@ class ClientProxy(HelperProcess):
         log = fleet.folder / "clients.log"
         super().__init__(fleet.supervisor, _CHILD_MODULE, log, "The proxy for your programs")
         self.statuses: dict[str, Status] = {}
+        self.labels: dict[str, Labels] = {}
         self.steps: Listeners[[Step | Struck]] = Listeners()
         self.starts = 0
         self._fleet, self._registry = fleet, registry
@@ -178,14 +181,20 @@ class ClientProxy(HelperProcess):
         elif isinstance(message, StreamSubjects):
             self._registry.on_stream_subjects(message.subjects)
         else:
-            if isinstance(message, records.Note) and message.kind == "ack sent":
-                self._registry.record_ack(message.data["reply"], message.client)
-                self._registry.record_write(message.client, message.at)
-            elif isinstance(message, records.Connection) and message.state == "open":
+            if isinstance(message, records.Connection) and message.state == "open":
                 self._connections[message.no] = message
             elif isinstance(message, records.Connection):
                 self._connections.pop(message.no, None)
-            self._registry.add_relayed(message)
+            self.add_report(message)
+
+    def add_report(self, report: records.Report) -> None:
+        """Pass a report about a program to the registry; for a snippet, under the label that views show."""
+        labels = self.labels.get(report.client.partition("+")[0])
+        for each in labels.relabel(report) if labels else (report,):
+            if isinstance(each, records.Note) and each.kind == "ack sent":
+                self._registry.record_ack(each.data["reply"], each.client)
+                self._registry.record_write(each.client, each.at)
+            self._registry.add_relayed(each)
 
     def _on_disconnect(self, *, died: bool) -> None:
         """Report all connections as closed, and forget the statuses."""

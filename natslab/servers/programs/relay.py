@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 _LINGER = 1.0  # seconds for which the server may keep its side open after the program's has closed
 _MAX_BEHIND = 0.1  # seconds for which a program may read nothing before it counts as stalled
+_MAX_NAME = 1000  # characters of a connection's name that are reported
 #: Bytes. Linux would grow the buffer to as much as 32 MB, and so hide a slow consumer from the server.
 _RECEIVE_BUFFER = 256 * 1024
 
@@ -295,6 +296,8 @@ class Relay(asyncio.Protocol):
         """Return the CONNECT to pass on, with the lab's credentials if this OS user sent it without any."""
         identity, observer, line = self.endpoint.identity, self.observer, frame.raw
         options = load_object(frame.line.strip()[len(b"CONNECT") :])
+        if isinstance(name := options.get("name"), str):
+            observer.name = name[:_MAX_NAME].encode(errors="replace").decode()  # JSON allows lone surrogates
         is_lab_user = bool(identity.user) and options.get("user") == identity.user
         if self._trusted and not login.has_credentials(options):
             options |= login.make_credentials(identity, str(self._info.get("nonce", "")))

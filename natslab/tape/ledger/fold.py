@@ -22,10 +22,15 @@ _SETTLED_REASONS = ("acked", "terminated", "no interest", "filter changed", "con
 _REACH_EVENTS = frozenset((Conn, Link, Leader))
 
 
+_NAMING_EVENTS = frozenset((Conn, Snap))
+
+
 def apply_event(ledger: Ledger, event: Event) -> Sequence[Entry]:
     """Apply one event to the ledger, and return `ledger.entries`."""
     if ledger.entries:
         ledger.entries = []
+    if type(event) in _NAMING_EVENTS:
+        ledger._names.apply(event)
     if handler := _HANDLERS.get(type(event)):
         ledger.derived.clear()
         handler(ledger, event)

@@ -11,6 +11,7 @@ from typing import Any
 import msgspec
 
 from natslab._util.subjects import matches
+from natslab.tape.client_names import ClientNames
 from natslab.tape.ledger.cache import per_render
 from natslab.tape.ledger.reach import Reach
 
@@ -308,6 +309,7 @@ class Ledger(msgspec.Struct, omit_defaults=True, dict=True):
     gone: list[str] = []  # the keys of recently deleted consumers
     _deleted_at: dict[str, float] = {}  # the tape seconds by which each of those was deleted
     _reach: Reach = msgspec.field(default_factory=Reach)
+    _names: ClientNames = msgspec.field(default_factory=ClientNames)
 
     @cached_property
     def entries(self) -> list[Entry]:

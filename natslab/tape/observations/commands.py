@@ -40,14 +40,20 @@ def on_mark(context: Context, event: Mark) -> Iterator[Observation]:
     elif match := _CONNECTS_DIRECTLY.match(line):
         yield Observation("direct traffic", actors=credit("you"), subjects=(match[1] or "",), detail=text)
     elif is_fault and (match := _TERMINATES.match(line)):
-        for label in context.programs:
-            if match[1] in (label, label.partition("#")[0]):
-                context.programs[label] = True
-                yield Observation("sigterm", actors=credit(label))
+        for label in _find_programs(context, match[1]):
+            context.programs[label] = True
+            yield Observation("sigterm", actors=credit(label))
     elif is_fault and _INTERVENES.match(line):
         yield Observation("command", detail=clip(line, 80))
     elif is_fault and not _COMMAND.match(line):
         yield Observation("marked", detail=clip(line, 80))
+
+
+def _find_programs(context: Context, name: str) -> list[str]:
+    """Return the labels of the running program that a command calls `name`, or else of its copies."""
+    program, names = context.find_program(name), context.ledger._names
+    labels = [label for label in context.programs if names.find(label).is_called(program)]
+    return labels or [label for label in context.programs if label.partition("#")[0] == name]
 
 
 HANDLERS: Handlers = {Mark: on_mark}

@@ -91,6 +91,10 @@ class Context(CoreContext, dict=True):
         """Return a consumer's record in the ledger, or else an empty one."""
         return self.ledger.find(stream, name) or records.Consumer(stream, name)
 
+    def find_program(self, client: str) -> str:
+        """Return the label of the program that a client belongs to, or else its own."""
+        return self.ledger._names.find_program(client)
+
     def find_backlog(self, stream: str, name: str) -> int | None:
         """Return the number of messages that a consumer has yet to deliver; None if it is unknown."""
         record = self.ledger.find(stream, name)

@@ -199,7 +199,7 @@ def _observe_absence(context: Context, client: str, kind: str, detail: str = "")
             fates = consumer.fates = {seq: fate for seq, fate in consumer.fates.items() if seq in held}
             for seq, delivery in held.items():
                 is_earlier = fates.get(seq) == "gone" and not before  # of another client with this name
-                is_own = client in (delivery.client, delivery.client.partition("+")[0]) and not is_earlier
+                is_own = client in (delivery.client, context.find_program(delivery.client)) and not is_earlier
                 if is_own and delivery.end in ("", "expired"):
                     fates[seq] = "frozen" if kind == "frozen" else "gone"
                     seqs.append((seq, seq))
@@ -226,7 +226,7 @@ def _clear_fate(context: Context, client: str) -> None:
     for stream_name, stream in context.streams.items():
         for name, consumer in stream.consumers.items():
             for seq, delivery in context.find_record(stream_name, name).find_held().items():
-                if delivery.client.partition("+")[0] == client and not delivery.end:
+                if context.find_program(delivery.client) == client and not delivery.end:
                     consumer.fates.pop(seq, None)
 
 

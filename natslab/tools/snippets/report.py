@@ -110,11 +110,7 @@ def _escape(text: str) -> str:
 
 def _list_libraries(snippet: Snippet, history: History) -> list[str]:
     """Return the client libraries, as their CONNECT names them."""
-    own = (
-        e
-        for e in list_libraries(history)
-        if e.n > snippet.since and e.client.partition("+")[0] == snippet.name
-    )
+    own = (e for e in list_libraries(history) if e.n > snippet.since and snippet.has_client(e.client))
     return list(dict.fromkeys(f"client: {each.language or 'unknown'} {each.version}".strip() for each in own))
 
 

@@ -14,6 +14,7 @@ from natslab.runtime.lab import Lab
 from natslab.runtime.program import launch_program
 from natslab.servers.programs.copy import POLL_INTERVAL
 from natslab.tools.snippets.launching import plan
+from natslab.tools.snippets.names import choose_naming
 from natslab.tools.snippets.redirection import save_settings, take_announcements
 from natslab.tools.snippets.source import Source, find_named_settings
 
@@ -26,6 +27,8 @@ MAX_OUTPUT = 200_000  # characters that are kept and shown
 class Snippet:
     """One run of some code in a lab, as the program `name`. Creating it starts it.
 
+    Views and sentences call it by its `label`, which is `given` unless that is "".
+
     Attributes
     ----------
     output: the beginning of what `read` has returned so far.
@@ -36,7 +39,13 @@ class Snippet:
     """
 
     def __init__(
-        self, lab: Lab, name: str, source: Source, arguments: Sequence[str] = (), python: str | None = None
+        self,
+        lab: Lab,
+        name: str,
+        source: Source,
+        arguments: Sequence[str] = (),
+        python: str | None = None,
+        given: str = "",
     ) -> None:
         self.lab, self.name, self.source = lab, name, source
         self.output, self.is_cut, self.is_removed = "", False, False
@@ -54,16 +63,32 @@ class Snippet:
             lab.tape.pictures.append(self.since)  # a replay and its headline begin here
             loop().post(lab.tape.cursor.live)  # the views may be paused at an earlier snippet's step
             self.program = launch_program(
-                lab.program_manager, name, prepared.launch, user="app", port=prepared.port, timeout=None
+                lab.program_manager,
+                name,
+                prepared.launch,
+                user="app",
+                port=prepared.port,
+                timeout=None,
+                naming=choose_naming(lab, source, arguments, given),
             )
         except BaseException:
             shutil.rmtree(self._folder, ignore_errors=True)
             raise
         (self._copy,) = lab.program_manager.find(name)
+        self._labels = lab.program_manager.proxy.labels[name]
         save_settings(self._folder, prepared.launch.env, self._copy.url)
         self.holds_port = bool(prepared.port)
         if settings := find_named_settings(source):
             run(self._copy.note("settings named", settings=settings))
+
+    @property
+    def label(self) -> str:
+        """What views and sentences call it: the given name, its first connection's, its file's, or `name`."""
+        return self._labels.program or self.program.label
+
+    def has_client(self, label: str) -> bool:
+        """Return whether one of its connections has had this label."""
+        return self._labels.has(label)
 
     @property
     def exit_code(self) -> int | None:
@@ -121,7 +146,13 @@ class Snippets(dict[str, Snippet]):
     """A session's latest snippets, by what identifies the cell or file of each."""
 
     def start(
-        self, lab: Lab, key: str, source: Source, arguments: Sequence[str], python: str | None
+        self,
+        lab: Lab,
+        key: str,
+        source: Source,
+        arguments: Sequence[str],
+        python: str | None,
+        given: str = "",
     ) -> Snippet:
         """Start a snippet in place of the earlier one with this key, whose name it takes."""
         earlier = self.get(key)
@@ -132,7 +163,7 @@ class Snippets(dict[str, Snippet]):
         numbered = (f"snippet{n}" for n in itertools.count(2))
         names = itertools.chain([earlier.name] if earlier else [], ["snippet"], numbered)
         name = next(name for name in names if not lab.program_manager.find(name))
-        self[key] = Snippet(lab, name, source, arguments, python)
+        self[key] = Snippet(lab, name, source, arguments, python, given)
         return self[key]
 
 

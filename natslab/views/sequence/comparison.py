@@ -92,7 +92,7 @@ def find_difference(state: State) -> Difference | None:
 
 def _find_heartbeats(state: State, steps: list[Step], sign: Callable[[Step], _Signature]) -> set[Hashable]:
     """Return the identities of a run's heartbeats and of their deliveries."""
-    exchanges = Exchanges(steps, state.programs)
+    exchanges = Exchanges(steps, state)
     heartbeats = exchanges.find_heartbeats()
     return {sign(step).identity for step, e in zip(steps, exchanges.of, strict=True) if e in heartbeats}
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 
 import itertools
 from collections import defaultdict
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Iterable, Sequence
 
 from natslab.views.sequence.ids import find_words
-from natslab.views.sequence.state import Step, program_name
+from natslab.views.sequence.state import State, Step, find_program, program_name
 
 _REACTION = 0.25  # seconds within which a step counts as a reaction to the one before
 _MAX_SEARCHED = 200  # earlier publishes, or messages that a program holds
@@ -28,10 +28,11 @@ class Exchanges:
     causes: an exchange -> the one whose message the program was handling when it began.
     """
 
-    def __init__(self, steps: Sequence[Step], programs: Container[str]) -> None:
-        self.steps, self._programs = steps, programs
+    def __init__(self, steps: Sequence[Step], state: State) -> None:
+        programs = (find_program(state, step.client) for step in steps)
+        self.steps, self._programs = steps, [each if each in state.programs else "" for each in programs]
         self.of = _group(steps)
-        self.causes = _infer_causes(steps, self.of, programs)
+        self.causes = _infer_causes(steps, self.of, self._programs)
         self._effects: dict[int, list[int]] = defaultdict(list)
         for effect, cause in self.causes.items():
             self._effects[cause].append(effect)
@@ -63,7 +64,7 @@ class Exchanges:
             if not step.label.startswith(("publish", "deliver"))
         }
         begun = {e for e in self.of if self.steps[e].direction == "sent" and e not in self.causes}
-        return {e for e in begun - answered if self.steps[e].client.partition("+")[0] in self._programs}
+        return {e for e in begun - answered if self._programs[e]}
 
     def _find_kind(self, exchange: int) -> tuple[str, ...]:
         """Return the verb of an exchange's first step, and those tokens of its subject that are no IDs."""
@@ -114,11 +115,14 @@ def _guess_exchange(
     return matches[-1] if matches else None
 
 
-def _infer_causes(steps: Sequence[Step], exchanges: list[int], programs: Container[str]) -> dict[int, int]:
-    """Return the cause of each exchange that a program began while handling a message."""
+def _infer_causes(steps: Sequence[Step], exchanges: list[int], programs: list[str]) -> dict[int, int]:
+    """Return the cause of each exchange that a program began while handling a message.
+
+    `programs` has the program of each step, or "".
+    """
     by_process: dict[str, list[int]] = defaultdict(list)
-    for index, step in enumerate(steps):
-        if (process := step.client.partition("+")[0]) in programs:
+    for index, process in enumerate(programs):
+        if process:
             by_process[process].append(index)
     words = {index: find_words(steps[index]) for index in set(exchanges)}
     causes: dict[int, int] = {}

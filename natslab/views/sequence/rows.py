@@ -8,7 +8,7 @@ from typing import NamedTuple
 from natslab._util.text import format_elapsed, natural_key, pluralize
 from natslab.views.sequence.comparison import find_difference
 from natslab.views.sequence.observed import add_notes, keeps_headline
-from natslab.views.sequence.state import State, Step
+from natslab.views.sequence.state import State, Step, find_program
 from natslab.views.sequence.story import Story, find_ids, find_story
 
 MAX_ROWS, SIMPLE_ROWS = 44, 16  # steps; the simple level also counts gaps
@@ -168,7 +168,9 @@ def select_lanes(state: State, rows: list[Row], limit: int) -> tuple[list[str], 
             first.setdefault(row.step.client, row.step)
     if not state.detail:  # a lane keeps its side when its first step scrolls out of the picture
         first |= {step.client: step for step in reversed(state.steps) if step.client in first}
-    right = [client for client in first if client.partition("+")[0] in state.programs.keys() - {"workload"}]
+    right = [
+        client for client in first if find_program(state, client) in state.programs.keys() - {"workload"}
+    ]
     right = right or [client for client, step in first.items() if step.direction == "received"]
     sides = [client for client in first if client not in right], sorted(right, key=natural_key)
     left, right = (side if len(side) <= limit else [*side[: limit - 1], OTHERS] for side in sides)

@@ -112,6 +112,11 @@ def program_name(label: str) -> str:
     return label.partition("#")[0].partition("+")[0]
 
 
+def find_program(state: State, label: str) -> str:
+    """Return the label of the program or copy that a connection belongs to."""
+    return state._ledger._names.find_program(label)
+
+
 def fold(state: State, event: events.Event, max_steps: float = MAX_STEPS) -> None:
     """Apply one event to `state`, adding its steps in order of time and keeping at most `max_steps`."""
     was = state.servers.get(event.name) if isinstance(event, events.Server) else None
@@ -162,12 +167,15 @@ def _forget_step(state: State) -> None:
 
 def is_wanted(state: State, step: Step) -> bool:
     """Return whether a step passes the filters. Notes on the server's lane always do."""
-    names = (step.client, program_name(step.client))
+    names = state._ledger._names.find(step.client)
     subjects = [step.subject] if state.of and step.subject else []
     if subjects and (key := _find_key_subject(state, step.client, step.subject)):
         subjects.append(key)
     return not (state.of and step.client) or any(
-        name in names or any(matches(name, subject) for subject in subjects) for name in state.of
+        names.is_called(name)
+        or name == program_name(step.client)
+        or any(matches(name, subject) for subject in subjects)
+        for name in state.of
     )
 
 
@@ -252,7 +260,7 @@ def _on_publish(state: State, event: events.Pub) -> Step:
     for key in (event.id, f"reply {event.subject}" if label == "reply" else event.reply):
         _remember(state.payloads, key, detail)
     # A program's publish to a stream is a request too, to which a subscriber may reply.
-    if event.reply and (event.timeout or event.client.partition("+")[0] in state.programs):
+    if event.reply and (event.timeout or find_program(state, event.client) in state.programs):
         _remember(state.requests, event.reply, event.subject)
     step = Step(event.client, "sent", label, detail, subject=state.requests.get(event.subject, event.subject))
     step.payload, step.size = _decode(event.payload, detail), event.size
@@ -338,7 +346,7 @@ def _on_ack(state: State, event: events.Ack) -> list[Step]:
         return [Step("", "note", f"ack wait expired for {message}", tone="retry", refers=message)]
     if event.verb == "exhausted":
         return [Step("", "note", f"{message} reached max_deliver", tone="dead", refers=message)]
-    if not event.client or event.client.partition("+")[0] in state.programs:  # the proxy's time is exact
+    if not event.client or find_program(state, event.client) in state.programs:  # the proxy's time is exact
         return []
     return [_ack_step(state, event.client, event.verb, message)]
 

@@ -27,7 +27,7 @@ def find_story(state: State) -> Story | None:
         if len(names) > MAX_IDS:
             return None
         if names:
-            exchanges = Exchanges(state.steps, state.programs)
+            exchanges = Exchanges(state.steps, state)
             names, indexes = _follow_names(exchanges, names)
             if state.pinned:  # they were chosen from the whole run, of which only a part is kept
                 indexes = [index for index, step in enumerate(state.steps) if step.n in state.pinned]
@@ -99,7 +99,7 @@ def find_counterpart(state: State, story: Story, identify: Callable[[Step], Hash
             places.append(alike[min(place, len(alike) - 1)])
             if other := translate(name, state.steps[first], others[places[-1]]):
                 others = [replace_id(s, other.word, name.word) if other.is_in(s) else s for s in others]
-    exchanges = Exchanges(others, state.programs)
+    exchanges = Exchanges(others, state)
     if names := [name for name in story.names if any(map(name.is_in, others))]:
         return [others[index] for index in _follow_names(exchanges, names)[1]]
     return [others[index] for index in exchanges.follow(exchanges.of[index] for index in places)]

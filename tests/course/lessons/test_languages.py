@@ -80,7 +80,7 @@ def read_tape():
 
 def list_acks():
     """Return what the worker has sent, as (verb, attempt, delay)."""
-    acks = (e for e in read_tape() if isinstance(e, events.Ack) and e.client == "snippet")
+    acks = (e for e in read_tape() if isinstance(e, events.Ack) and e.client == "billing")
     return [(e.verb, e.attempt, e.delay) for e in acks]
 
 
