@@ -164,6 +164,9 @@ def test_quiet_lab_has_the_latest_message_in_its_headline(pause, quiet, is_kept)
     system.publish("orders.eu", "billing", after=pause)
     system.state.now += quiet
     assert ("paris" in flow.describe(system.state)[0]) == is_kept
+    if not is_kept:  # further traffic does not bring it back
+        system.publish("orders.eu", "billing", after=3)
+        assert "paris" not in flow.describe(system.state)[0]
 
 
 def test_headline_does_not_invent_the_sender_of_a_receipt():

@@ -14,6 +14,7 @@ from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart
 from tests.views.pictures import keyed
+from tests.views.rafts import Rig
 
 
 def list_lines(scene):
@@ -65,6 +66,26 @@ def test_filtered_consumer_has_no_dot_for_other_subjects_and_shows_its_next_mess
     system.add(Store(stream="S", seq=1, subject="S.eu")).deliver("w", 1, consumer="eu")
     system.add(*(Store(stream="S", seq=n, subject="S.eu" if n == 15 else "S.us") for n in range(2, 40)))
     assert system.dots("msg/consumer/S/eu/") == [(1, "flight"), (15, "stored")]
+
+
+def test_message_of_unknown_subject_is_not_drawn_as_excluded():
+    system = System().create().add_consumer("eu", filter_subject="S.eu")
+    marks = system.add(Store(stream="S", seq=1, subject="S.us"), Store(stream="S", seq=3, count=2)).check()
+    assert {"msg/consumer/S/eu/1/none", "msg/consumer/S/eu/3/unknown"} <= marks.keys()
+
+
+def test_recreated_consumer_does_not_inherit_the_workers():
+    system = System().create().store().deliver("old", 1)
+    system.snap("consumer", {"stream": "S", "name": "c", "gone": True}).add_consumer("c").deliver("new", 1)
+    assert list_lines(system.draw()) == [("new", "consumer/S/c"), ("old", "consumer/S/c (earlier)")]
+
+
+def test_replicas_have_the_consumer_beside_them_only_if_all_receivers_are_its_workers():
+    rig = Rig(3)
+    rig.elect("n1", 1)
+    system = System().add(*rig.events).add_consumer("c", "ORDERS").deliver("w", 1, "ORDERS")
+    assert {"srv/n1", "card", "consumer/ORDERS/c"} <= keyed(system.draw()).keys()
+    assert "card" not in keyed(system.connect("listener", "news").draw())
 
 
 def test_dots_travel_between_a_worker_and_its_consumers_row():
@@ -150,6 +171,12 @@ def test_bucket_shows_the_latest_value_of_each_key_as_long_as_that_is_known():
     assert "3" not in read(system.draw(), "stream/KV_cfg/line")[0]
     system.add(Store(stream="KV_cfg", seq=900, count=896))
     assert not any("red" in line for line in read(system.draw(), "stream/KV_cfg/line"))
+
+
+def test_bucket_masks_a_value_that_looks_like_a_secret():
+    system = put(System().create("KV_cfg"), 1, "db.password", b"hunter2secret")
+    put(system, 2, "db", b'{"token": "hunter2secret"}')
+    assert "hunter2" not in " ".join(read(system.draw(), "stream/KV_cfg/line"))
 
 
 def test_each_copy_has_its_own_arrows_from_its_local_origins():

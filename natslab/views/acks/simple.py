@@ -255,8 +255,11 @@ class _Canvas:
         pen, side, r = Pen(mark.key), self.lanes.side_key(consumer, seq), self.r
         due = consumer.deadline(cell) if cell and status == "flight" else None
         left = _format_timer(max(0, due - now)) if due is not None and r >= 19 else ""
-        is_due = cell and status == "flight" and not consumer.last_chance(cell)
-        colour = "retry" if is_due and is_abandoned(self.state, consumer, seq) else COLOURS[status]
+        colour, is_last = COLOURS[status], cell and consumer.last_chance(cell)
+        if colour == "retry" and is_last:
+            colour = "dead"
+        elif colour == "flight" and not is_last and is_abandoned(self.state, consumer, seq):
+            colour = "retry"
         self.draw_dot(pen, x, y, seq, colour, left)
         end = consumer.due(cell) if cell and status in ("flight", "nak") else None
         if cell and cell.last and end is not None and end > now and self.width <= 2 * r:

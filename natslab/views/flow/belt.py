@@ -16,22 +16,21 @@ from natslab.views.flow.consumers import (
     COLOURS,
     LEGEND_GAP,
     LEGEND_SIGN,
-    PITCH,
     count_progress,
     find_status,
+    is_excluded,
     measure_entry,
 )
 from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.gaps import describe_removals
-from natslab.views.flow.layout import SMALL_LINE, ConsumerRow, Row
+from natslab.views.flow.layout import SLOT, SMALL_LINE, ConsumerRow, Row
 from natslab.views.flow.state import Options, State
 
 
 def locate_slot(row: Row, seq: int = 0) -> float:
     """Return the x of a message's dot in a row. Without one, return that of the place after the last dot."""
-    room = int((row.box.w - row.indent - 10) // PITCH)
-    index = row.sequences.index(seq) if seq in row.sequences else min(len(row.sequences), room - 1)
-    return row.box.x + row.indent + 4 + PITCH * (index + 0.5)
+    index = row.sequences.index(seq) if seq in row.sequences else min(len(row.sequences), row.slots - 1)
+    return row.text_x + SLOT * (index + 0.5)
 
 
 def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> str:
@@ -52,13 +51,15 @@ def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float
 
 def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
     """Yield a stream's dots, with the oldest on the left."""
-    box, channel, y = row.box, row.channel, row.box.y + row.box.port
+    channel, y = row.channel, row.box.y + row.box.port
     if row.newer:
         yield label(f"msg/{row.key}/more", locate_slot(row), y + 4, format_more(row.newer), "t11 w6 middle")
     if not stream.messages:
         text = describe_removals(channel) or ("all removed" if stream.dropped >= 0 else "empty")
-        x, room = box.x + row.indent + 8, box.w - row.indent - 22
-        yield label(f"removed/{row.key}", x, y + 4, text, "t11 ink3", max_width=room)
+        yield label(f"removed/{row.key}", row.text_x, y + 4, text, "t11 ink3", max_width=row.text_width)
+    if older := stream.within(0, row.sequences[0] - 1) if row.sequences else 0:
+        title = f"{pluralize(older, 'older message is', 'older messages are')} not drawn."
+        yield label(f"older/{row.key}", row.text_x - 8, y + 1, "…", "t11 ink2", title=title)
     for seq in row.sequences:
         number, arrival = channel.find_number(seq), channel.arrivals.get(seq, "")
         title = f"{name_message(options, number)} is stored at sequence {format_int(seq)}."
@@ -73,7 +74,7 @@ def _draw_gaps(row: Row, stream: Stream, key: str, y: float) -> Iterator[Mark]:
     """Yield a dashed line between neighbouring dots that have stored messages between them."""
     for before, seq in pairwise(row.sequences):
         if stream.within(before + 1, seq - 1):
-            d = f"M{px(locate_slot(row, seq) - PITCH / 2)} {px(y - 16)}V{px(y + 16)}"
+            d = f"M{px(locate_slot(row, seq) - SLOT / 2)} {px(y - 16)}V{px(y + 16)}"
             yield path(f"gap/{key}/{before}", d, "edge ink2 dash", title="Some messages are left out here.")
 
 
@@ -91,7 +92,7 @@ def draw_consumers(state: State, options: Options, row: Row) -> Iterator[Mark]:
 def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
     """Return a consumer's name and settings, and the legend with its counts."""
     pen, box, stream = Pen(entry.key), entry.box, row.channel.name
-    left, room = box.x + row.indent + 8, box.w - row.indent - 22
+    left, room = row.text_x, row.text_width
     pen.rect("area", left - 8, box.y, room + 16, box.h, "fill ground", opacity=0)  # it takes the clicks
     if box.y > row.box.y + 3:
         pen.path("divider", f"M{px(left - 8)} {px(box.y)}H{px(box.right - 6)}", "edge line")
@@ -127,7 +128,10 @@ def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, 
     status, number, x = find_status(state, consumer, seq), row.channel.find_number(seq), locate_slot(row, seq)
     key, message = f"msg/consumer/{consumer.key}/{seq}", name_message(options, number)
     if not status.words:
-        title = f"As far as natslab knows, {message} is not for this consumer."
+        if not is_excluded(state._ledger.streams[consumer.stream], consumer, seq):
+            title = f"natslab does not know whether {message} is for this consumer."
+            return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
+        title = f"This consumer's filter or start excludes {message}."
         return path(f"{key}/none", f"M{px(x - 4)} {px(y)}H{px(x + 4)}", "edge ink3", 1.5, title=title)
     verb = "has" if status.words.startswith("reached") else "is"
     title, colour = f"{message} {verb} {status.words} at {short_name(consumer.name)}.", COLOURS[status.words]

@@ -13,9 +13,8 @@ from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.views import _dots
 from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
-from natslab.views.flow.state import State
+from natslab.views.flow.state import Channel, State
 
-PITCH = 33.0  # between two dots of a row
 LEGEND_SIGN, LEGEND_GAP = 13.0, 9.0  # the room for a legend entry's colour, and between two entries
 _WORDS = {
     "stored": "pending", "flight": "ack pending", "nak": "due again", "expired": "due again",
@@ -36,6 +35,13 @@ class Status(NamedTuple):
 def list_consumers(state: State, stream: str) -> list[Consumer]:
     """Return a stream's consumers, except those through which the server feeds a mirror or source."""
     return [each for each in state._ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
+
+
+def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:
+    """Return a stream's consumers by name, followed by None for each deleted one that has delivered."""
+    live = {each.name: each for each in list_consumers(state, channel.name)}
+    used = (name for edge in channel.receivers.values() for name, count in edge._consumers.items() if count)
+    return {**live, **{name: None for name in used if name not in live}}
 
 
 def choose_consumer(state: State, stream: str) -> Consumer | None:
@@ -61,6 +67,12 @@ def find_status(state: State, consumer: Consumer, seq: int) -> Status:
     return Status(words, (last.ended if cell.state == "nak" else last.since, due))
 
 
+def is_excluded(stream: Stream, consumer: Consumer, seq: int) -> bool:
+    """Return whether a message is known not to be for a consumer, because of its filter or its start."""
+    is_filtered = seq in stream.subjects and not consumer.wants(stream.subjects[seq])
+    return is_filtered or seq < consumer.first or seq <= consumer._passed
+
+
 def count_progress(state: State, consumers: list[Consumer]) -> dict[str, str]:
     """Return the totals of num_ack_pending and num_pending as text, with "≈" before an estimate."""
     ledger, exact = state._ledger, [state._ledger.find_undelivered(each) for each in consumers]
@@ -82,38 +94,37 @@ def add_consumers(state: State, row: Row, limit: int, spare_lines: int = 0) -> N
     name = row.channel.name
     if (stream := state._ledger.streams.get(name)) is None:
         return
-    known: dict[str, Consumer | None] = {each.name: each for each in list_consumers(state, name)}
-    for edge in row.channel.receivers.values():
-        known |= {each: None for each, count in edge._consumers.items() if count and each not in known}
-    shown = _choose_names(state, known, limit if len(known) <= limit else limit - 1)
+    by_name = find_consumers(state, row.channel)
+    shown = _choose_names(state, by_name, limit if len(by_name) <= limit else limit - 1)
     if row.has_belt:
-        drawn = [consumer for each in shown if (consumer := known[each])]
-        room = int((row.box.w - row.indent - 10) // PITCH)
-        row.sequences, row.newer = _choose_sequences(stream, drawn, room)
-    groups = [[each] for each in shown] + [[each for each in known if each not in shown]]
+        drawn = [consumer for each in shown if (consumer := by_name[each])]
+        row.sequences, row.newer = _choose_sequences(stream, drawn, row.slots)
+    groups = [[each] for each in shown] + [[each for each in by_name if each not in shown]]
     for names in filter(None, groups):
-        consumer = known[names[0]] if len(names) == 1 else None
+        consumer = by_name[names[0]] if len(names) == 1 else None
         key = f"consumer/{name}/{names[0]}" if len(names) == 1 else f"consumers/{name}"
         entry = ConsumerRow(key, names, consumer, Box(row.box.x, row.box.bottom - 3, row.box.w, 0))
-        _fill(state, row, entry, [each for n in names if (each := known[n])], spare_lines)
+        _size_row(state, row, entry, [each for n in names if (each := by_name[n])], spare_lines)
         row.consumers.append(entry)
         row.box.h += entry.box.h
 
 
-def _choose_names(state: State, known: dict[str, Consumer | None], count: int) -> list[str]:
+def _choose_names(state: State, by_name: dict[str, Consumer | None], count: int) -> list[str]:
     """Return the consumers that get a row each, in their order: preferably the newest that have delivered."""
 
     def rank(name: str) -> tuple[bool, bool, bool]:
-        consumer = known[name]
+        consumer = by_name[name]
         return name in state.of, consumer is not None, bool(consumer and consumer.dseq)
 
-    chosen = set(sorted(known, key=rank)[max(0, len(known) - count) :])
-    return [name for name in known if name in chosen]
+    chosen = set(sorted(by_name, key=rank)[max(0, len(by_name) - count) :])
+    return [name for name in by_name if name in chosen]
 
 
-def _fill(state: State, row: Row, entry: ConsumerRow, consumers: list[Consumer], spare_lines: int) -> None:
+def _size_row(
+    state: State, row: Row, entry: ConsumerRow, consumers: list[Consumer], spare_lines: int
+) -> None:
     """Give a consumer's row its texts and its height."""
-    box, consumer, width = entry.box, entry.consumer, row.box.w - row.indent - 22
+    box, consumer, width = entry.box, entry.consumer, row.text_width
     entry.has_dots = bool(consumer and row.has_belt)
     entry.remarks = _list_remarks(consumer) if consumer else ["deleted"] * (not consumers)
     counts = count_progress(state, consumers) if consumers else {}

@@ -92,7 +92,7 @@ def _draw_subject(options: Options, row: Row) -> Mark:
     """Return a subject's row. With a constant height, it has only its name and a track."""
     pen, box, channel = Pen(row.key), row.box, row.channel
     name = "other subjects" if row.key == OTHERS else format_sent(channel.name)
-    left, room = box.x + row.indent + 8, box.w - row.indent - 22
+    left, room = row.text_x, row.text_width
     font = "t13 mono" if text_width(name, "t13 mono") <= room and box.w > 200 else "t11 mono"
     if options.height:
         pen.path(
@@ -121,7 +121,7 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
     view = "stream" if not channel.is_bucket else "kv" if channel.name.startswith("KV_") else "objects"
     kind = "bucket" if channel.is_bucket else "stream"
     count = f"{format_int(stream.messages)} stored" if stream else "deleted"
-    left, room = box.x + row.indent + 8, box.w - row.indent - 22
+    left, room = row.text_x, row.text_width
     _draw_pill(pen, row)
     for i, line in enumerate(row.remarks):
         pen.label(f"line/{i}", left, box.y + 34 + SMALL_LINE * i, line, "t11 ink2", max_width=room)
@@ -130,6 +130,10 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         pen.label(
             "count", box.right - 14, box.y + 20, text, "t11 ink2 num end", after=find_latest_trip(state, row)
         )
+        room -= text_width(text, "t11") + 5
+    elif stream and view == "kv" and box.w > 200:
+        text = pluralize(stream.messages, "revision")
+        pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
     draw_heading(pen, left, box.y + 20, kind, channel.label, room)
     yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])

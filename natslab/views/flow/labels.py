@@ -52,7 +52,7 @@ def list_notes(edges: list[Edge]) -> list[TextLine]:
     lines = [f"in {name}" for name in dict.fromkeys(edge.account for edge in edges) if name]
     lines += [f"{edge.subscriptions} subscriptions" for edge in edges if edge.subscriptions > 1]
     lines += [
-        f"{'last:' if max(e.count, e.replies) > 1 else 'replied'} “{e.reply}”" for e in edges if e.reply
+        f"{'last reply' if max(e.count, e.replies) > 1 else 'replied'} “{e.reply}”" for e in edges if e.reply
     ]
     problems = sum((Counter(edge.problems) for edge in edges), Counter[str]())
     return [(text, "", "") for text in lines] + _list_counts(problems)

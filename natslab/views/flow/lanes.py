@@ -30,7 +30,7 @@ from natslab.views.flow.state import Channel, Client, Edge, Options, State
 
 COMPACT_HEAD = 26.0  # height of the name in a box without dots
 _WIDE = (16, 176), (286, 322), (690, 194)
-_NARROW = (4, 100), (138, 186), (358, 117)
+_NARROW = (4, 100), (138, 186), (358, 115)
 _MAX_CLIENTS, _MAX_CROWDED = 12, 5  # at one end of a row; and if there are more than two rows
 _MAX_SEATS = 5  # receivers that have room for their latest message
 
@@ -301,5 +301,8 @@ class _Side:
             if is_only_responder or shared & edge.labels.keys():
                 return {channel.name: edge.count}, True
         elif not channel.is_bucket:
-            return edge.subjects if len(edge.subjects) == 1 or self.state.detail else {}, True
+            is_complete = sum(edge.subjects.values()) == edge.count  # fast deliveries have no subjects
+            return edge.subjects if is_complete and (
+                len(edge.subjects) == 1 or self.state.detail
+            ) else {}, True
         return edge.labels, False

@@ -13,6 +13,7 @@ HEAD = 40.0  # height of a client's first row
 LINE = 16.0  # of each further line
 SMALL_LINE = 14.0  # of a line in a row, or in a client's box without dots
 GAP = 8.0
+SLOT = 33.0  # width of one message in a row
 
 Column = tuple[float, float]  # x and width
 
@@ -84,6 +85,21 @@ class Row(msgspec.Struct):
     sequences: list[int] = []  # of its dots, from left to right
     newer: int = 0  # stored messages after the last of them
 
+    @property
+    def text_x(self) -> float:
+        """The x at which its texts, and those of its consumers, begin."""
+        return self.box.x + self.indent + 8
+
+    @property
+    def text_width(self) -> float:
+        """The width that is available for those texts."""
+        return self.box.w - self.indent - 22
+
+    @property
+    def slots(self) -> int:
+        """The number of dots that fit."""
+        return int((self.box.w - self.indent - 14) // SLOT)
+
     def move_to(self, y: float) -> None:
         """Put its top at `y`, with its consumers."""
         distance = y - self.box.y
@@ -105,11 +121,9 @@ class Row(msgspec.Struct):
             if shares := [edge._consumers[name] for name in edge._consumers if name in each.names]:
                 counts[each.key] = sum(shares)
         rest = edge.count - sum(counts.values())
-        return (
-            {self.key: rest} | counts
-            if rest or not (counts or (self.consumers and edge._consumers))
-            else counts
-        )
+        # A worker that has only waited for a consumer which is now gone needs no line.
+        is_worker = bool(self.consumers and edge._consumers)
+        return {self.key: rest} | counts if rest or not is_worker else counts
 
     def list_boxes(self) -> dict[str, Box]:
         """Return its own box and those of its consumers, by key."""

@@ -6,7 +6,7 @@ import re
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.scene import WIDTH
-from natslab.views.flow.consumers import add_consumers, list_consumers
+from natslab.views.flow.consumers import add_consumers, find_consumers
 from natslab.views.flow.labels import (
     list_backlog,
     list_discarded,
@@ -67,13 +67,20 @@ def plan_columns(state: State, options: Options, channels: dict[str, Channel]) -
 def shows_replicas(state: State, options: Options, channels: dict[str, Channel]) -> bool:
     """Return whether each server gets a box: if it needs a slot, or the lab is one replicated stream.
 
-    With several consumers, it matters more who reads from which.
+    Unless all receivers share one consumer, it matters more who reads from where.
     """
     if not 0 < len(state.servers) <= MAX_REPLICAS:
         return False
-    streams = (each.name for each in state.raft.streams.values() if each.replicas > 1)
-    replicated = [[f"stream/{name}"] for name in streams if len(list_consumers(state, name)) < 2]
-    return bool(options.server_slot[0]) or list(channels) in replicated
+    if options.server_slot[0]:
+        return True
+    if list(channels) not in ([f"stream/{s.name}"] for s in state.raft.streams.values() if s.replicas > 1):
+        return False
+    (channel,) = channels.values()
+    names = find_consumers(state, channel).keys()
+    receivers = (channel.receivers.get(c.name) for c in state.clients.values() if c.receiver_rank)
+    return not names or (
+        len(names) == 1 and all(edge and names <= edge._consumers.keys() for edge in receivers)
+    )
 
 
 def _choose_columns(

@@ -118,5 +118,5 @@ def _list_keys(channel: Channel, stream: Stream) -> list[str]:
     shown = list(lines.values())[:MAX_KEYS]
     if stream.within(0, above - 1):
         return [*shown, f"{pluralize(stream.messages, 'revision')} in all"]
-    more = len(lines) - len(shown)
+    more = sum(text != f"{key} (deleted)" for key, text in list(lines.items())[MAX_KEYS:])
     return [*shown, *[f"and {pluralize(more, 'more key')}"] * bool(more)] or ["empty"]

@@ -27,6 +27,9 @@ MAX_INTERESTS = 30  # of one client
 BLUR_RATE = 12  # messages a second on one line, above which it shows a rate instead of dots
 NEW_SCENE = 4  # new parts after which a notice is about an earlier experiment
 READING_TIME = 5.0  # seconds for which only a more important notice replaces another
+_QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
+_SAME_BURST = 0.5  # seconds after a notice within which other messages belong to the same happening
+_TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 
 #: The kinds of news that become the headline, with their importance.
 NOTABLE = {
@@ -362,9 +365,14 @@ class State(ViewState, kw_only=True):
             if trip.kind in ("deliver", "answer"):
                 self.ensure_client(trip.client).arrival = key
 
+    def is_notice_overtaken(self) -> bool:
+        """Return whether ordinary traffic has followed the notice, and the lab has been quiet since."""
+        is_later = self.latest.kind in _TRAFFIC and self.latest.t - self.notice.t > _SAME_BURST
+        return is_later and self.now - self.latest.t >= _QUIET_TIME
+
     def report(self, news: News) -> None:
         """Record the latest news. Notable news becomes the notice, unless another is still being read."""
-        if self.era - self.notice.era >= NEW_SCENE:
+        if self.era - self.notice.era >= NEW_SCENE or self.is_notice_overtaken():
             self.notice = News()
         news.era = self.era
         self.latest, old = news, self.notice

@@ -30,9 +30,6 @@ from natslab.views.raft.analysis import commit_blocker, find_partitions
 
 DESCRIBES_STATE = False
 NOTICE_TIME = READING_TIME + 3  # seconds of later traffic for which a notice stays
-_QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
-_SAME_BURST = 0.5  # seconds after a notice within which other messages belong to the same happening
-_TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 _PARTIAL = "The tape has discarded its oldest events, so the counts leave them out."
 
 #: kind of news -> the words of its step, its headline and its note
@@ -222,8 +219,7 @@ def _is_current(state: State, notice: News) -> bool:
             return False
     if any(c.kind == "stream" and c.first_era > notice.era and c.senders for c in state.channels.values()):
         return False  # another experiment has begun
-    is_overtaken = state.latest.kind in _TRAFFIC and state.latest.t - notice.t > _SAME_BURST
-    if is_overtaken and state.now - state.latest.t >= _QUIET_TIME:
+    if state.is_notice_overtaken():
         return False
     return state.latest.t - notice.t < NOTICE_TIME
 

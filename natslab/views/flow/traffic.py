@@ -6,6 +6,8 @@ import zlib
 from copy import copy
 
 from natslab._util.jetstream_protocol import strip_domain
+from natslab._util.redaction import MASK
+from natslab._util.secret_detection import find_in_variable
 from natslab._util.subjects import covers
 from natslab._util.text import join_names
 from natslab.drawing.text import preview_payload
@@ -379,8 +381,7 @@ def on_stream_report(state: State, event: Snap) -> None:
     if not isinstance(report, StreamReport) or report.name.startswith("$"):
         return
     channel = ensure_stream(state, report.name)
-    suffix = report.name[len(report.name.partition("@")[0]) :]  # its account and domain
-    channel._origins = [origin.name + suffix for origin in report.config.select()]
+    channel._origins = [origin.name for origin in report.config.select()]
     if report.gone:
         channel.is_deleted, channel.originals = True, {}
         for client in state.clients.values():  # a new stream of this name reuses the sequences
@@ -404,6 +405,7 @@ def on_store(state: State, event: Store) -> None:
         remember(ensure_stream(state, event.stream).markers, event.seq, True, MAX_MESSAGES)
     elif event.stream.startswith("KV_") and event.count == 1 and event.payload and not event.duplicate:
         value = preview_payload(event.payload, event.size)
+        value = MASK if value and find_in_variable(event.subject.split(".", 2)[-1], value) else value
         remember(ensure_stream(state, event.stream)._values, event.seq, value, MAX_INTERESTS)
     message = state.messages.get(event.id) if event.id else _match_stored(state, event)
     if message is None or message.answers:
@@ -511,6 +513,14 @@ def on_first_pull(state: State, event: Snap) -> None:
     if (channel := state.channels.get(f"stream/{stream}")) and not channel.is_bucket:
         client = state.ensure_receiver(str(event.data.get("client")))
         _count_consumer(channel, _ensure_edge(state, channel, channel.receivers, client.name), name, 0)
+
+
+def retire_consumer(state: State, stream: str, name: str) -> None:
+    """Keep what a consumer has delivered apart from a new one that has taken its name."""
+    channel = state.channels.get(f"stream/{stream}")
+    for edge in channel.receivers.values() if channel else ():
+        if channel and edge._consumers.get(name):
+            _count_consumer(channel, edge, f"{name} (earlier)", edge._consumers.pop(name))
 
 
 def _count_consumer(channel: Channel, edge: Edge, consumer: str, count: int) -> None:
