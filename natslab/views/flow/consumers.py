@@ -125,7 +125,8 @@ def _size_row(
 ) -> None:
     """Give a consumer's row its texts and its height."""
     box, consumer, width = entry.box, entry.consumer, row.text_width
-    entry.has_dots = bool(consumer and row.has_belt)
+    # A live row keeps the room for dots while its stream is empty, so that it does not jump.
+    entry.has_dots = bool(consumer and row.has_belt and (row.sequences or state.mode == "live"))
     entry.remarks = _list_remarks(consumer) if consumer else ["deleted"] * (not consumers)
     counts = count_progress(state, consumers) if consumers else {}
     if consumer and consumer.ack == "none":
