@@ -118,7 +118,8 @@ class SnippetCard(WhyCard):
         if self._snippet.is_removed or not self._snippet.lab.running:
             return f"{name} has ended."
         if code is None:
-            return command(f"{name} goes on in the background. To stop it, run: %natslab kill", name)
+            target = self._snippet.lab.program_manager.get_command_name(self._snippet.name)
+            return command(f"{name} goes on in the background. To stop it, run: %natslab kill", target)
         ending = f"exited with code {code}" if code >= 0 else f"was ended by signal {-code}"
         return f"{name} {ending}{', without connecting to the lab' * (not self._has_connected)}."
 

@@ -148,10 +148,12 @@ def thaw(context: Context, server: str | None) -> Text:
 @_SERVER
 def restart(context: Context, server: str | None) -> Text:
     """Restart a server or a program with the same port and storage. If it is running, it is stopped first."""
-    if program := programs.find(context, server):
+    program = programs.find(context, server)
+    start = context.lab.session.state(ClientStarters).get(server or "")
+    if program and (not start or server in (program.name, program.label)):  # a snippet's file comes last
         program.restart()
         return programs.report(program, programs.describe_ready(program, "is ready again."))
-    if server and (start := context.lab.session.state(ClientStarters).get(server)):
+    if start:
         context.lab.do(start())
         return Text(f"{server} is running again.", client=server, state="up")
     target = pick_server(server, ("down",))

@@ -152,6 +152,11 @@ def report(program: Program, message: str) -> Text:
     return Text(f"{program.label} {message}", program=program.name, state=program.state)
 
 
+def _suggest(prefix: str, program: Program) -> str:
+    """Return `prefix`, which ends in a command, with the name by which that finds the program."""
+    return command(prefix, program._manager.get_command_name(program.name))
+
+
 def describe_ready(program: Program, ready: str) -> str:
     """Return `ready`, or for a program that has already exited the predicate that says so."""
     return "has run and exited with code 0." if program.state == "exited" else ready
@@ -162,7 +167,7 @@ def kill(program: Program) -> Text:
     program.kill()
     if program.state == "external":
         return report(program, "was disconnected. It was started elsewhere, so its process was not killed.")
-    return report(program, command("was killed. Start it again: %natslab restart", program.label))
+    return report(program, _suggest("was killed. Start it again: %natslab restart", program))
 
 
 def stop(program: Program) -> Text:
@@ -170,14 +175,14 @@ def stop(program: Program) -> Text:
     ending = (
         "has shut down" if program.stop() else f"was killed, {STOP_GRACE:g} s after it ignored {TERMINATION}"
     )
-    return report(program, command(f"{ending}. Start it again: %natslab restart", program.label))
+    return report(program, _suggest(f"{ending}. Start it again: %natslab restart", program))
 
 
 def freeze(program: Program, seconds: float | None) -> Text:
     """Freeze a program, for `seconds` if that is not None, and return the result."""
     program.freeze(seconds)
     if seconds is None:
-        return report(program, command("is frozen. Resume it: %natslab thaw", program.label))
+        return report(program, _suggest("is frozen. Resume it: %natslab thaw", program))
     return report(program, f"is frozen for {seconds:g} s.")
 
 

@@ -91,7 +91,8 @@ class Labels:
         self._name_program(self.naming.given or self.naming.file)
         held, self._held = self._held, []
         for frame in held:
-            if isinstance(frame, records.Captured):
+            # A connection that closed without a CONNECT may have left its alias to a later one.
+            if isinstance(frame, records.Captured) and frame.connection > self._numbers.get(frame.client, -1):
                 self._numbers[frame.client] = frame.connection
                 self._by_alias.pop(frame.client, None)
         return [self._rename(replace(report, at=at)) for report in held]
@@ -101,8 +102,8 @@ class Labels:
         if state == "started" and not (self.program or self.naming.given):
             self._held.append(note)
             return []
-        if state == "started" and self.program:  # a client may have taken its label since it exited
-            self.program = self._reserve(self._name)
+        if state == "started" and note.kind == "program" and self.program:
+            self.program = self._reserve(self._name)  # a client may have taken its label since it exited
         reports = [*self.release(note.at), self._rename(note)]
         if state == "exited":
             self.free()

@@ -71,6 +71,11 @@ class Programs:
         file = labels.naming.file  # until it has connected
         return labels.program or (file if self.find(file) == self.find(name) else name)
 
+    def get_command_name(self, name: str) -> str:
+        """Return the label of the program or copy `name`, or `name` if commands take that for another."""
+        label = self.get_label(name)
+        return label if self.find(label) == self.find(name) else name
+
     async def settle_label(self, name: str) -> None:
         """Put a snippet's start onto the tape now, without waiting for its first connection's name."""
         if (labels := self.proxy.labels.get(name)) and not labels.program:

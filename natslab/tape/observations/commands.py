@@ -50,10 +50,11 @@ def on_mark(context: Context, event: Mark) -> Iterator[Observation]:
 
 
 def _find_programs(context: Context, name: str) -> list[str]:
-    """Return the labels of the running program that a command calls `name`, or else of its copies."""
-    program, names = context.find_program(name), context.ledger._names
-    labels = [label for label in context.programs if names.find(label).is_called(program)]
-    return labels or [label for label in context.programs if label.partition("#")[0] == name]
+    """Return the labels of the running copies of the program `name`, or else of the snippet called that."""
+    running = [context.ledger._names.find(label) for label in context.programs]
+    copies = [each for each in running if not each.alias and each.label.partition("#")[0] == name]
+    program = context.find_program(name)
+    return [each.label for each in copies or [each for each in running if each.is_called(program)]]
 
 
 HANDLERS: Handlers = {Mark: on_mark}

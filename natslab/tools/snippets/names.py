@@ -6,6 +6,7 @@ import re
 from collections.abc import Collection, Sequence
 
 from natslab._util.redaction import redact
+from natslab._util.secret_detection import find_spans
 from natslab.errors import CommandError
 from natslab.runtime.lab import Lab
 from natslab.servers.programs.labels import Naming
@@ -40,7 +41,7 @@ def choose_naming(lab: Lab, source: Source, arguments: Sequence[str], given: str
 
     def clean(name: str) -> str:
         """Return a name that commands accept without quotes; "" if it is reserved or has a secret."""
-        if redact(lab.fleet.secrets.mask_names(name)) != name:
+        if redact(lab.fleet.secrets.mask_names(name)) != name or any(find_spans(name)):
             return ""
         name = re.sub(r"[^\w.-]+", "-", name).strip(".-")[:MAX_LENGTH].rstrip(".-")
         return "" if _RESERVED.fullmatch(name) or name in lab.fleet.servers else name

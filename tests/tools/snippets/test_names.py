@@ -8,6 +8,7 @@ import pytest
 import natslab
 from natslab import Lab, events
 from natslab.errors import CommandError
+from natslab.runtime.client_starters import ClientStarters
 from natslab.why.history import History
 from tests.kit.waiting import wait_until
 
@@ -180,6 +181,7 @@ def test_untrusted_connection_names(own, paste):
     unusable = [
         "", " ", 7, None, "you", "n1", "meta", "snippet2", "NATS .NET Client", "faststream-0.7.8",
         "WswSo7L634BX6ARgIC9vBZ", "me s3cr3t-t0k3n-value", "nats://ann:hunter@example.invalid",
+        "svc token=abcdefg", "AKIAIOSFODNN7EXAMPLE me", "ghp_" + "abcdEFGH" * 4 + "abcd",
     ]  # fmt: skip
     card = paste("token = 's3cr3t-t0k3n-value'\nnumber = 1234\n" + LISTEN, "", "app.py")
     host, port = card.program.url.removeprefix("nats://").split(":")
@@ -210,3 +212,51 @@ def test_an_unsuitable_given_name_is_refused(own, name):
     with pytest.raises(CommandError, match=f"{name}.* name"):
         own.run(f"natslab snippet --as '{name}'", "print(1)")
     assert not own.programs
+
+
+def test_a_program_with_a_snippets_name_gets_its_own_sigterm(own, paste):
+    snippet = paste(LISTEN, "", "worker.py")
+    own.program("worker", source=CONNECT.format("") + LISTEN)
+    own.run("natslab term worker")
+    assert snippet.exit_code is None
+    own.settle()
+    terminated = [each.actors for each in History(own.tape, 0).observations if each.kind == "sigterm"]
+    assert terminated == [{"worker#2": 1}]
+
+
+def test_suggested_commands_reach_a_snippet_whose_name_a_program_has(own, paste):
+    snippet = paste(LISTEN, "", "worker.py")
+    own.program("worker", source=CONNECT.format("") + LISTEN)
+    assert "%natslab kill snippet" in snippet.text()
+    for verb, remedy in (("freeze", "thaw"), ("kill", "restart")):
+        assert own.run(f"natslab {verb} snippet").text().endswith(f"%natslab {remedy} snippet")
+        own.run(f"natslab {remedy} snippet")
+
+
+def test_a_port_probe_does_not_change_the_labels_of_later_connections(own, paste):
+    card = paste(LISTEN, "name='kitchen'")
+    host, port = card.program.url.removeprefix("nats://").split(":")
+    with socket.create_connection((host, int(port)), 10) as probe:
+        probe.recv(4096)
+        probe.shutdown(socket.SHUT_WR)
+        assert not probe.recv(4096)
+    with socket.create_connection((host, int(port)), 10) as client, client.makefile("rb") as lines:
+        lines.readline()
+        client.sendall(b'CONNECT {"name": "bar", "verbose": false}\r\nPING\r\n')
+        lines.readline()
+        card.program.freeze()
+        client.sendall(b"PUB drinks 0\r\n\r\nPING\r\n")
+        lines.readline()
+    wait_until(lambda: card.program.connections == 1)
+    assert [e.client for e in read_tape(own) if isinstance(e, events.Pub)] == ["bar"]
+    closed = [e.client for e in read_tape(own) if isinstance(e, events.Conn) and e.state == "closed"]
+    assert closed == ["bar"]
+
+
+def test_restart_prefers_a_client_to_the_file_of_a_snippet_with_another_name(own, paste):
+    async def start():
+        pass
+
+    paste(PUBLISH, "name='guest'", "shop.py")
+    own.session.state(ClientStarters)["shop"] = start
+    assert own.run("natslab restart shop").text() == "shop is running again."
