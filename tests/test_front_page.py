@@ -45,7 +45,7 @@ def test_captions_agree_with_the_flow_view(root: Path) -> None:
         assert "crashed" in crash[f"client/{victim}"]
         assert f"ORDERS {number}" in crash[f"in/client/{victim}"]
         assert f"ORDERS {number}" in again[f"in/client/{rescuer}"]
-        assert "is acked" in end[f"msg/ORDERS/{number}"]
+        assert "is acked" in end[f"msg/consumer/ORDERS/packers/{number}"]
         assert any(frame.get("flights") for frame in frames)
 
 

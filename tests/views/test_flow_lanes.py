@@ -133,3 +133,12 @@ def test_only_a_player_that_missed_discarded_events_shows_lower_bounds():
     assert read_counts(late.scene()) == [f"{300 - tape.cut}+"]
     assert keyed(flow.draw(late.at(), EMBEDDED))["client/w/received"].runs[0][0].endswith("+")
     tape.close()
+
+
+def test_long_subjects_in_one_box_keep_the_part_that_differs():
+    system = System()
+    for region in ("europe", "america"):
+        system.publish(f"warehouse.inventory.{region}.stock_level_has_changed_again", "w", by="shop")
+    marks = keyed(system.draw(width=NARROW))
+    lines = [m.runs[0][0] for key, m in marks.items() if key.startswith("sender/shop/line/")]
+    assert len(lines) == 2 and "europe" in "".join(lines) and "america" in "".join(lines)

@@ -238,7 +238,7 @@ def snippet(
     The cell body or the file is Python, JavaScript, TypeScript, Go, Java, Rust, C# or nats command lines. It
     runs in its own process, and its NATS connections are redirected to the lab, which is started if
     necessary. This is not a sandbox: the code can do whatever you can. Running it again replaces its earlier
-    run.
+    run, but a file runs once for each name from --as.
 
     Views and remarks call each of its connections by the name from --as, or else by the connection's own name
     or the file's. Commands such as `kill` accept those names, and also snippet, snippet2 and so on.
@@ -265,9 +265,8 @@ def snippet(
         check_given_name(as_name, context.session.lab.servers if context.session.lab else ())
     is_first = not (snippets := context.session.state(Snippets))
     lab = _prepare_lab(context, servers, fresh)
-    running = snippets.start(
-        lab, identify(source, frontend.find_cell_id()), source, words, python, as_name or ""
-    )
+    key = identify(source, frontend.find_cell_id(), as_name or "")
+    running = snippets.start(lab, key, source, words, python, as_name or "")
     is_terminal, signalled = frontend.streams_output(), 0
     try:
         running.follow(

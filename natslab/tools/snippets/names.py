@@ -21,6 +21,8 @@ _RESERVED = re.compile(r"you|hold|meta|workload|snippet\d*|n\d+")
 _DEFAULT = re.compile(r"NATS \.NET Client|NATS CLI.*|faststream-\d.*|natslab .*")
 #: A word that looks like a process ID, a time, or a part of a UUID or NUID.
 _GENERATED = re.compile(r".*\d{3}.*|.*\d[^\W\d].*|[\da-fA-F]{6,}|[A-Za-z\d]{22,}")
+#: File names that a language prescribes. Their folder names the program.
+_ENTRY_POINTS = ("__main__", "main", "Main", "index", "Program")
 _WORD = re.compile(r"[^\W_]+")
 
 
@@ -59,4 +61,6 @@ def choose_naming(lab: Lab, source: Source, arguments: Sequence[str], given: str
             name = name.rstrip("_")
         return clean(name)
 
-    return Naming(given, convert, clean(source.path.stem) if source.path else "")
+    path = source.path and source.path.absolute()
+    stem = path and (path.parent.name if path.stem in _ENTRY_POINTS else path.stem)
+    return Naming(given, convert, clean(stem or ""))

@@ -167,6 +167,6 @@ class Snippets(dict[str, Snippet]):
         return self[key]
 
 
-def identify(source: Source, cell_id: str) -> str:
-    """Return the key under which another run replaces this one: its file, its cell, or else its code."""
-    return str(source.path or cell_id or source.text)
+def identify(source: Source, cell_id: str, given: str = "") -> str:
+    """Return the key under which another run replaces this one: its file and name, its cell, or its code."""
+    return f"{source.path}\0{given}" if source.path else cell_id or source.text

@@ -45,8 +45,10 @@ def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> s
 def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float) -> None:
     """Draw "stream ORDERS" or the like within `room` pixels, in smaller type if necessary."""
     size = "t13" if text_width(f"{kind} ", "t13") + text_width(name, "t13 w6") <= room else "t11"
-    rest = room - text_width(f"{kind} ", size)
-    pen.label("name", x, y, [(f"{kind} ", f"{size} ink2"), (fit(name, rest, f"{size} w6", 3), f"{size} w6")])
+    is_whole = text_width(f"{kind} ", size) + text_width(name, f"{size} w6") <= room
+    # The shape shows the kind too, so the name gets the room if both do not fit.
+    before = [(f"{kind} ", f"{size} ink2")] if is_whole else []
+    pen.label("name", x, y, [*before, (fit(name, room, f"{size} w6", 3), f"{size} w6")])
 
 
 def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Iterator[Mark]:

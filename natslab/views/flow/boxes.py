@@ -116,6 +116,8 @@ def _start_box(part: Part, top: float, after: str = "") -> Pen:
         room = box.w - 2 * pad - (text_width(count, "t11") + 5 if count else 0)
         if " " in text:  # words, whose beginning matters
             text = fit(text, room, "t11")
+        elif text_width(text, "t11") > room:
+            text = _drop_shared_tokens(text, [other for other, _, _ in part.lines], room)
         font = f"t11 ink2 {classes}" if classes and text_width(text, f"t11 {classes}") <= room else "t11 ink2"
         pen.label(f"line/{i}", box.x + pad, y, fit_subject(text, room, font), font)
         if count:
@@ -123,10 +125,19 @@ def _start_box(part: Part, top: float, after: str = "") -> Pen:
     return pen
 
 
+def _drop_shared_tokens(subject: str, others: list[str], room: float) -> str:
+    """Return the part of a subject that differs from the others that would be shortened to the same text."""
+    short = fit_subject(subject, room, "t11")
+    alike = [each.split(".") for each in others if fit_subject(each, room, "t11") == short]
+    tokens = subject.split(".")
+    start = next((i for i, token in enumerate(tokens) if any(o[i : i + 1] != [token] for o in alike)), None)
+    return subject if start is None else fit("…" * bool(start) + ".".join(tokens[start:]), room - 1, "t11")
+
+
 def _draw_name(pen: Pen, name: str, x: float, y: float, room: float) -> None:
     name = _NAMES.get(name, name)
     font = next((f for f in ("t14 w6", "t12 w6") if text_width(name, f) <= room), "t11 w6")
-    pen.label("name", x, y, fit(name, room, font, 2), font)
+    pen.label("name", x, y, fit(name, room, font, 6), font)  # names often differ at the end
 
 
 def _draw_sender(state: State, options: Options, part: Part) -> Iterator[Mark]:

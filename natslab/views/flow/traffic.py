@@ -484,7 +484,9 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
     deliver_subject = client.interests.get(str(receipt.inbox.sid))
     if deliver_subject and not deliver_subject.count:
         del client.interests[str(receipt.inbox.sid)]
-    text = "watch" if channel.is_bucket else f"via {consumer.name}"
+    known = state._ledger.find(consumer.stream, consumer.name)
+    is_acking = known is not None and known.reported_at >= 0 and known.ack != "none"  # no watcher does that
+    text = "watch" if channel.is_bucket and not is_acking else f"via {consumer.name}"
     if isinstance(event, Deliver) and event.subject.startswith("$O."):
         text = _strip_bucket(event.subject)
     if receipt.messages or not channel.name.startswith("OBJ_"):

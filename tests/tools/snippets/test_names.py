@@ -130,18 +130,18 @@ await (await others[0].jetstream().pull_subscribe("jobs", "packers")).fetch(1)
 
 def test_a_name_in_use_is_numbered_and_a_rerun_keeps_its_name(own, paste):
     own.run("sub other --as audit")
-    first, second = paste(LISTEN, "", "a/main.py"), paste(LISTEN, "", "b/main.py")
+    first, second = paste(LISTEN, "", "a/app.py"), paste(LISTEN, "", "b/app.py")
     audit = paste(LISTEN, "name='audit'")
-    assert [card.program.label for card in (first, second, audit)] == ["main", "main#2", "audit#2"]
-    first = paste(LISTEN, "", "a/main.py")
-    assert first.program.label == "main"
+    assert [card.program.label for card in (first, second, audit)] == ["app", "app#2", "audit#2"]
+    first = paste(LISTEN, "", "a/app.py")
+    assert first.program.label == "app"
     own.run("natslab kill audit")
-    own.run("natslab term main")
+    own.run("natslab term app")
     assert first.exit_code is not None and second.exit_code is audit.exit_code is None
     own.run("natslab term snippet2")
     own.settle()
     terminated = [each.actors for each in History(own.tape, 0).observations if each.kind == "sigterm"]
-    assert terminated == [{"main": 1}, {"main#2": 1}]
+    assert terminated == [{"app": 1}, {"app#2": 1}]
 
 
 def test_a_later_client_or_program_can_still_have_the_name(own, paste):
@@ -260,3 +260,14 @@ def test_restart_prefers_a_client_to_the_file_of_a_snippet_with_another_name(own
     paste(PUBLISH, "name='guest'", "shop.py")
     own.session.state(ClientStarters)["shop"] = start
     assert own.run("natslab restart shop").text() == "shop is running again."
+
+
+def test_a_file_runs_once_for_each_given_name(own, paste):
+    first, second, again = (paste(LISTEN, file="w.py", flags=f"--as {name}") for name in ("a", "b", "a"))
+    wait_until(lambda: first.exit_code is not None)
+    assert second.exit_code is None and again.exit_code is None
+
+
+def test_an_entry_point_is_named_after_its_folder(own, paste):
+    paste(PUBLISH, file="kitchen/__main__.py")
+    assert list_connected(own) == ["kitchen"]
