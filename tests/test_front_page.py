@@ -46,6 +46,10 @@ def test_captions_agree_with_the_flow_view(root: Path) -> None:
         assert f"ORDERS {number}" in crash[f"in/client/{victim}"]
         assert f"ORDERS {number}" in again[f"in/client/{rescuer}"]
         assert "is acked" in end[f"msg/consumer/ORDERS/packers/{number}"]
+        for scene in (frame["scene"] for frame in scenes):
+            (server,) = (mark for mark in scene["marks"] if mark["key"] == "servers")
+            box = next(mark for mark in server["marks"] if mark["key"].endswith("box"))
+            assert scene["top"] <= box["y"] <= scene["height"] - box["h"], "the server is cut off"
         assert any(frame.get("flights") for frame in frames)
 
 

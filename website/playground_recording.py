@@ -38,7 +38,7 @@ _PACKED_BEFORE = 4  # orders before the crash, so that the opening has both pack
 _KILL_AFTER = 1.0  # seconds of packing, by which the order's dot has arrived
 _OPTIONS = flow.Options(noun="order", height=400, client_slot=(200, 0))  # this height centres two packers
 #: The part of each scene that is shown: without the room for a headline, and for further packers.
-_CROPS = {WIDTH: {"top": 160, "height": 348}, NARROW: {"top": 108}}
+_CROPS = {WIDTH: {"top": 136, "height": 348}, NARROW: {"top": 108}}
 
 T = TypeVar("T")
 

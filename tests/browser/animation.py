@@ -15,7 +15,7 @@ from tests.manual import ROOT
 from website import front_page
 from website.playground_recording import record_story
 
-WIDTH, HEIGHT = 500, 275  # CSS pixels: the narrow picture at its tallest, with margins
+WIDTH, HEIGHT = 500, 312  # CSS pixels: the narrow picture at its tallest, with margins
 SCALE = 1.6  # for the README's 800 pixels
 FRAME_MS = 60
 
