@@ -157,9 +157,14 @@ def test_every_drop_of_a_burst_is_counted():
     assert system.state.channels["subject/a"].dropped == 500
 
 
-@pytest.mark.parametrize(("pause", "quiet", "is_kept"), [(1, 0.1, True), (1, 10, False), (0.1, 10, True)])
-def test_quiet_lab_has_the_latest_message_in_its_headline(pause, quiet, is_kept):
+@pytest.mark.parametrize(
+    ("is_busy", "pause", "quiet", "is_kept"),
+    [(True, 1, 0.1, True), (True, 1, 10, False), (False, 1, 0, False), (False, 0.1, 10, True)],
+)
+def test_quiet_lab_has_the_latest_message_in_its_headline(is_busy, pause, quiet, is_kept):
     system = System().connect("billing", "orders.*")
+    if is_busy:
+        system.publish("orders.eu", "billing")
     system.publish("orders.eu.paris")
     system.publish("orders.eu", "billing", after=pause)
     system.state.now += quiet

@@ -29,6 +29,7 @@ NEW_SCENE = 4  # new parts after which a notice is about an earlier experiment
 READING_TIME = 5.0  # seconds for which only a more important notice replaces another
 _QUIET_TIME = 2.0  # seconds without traffic after which the headline is about the latest message
 _SAME_BURST = 0.5  # seconds after a notice within which other messages belong to the same happening
+FAILURES = ("dropped", "no responders", "timeout", "refused")
 _TRAFFIC = ("received", "requested", "replied", "stored", "delivered", "acked")
 
 #: The kinds of news that become the headline, with their importance.
@@ -288,6 +289,7 @@ class News(msgspec.Struct, omit_defaults=True):
     detail: str = ""
     topic: str = ""  # a stored message's subject or key
     era: int = 0
+    is_isolated: bool = False  # no other traffic surrounded it, as when commands are typed
 
 
 class State(ViewState, kw_only=True):
@@ -368,13 +370,18 @@ class State(ViewState, kw_only=True):
     def is_notice_overtaken(self) -> bool:
         """Return whether ordinary traffic has followed the notice, and the lab has been quiet since."""
         is_later = self.latest.kind in _TRAFFIC and self.latest.t - self.notice.t > _SAME_BURST
-        return is_later and self.now - self.latest.t >= _QUIET_TIME
+        # A still picture has the time of the last event, so a corrected command must not wait for quiet.
+        is_corrected = self.notice.is_isolated and self.notice.kind in FAILURES
+        return is_later and (is_corrected or self.now - self.latest.t >= _QUIET_TIME)
 
     def report(self, news: News) -> None:
         """Record the latest news. Notable news becomes the notice, unless another is still being read."""
         if self.era - self.notice.era >= NEW_SCENE or self.is_notice_overtaken():
             self.notice = News()
         news.era = self.era
+        news.is_isolated = self.latest.kind not in _TRAFFIC or news.t - self.latest.t >= _QUIET_TIME
+        if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
+            self.notice.is_isolated = False
         self.latest, old = news, self.notice
         if rank := NOTABLE.get(news.kind):
             is_sequel = (old.kind, news.kind, old.number) == ("crashed", "redelivered", news.number)

@@ -24,7 +24,7 @@ from natslab.views.flow.plan import (
     name_clients,
 )
 from natslab.views.flow.rows import select_channels
-from natslab.views.flow.state import DEFAULTS, READING_TIME, Channel, Client, News, Options, State
+from natslab.views.flow.state import DEFAULTS, FAILURES, READING_TIME, Channel, Client, News, Options, State
 from natslab.views.raft import state as raft
 from natslab.views.raft.analysis import commit_blocker, find_partitions
 
@@ -200,7 +200,7 @@ def find_featured(state: State) -> list[Channel]:
     """Return the channels of the headline, if the latest change, which a replay describes, is among them."""
     channels = list(select_channels(state).values())
     if _is_current(state, state.notice) and _is_shown(state, state.notice):
-        if state.notice.kind in ("dropped", "no responders", "timeout", "refused"):
+        if state.notice.kind in FAILURES:
             return []  # the arrows count the messages that have succeeded too
         channels = [channel for channel in channels if channel.name == state.notice.subject]
     featured = choose_exchange(channels)
