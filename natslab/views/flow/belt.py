@@ -36,7 +36,7 @@ def locate_slot(row: Row, seq: int = 0) -> float:
 def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> str:
     """Return the latest dot to travel to a stream, or back to these consumers. Counts wait for it."""
     for key, trip in reversed(state.trips.items()):
-        is_answer = trip.kind != "deliver" and trip._consumer in consumers
+        is_answer = trip.kind != "deliver" and trip._consumer_name in consumers
         if trip.channel == row.key and (trip.kind == "send" or is_answer):
             return key
     return ""

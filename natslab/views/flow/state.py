@@ -273,7 +273,7 @@ class Trip(msgspec.Struct, omit_defaults=True):
     after: str = ""  # the previous leg
     is_retry: bool = False
     is_queued: bool = False  # it joins a queue, whose end it must not cover
-    _consumer: str = ""  # from which it comes, or to which it returns
+    _consumer_name: str = ""  # from which it comes, or to which it returns
 
 
 class News(msgspec.Struct, omit_defaults=True):

@@ -500,7 +500,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
             _count_subject(edge.subjects, event.subject, receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
-        trip._consumer = event.consumer
+        trip._consumer_name = event.consumer
         if event.attempt > 1:
             trip.is_retry = True
             edge.add_problem("redelivered")
@@ -562,7 +562,7 @@ def on_ack(state: State, event: Ack) -> None:
         state.report(news)
     elif event.client in channel.receivers and event.verb != "expired":
         trip = Trip(event.verb, event.client, key, event.t, f"{event.stream} {event.seq}")
-        trip.after, trip._consumer = _name_delivery(event), event.consumer
+        trip.after, trip._consumer_name = _name_delivery(event), event.consumer
         name = f"{event.verb}/{event.stream}/{event.consumer}/{event.seq}/{event.attempt}"
         state.add_trip(name, trip, channel.receivers[event.client])
         last = state.clients[event.client].last
