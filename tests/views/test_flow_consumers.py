@@ -151,6 +151,13 @@ def test_fifty_consumers_are_grouped_with_their_totals(of):
     assert sum(int(each["pending"]) for each in rows.values()) == 51
 
 
+def test_consumer_that_redelivers_keeps_its_row_in_a_crowd():
+    system = System().create().store().deliver("w", 1).deliver("w", 1, attempt=2)
+    for i in range(9):
+        system.add_consumer(f"c{i}").deliver(f"w{i}", 1, consumer=f"c{i}")
+    assert {"consumer/S/c", "consumers/S"} <= keyed(system.draw()).keys()
+
+
 def test_numbers_that_are_no_sequences_are_labelled():
     system = System().create().store(number=1)
     assert not read(system.draw(EMBEDDED), "stream/S/line")

@@ -110,11 +110,12 @@ def add_consumers(state: State, row: Row, limit: int, spare_lines: int = 0) -> N
 
 
 def _choose_names(state: State, by_name: dict[str, Consumer | None], count: int) -> list[str]:
-    """Return the consumers that get a row each, in their order: preferably the newest that have delivered."""
+    """Return the consumers that get a row each, in their order: preferably those that have redelivered."""
 
-    def rank(name: str) -> tuple[bool, bool, bool]:
+    def rank(name: str) -> tuple[bool, ...]:
         consumer = by_name[name]
-        return name in state.of, consumer is not None, bool(consumer and consumer.dseq)
+        activity = (consumer.repeats > 0, consumer.dseq > 0) if consumer else ()
+        return name in state.of, *activity  # among equals, the newest wins
 
     chosen = set(sorted(by_name, key=rank)[max(0, len(by_name) - count) :])
     return [name for name in by_name if name in chosen]
