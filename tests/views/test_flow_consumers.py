@@ -7,7 +7,7 @@ import pytest
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
-from natslab.tape.event import Deliver, Store
+from natslab.tape.event import Ack, Deliver, Store
 from natslab.tape.tape import Tape
 from natslab.views import flow
 from tests.kit.waiting import wait_until
@@ -156,6 +156,36 @@ def test_consumer_that_redelivers_keeps_its_row_in_a_crowd():
     for i in range(9):
         system.add_consumer(f"c{i}").deliver(f"w{i}", 1, consumer=f"c{i}")
     assert {"consumer/S/c", "consumers/S"} <= keyed(system.draw()).keys()
+
+
+def test_consumer_without_acks_calls_no_message_acked():
+    system = System().create().add_consumer("n", ack_policy="none").store().deliver("w", 1, consumer="n")
+    title = keyed(system.draw())["msg/consumer/S/n/1"].title
+    assert mentions(title, "delivered") and not mentions(title, "acked")
+
+
+def test_last_attempt_is_not_drawn_as_due_again():
+    system = System().create().add_consumer("once", max_deliver=1).store().deliver("w", 1, consumer="once")
+    system.add(Ack(stream="S", consumer="once", seq=1, verb="nak", client="w"))
+    assert system.dots("msg/consumer/S/once/") == [(1, "dead")]
+
+
+def test_messages_before_a_consumers_start_are_excluded():
+    system = System().create().store().store()
+    marks = keyed(system.add_consumer("late", deliver_policy="by_start_sequence", opt_start_seq=2).draw())
+    assert {"msg/consumer/S/late/1/none", "msg/consumer/S/late/2"} <= marks.keys()
+
+
+def test_paused_consumer_says_so():
+    system = System().create().snap("consumer", {"stream": "S", "name": "c", "config": {}, "paused": True})
+    assert mentions(read(system.draw(), "consumer/S/c/line")[0], "paused")
+
+
+@pytest.mark.parametrize("policy", ["none", "explicit"])
+def test_only_a_consumer_without_acks_is_called_a_watch(policy):
+    system = System().create("KV_cfg").add_consumer("sync", "KV_cfg", ack_policy=policy)
+    put(system, 1, "color", b"red").deliver("w", 1, "KV_cfg", consumer="sync")
+    assert ("watch" in read(system.draw(), "client/w/line")) == (policy == "none")
 
 
 def test_numbers_that_are_no_sequences_are_labelled():
