@@ -1,1 +1,1 @@
-"""What a user starts or attaches to: `Lab` with its servers and programs, `Attached`, and their `Session`."""
+"""The objects that users start or attach to: `Lab`, its servers and programs, `Attached` and `Session`."""

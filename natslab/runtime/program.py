@@ -68,7 +68,7 @@ class Program:
 
     @property
     def label(self) -> str:
-        """What views call it. It differs from `name` mainly for a snippet that you have named."""
+        """Its name in views. It differs from `name` mainly for a snippet that you have named."""
         return self._manager.get_label(self.name)
 
     @property

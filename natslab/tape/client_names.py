@@ -1,4 +1,4 @@
-"""What the tape says about a client besides its label: its program, and its alias.
+"""Look up a client's program and alias on the tape.
 
 A snippet's connections are labelled with the names that the user gave them. Their alias is the numbered
 name, such as `snippet2` or `snippet2+2`, which commands and filters accept too.

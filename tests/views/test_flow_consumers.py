@@ -1,4 +1,4 @@
-"""What the flow view draws inside the servers: consumers, a bucket's keys, and copies of streams."""
+"""The flow view's rows for consumers, a bucket's keys, and copies of streams."""
 
 import re
 

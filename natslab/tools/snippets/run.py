@@ -83,7 +83,7 @@ class Snippet:
 
     @property
     def label(self) -> str:
-        """What views and sentences call it: the given name, its first connection's, its file's, or `name`."""
+        """Its name in views and sentences: the given name, its first connection's, its file's, or `name`."""
         return self._labels.program or self.program.label
 
     def has_client(self, label: str) -> bool:
