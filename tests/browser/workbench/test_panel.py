@@ -237,3 +237,4 @@ def test_lesson_progress_survives_a_reload(bench: Callable[..., Bench]) -> None:
     b.page.wait_for_function(
         "() => window.jupyterapp?.shell?.currentWidget?.context?.path === '01-publish-subscribe.ipynb'"
     )
+    b.page.evaluate(READY)  # a kernel that is still starting would outlive the test
