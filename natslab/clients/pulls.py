@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 import threading
 import time
@@ -22,6 +23,8 @@ _STATUS = re.compile(rb"NATS/1\.0 ([45]\d\d[^\r]{0,200})")
 _UNDELIVERED = re.compile(rb"Nats-Pending-Messages: (\d{1,18})")
 #: The statuses with which the server turns a pull away on its arrival.
 _REFUSALS = ("400", "408 Requests", "409 Exceeded", "409 Consumer is push", "412", "423 Nats-Pin", "503")
+_MISSING = ("409 Consumer Deleted", "503")
+_FIRST_PULL_PERIOD = 0.2  # seconds; a client may retry a missing consumer without any pause
 _ENDS = {
     "404": "no_wait",
     "408 Request Timeout": "expired",
@@ -66,13 +69,13 @@ class PullCounter:
         self._totals: dict[tuple[Any, ...], tuple[int, int, _Pull, float]] = {}
         self._totals_lock = threading.Lock()
         self._last_ack_subject = b""
-        self._known: set[_Consumer] = set()  # those whose first pull has been reported
+        self._known: dict[_Consumer, float] = {}  # the time from which a pull counts as the first again
 
     def add_request(self, subject: str, reply: bytes, body: bytes) -> None:
         """Record a request to CONSUMER.MSG.NEXT, and end that consumer's pulls whose status is overdue."""
         consumer, now = tuple(subject.encode().split(b".")[-2:]), time.time()
-        if consumer not in self._known and len(self._known) < MAX_OPEN:
-            self._known.add(consumer)
+        if now >= self._known.get(consumer, 0 if len(self._known) < MAX_OPEN else math.inf):
+            self._known[consumer] = math.inf
             stream, name = (each.decode(errors="replace") for each in consumer)
             data = {"stream": stream, "consumer": name}
             self._send(records.Note(at=now, client=self._label, kind="first pull", data=data))
@@ -120,6 +123,8 @@ class PullCounter:
             if undelivered := _UNDELIVERED.search(headers):
                 missing = int(undelivered[1]) or 1  # the server reports 0 for a pull without a batch size
                 pull.is_overlapped |= missing != max(1, pull.options.batch) - pull.received
+            if status.startswith(_MISSING) and self._known.get(consumer) == math.inf:
+                self._known[consumer] = pull.sent + _FIRST_PULL_PERIOD  # it may be created again
             self._end(consumer, pull, end, status)
 
     def abandon(self, pattern: str = ">") -> None:

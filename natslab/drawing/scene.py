@@ -218,14 +218,14 @@ def walk(marks: Iterable[Mark]) -> Iterator[Mark]:
 
 
 def read_only(marks: Iterable[Mark]) -> list[Mark]:
-    """Return copies of the marks with only read-only actions; buttons left without any are dropped.
+    """Return copies of the marks with only read-only actions; buttons left without a use are dropped.
 
     Groups are filtered recursively, and a mark left without actions loses its "menu" class.
     """
     kept: list[Mark] = []
     for mark in marks:
         actions, classes = [action for action in mark.actions if action.reads], mark.classes.split()
-        if "button" in classes and not actions:
+        if "button" in classes and not (actions or mark.message):
             continue
         changes: dict[str, Any] = {"actions": actions}
         if "menu" in classes and not actions:

@@ -155,15 +155,16 @@ class Player(Reader):
         now: float | None = None,
         mode: str = "live",
         selection: str = "",
-        width: int = WIDTH,
+        width: int | None = None,
         detail: bool = True,
     ) -> Scene:
         """Draw and return the scene right after event `n` (by default the newest).
 
         `now` is the time shown in tape seconds, by default that of the last event. `width` is WIDTH or
         NARROW; a view that cannot be narrow ignores it. For an attached NATS only read-only actions remain.
-        Without `detail`, a view that has a simple level draws that.
+        Without `detail`, a view that has a simple level draws that, by default at the narrow width.
         """
+        width = width or (NARROW if self.has_simple_level and not detail else WIDTH)
         with self._displayed_state(n, now, mode, selection, width, detail) as state:
             scene: Scene = self.view.draw(state)
             self._write_caption(scene, state, n)
@@ -354,7 +355,7 @@ class Player(Reader):
             saved = state.now, state.mode, state.selection, state.width
             state.now, state.mode, state.selection = max(state.now, now or 0.0), mode, selection
             state.detail = detail or not self.has_simple_level
-            state.width = width if state.detail else NARROW
+            state.width = width if state.detail or hasattr(self.view, "WIDE_SIMPLE") else NARROW
             try:
                 yield state
             finally:

@@ -7,7 +7,6 @@ from typing import NamedTuple
 
 from natslab.drawing.layout import Box, overlaps_any
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import px
 from natslab.drawing.text import text_width
 
@@ -24,8 +23,10 @@ class Caption(NamedTuple):
     text: str
 
 
-def draw_captions(pen: Pen, captions: list[Caption], pitch: float, top: float, divider: float = 0) -> float:
-    """Draw the captions of adjacent columns below `top`, and return the y at which they end.
+def draw_captions(
+    pen: Pen, captions: list[Caption], pitch: float, top: float, width: float, divider: float = 0
+) -> float:
+    """Draw the captions of adjacent columns below `top` in a scene of this `width`; return where they end.
 
     Neighbours with the same text share a caption and a bracket. A caption without space moves down, or is
     left out if the row already has its text. Captions keep clear of a vertical line at x = `divider`.
@@ -40,7 +41,7 @@ def draw_captions(pen: Pen, captions: list[Caption], pitch: float, top: float, d
             lines = text.split("\n")
         half = _width(lines) / 2
         x = max(middle, divider + half + 1) if middle > divider else min(middle, divider - half - 1)
-        x = min(max(x, _EDGE + half), NARROW - _EDGE - half)
+        x = min(max(x, _EDGE + half), width - _EDGE - half)
         tops = [top + 8 + LINE * i for i in range(1 if text in written else _MAX_DROP + 1)]
         boxes = [(x - half, y + 1, x + half, y + LINE * len(lines) - 1) for y in tops]
         box = next((box for box in boxes if not overlaps_any(box, taken)), None)

@@ -18,6 +18,7 @@
     DESCRIBES_STATE = False                    optional: its headline would only repeat such a step
     def keeps_headline(state) -> bool          optional: whether no observation may replace the headline now
     SIMPLE = True                              optional: `draw` leaves details out unless `state.detail`
+    WIDE_SIMPLE = True                         optional: that level can also be drawn at the full width
 
 None of them may use a clock, randomness or I/O: `state.now` is the only time. Every number in the
 headline appears in the table. Every table row has a mark with the same key in the scene, or is counted
@@ -42,7 +43,7 @@ second, and more often while that moves something.
 
 `state.width` is the available width: WIDTH, or NARROW if the widget has less than 720 pixels. A view that
 can draw at that width sets `Scene.width`; any other scene keeps the full width and scrolls sideways.
-The simple level is always narrow.
+The simple level is narrow, unless the view has WIDE_SIMPLE and its widget is wide and low.
 """
 
 from __future__ import annotations

@@ -6,12 +6,6 @@ from natslab.drawing.pen import Pen
 from natslab.drawing.shapes import arc_path
 from natslab.drawing.text import text_width
 
-#: The colour of each of the ledger's states of a message at a consumer.
-COLOURS = {
-    "stored": "stored", "flight": "flight", "nak": "retry", "expired": "retry", "acked": "done",
-    "settled": "done", "terminated": "dead", "exhausted": "dead", "removed": "ghost",
-}  # fmt: skip
-
 
 def choose_font(text: str, width: float) -> str:
     """Return the type size for the number in a dot that is `width` pixels across."""

@@ -42,9 +42,9 @@ READY = """async () => {
   const within = (promise, name) => Promise.race([promise, new Promise(
     (_, reject) => setTimeout(() => reject(new Error(`${name} was not ready after 60 s`)), 60000))]);
   await within(window.jupyterapp.restored, 'The layout');
-  // JupyterLab opens the file in the address last, even if a test has closed it or opened another meanwhile.
+  // JupyterLab opens the URL's file last, also after a test has closed it.
   const opened = done => document.querySelector('.jp-mod-restoring') ? setTimeout(opened, 20, done) : done();
-  await within(new Promise(opened), 'The file in the address');
+  await within(new Promise(opened), 'The file browser');
   await within(panel.context.ready, 'The document');
   await within(panel.sessionContext.ready, 'The session');
   await within(panel.sessionContext.session.kernel.info, 'The kernel');

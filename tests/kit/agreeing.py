@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import re
 from typing import Any
 
 from natslab._util.text import format_int
 from natslab.clients.jsapi import Api
+from natslab.drawing.scene import WIDTH
 from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.why.consumers import ConsumerFates
@@ -48,6 +50,24 @@ def agree(lab: Lab, stream: str, consumer: str, *, each: bool = True, state: Any
     return said
 
 
+def _assert_dots_agree(lab: Lab, stream: str, consumer: str, info: dict[str, Any], cells: Any) -> None:
+    """Assert that the dots in a consumer's rows are consistent with the server's position and counters."""
+    waiting = [seq for seq, cell in cells.items() if cell.waits]
+    for view, prefix in (("flow", "msg/consumer"), ("stream", "at")):
+        marks = keyed(lab.view(view, stream).player.scene(detail=False, width=WIDTH, mode="paused"))
+        dots = (
+            m for key, m in marks.items() if key.startswith(f"{prefix}/{stream}/{consumer}/") and m.message
+        )
+        unacked = 0
+        for dot in dots:
+            seq, is_unacked = int(dot.message.split()[1]), bool(re.search("ack pending|due again", dot.title))
+            assert (" is pending" in dot.title) == (seq > info["delivered"]["stream_seq"]), (view, dot.title)
+            unacked += is_unacked
+        # The ack floor is no measure: a purge of one subject can move it past a pending message of another.
+        has_all = all(f"{prefix}/{stream}/{consumer}/{seq}" in marks for seq in waiting)
+        assert unacked == info["num_ack_pending"] if has_all else unacked < info["num_ack_pending"], view
+
+
 def agree_everywhere(lab: Lab, stream: str, consumer: str, received: list[int]) -> None:
     """Assert that every reader matches the server, the others, and the sequences that a client `received`."""
     acks = lab.view("acks", stream).state
@@ -73,6 +93,7 @@ def agree_everywhere(lab: Lab, stream: str, consumer: str, received: list[int]) 
     if not stream.startswith("KV_"):
         row = keyed(lab.view("flow", stream).scene())[f"consumer/{stream}/{consumer}"].state
         assert (row["ack pending"], row["pending"]) == tuple(map(format_int, counts)), "flow view"
+        _assert_dots_agree(lab, stream, consumer, info, cells)
     else:
         watcher = lab.view("kv").state.buckets[stream[3:]].watchers[consumer]
         assert (watcher.told, watcher.rev) == (deliveries, deliveries and position[1]), "kv view"

@@ -17,7 +17,7 @@ from xml.etree import ElementTree
 import msgspec
 
 from natslab.drawing.header import header, headline
-from natslab.drawing.scene import HEAD, NARROW, Circle, Group, Mark, Path, Rect, Scene, Text, walk
+from natslab.drawing.scene import HEAD, NARROW, WIDTH, Circle, Group, Mark, Path, Rect, Scene, Text, walk
 from natslab.drawing.shapes import path_points
 from natslab.drawing.svg import to_svg, unknown_classes
 from natslab.drawing.text import text_width
@@ -178,13 +178,14 @@ def check_simple(view: Any, state: Any, **settings: Any) -> Scene:
 
 
 def _draw_simple(view: Any, state: Any) -> Scene:
-    """Check and return the simple level's scene, which may leave out table rows."""
-    scene: Scene = view.draw(msgspec.structs.replace(state, detail=False, width=NARROW))
-    assert unknown_classes(scene) == set()
-    doubled = [key for key, n in keys(scene).items() if n > 1]
-    assert not doubled, f"keys twice, simple: {doubled}"
-    assert_legible(scene)
-    assert_inside(scene)
+    """Check the simple level's scenes, which may leave out table rows, and return the narrow one."""
+    for width in (WIDTH, NARROW) if hasattr(view, "WIDE_SIMPLE") else (NARROW,):
+        scene: Scene = view.draw(msgspec.structs.replace(state, detail=False, width=width))
+        assert unknown_classes(scene) == set()
+        doubled = [key for key, n in keys(scene).items() if n > 1]
+        assert not doubled, f"keys twice, simple: {doubled}"
+        assert_legible(scene)
+        assert_inside(scene)
     return scene
 
 

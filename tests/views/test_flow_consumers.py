@@ -1,14 +1,11 @@
 """The flow view's rows for consumers, a bucket's keys, and copies of streams."""
 
-import re
-
 import pytest
 
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
 from natslab.tape.event import Ack, Deliver, Store
-from natslab.tape.tape import Tape
 from natslab.views import flow
 from tests.kit.waiting import wait_until
 from tests.kit.wording import mentions
@@ -104,21 +101,6 @@ def test_counts_change_when_the_travelling_dot_arrives():
     assert (
         marks["consumer/S/c/key/ack pending"].after == scene.flights[-1].key != marks["stream/S/count"].after
     )
-
-
-def test_acks_view_draws_the_same_dots():
-    system = System().create().store().store().store().store()
-    system.deliver("w", 1).ack("w", 1).deliver("w", 2).deliver("gone", 3).kill("gone")
-    tape = Tape()
-    for event in system.events:
-        tape.append(event)
-    marks = keyed(Player(tape, "acks").scene(detail=False, width=NARROW))
-    faces = sorted((m.x, key) for key, m in marks.items() if re.fullmatch(r"msg/.*/o", key))
-    colours = [(int(marks[f"{key[:-1]}n"].runs[0][0]), marks[key].classes.split()[1]) for _, key in faces]
-    assert (
-        colours == system.dots("msg/consumer/") == [(1, "done"), (2, "flight"), (3, "retry"), (4, "stored")]
-    )
-    tape.close()
 
 
 def test_client_of_two_consumers_has_one_box_with_a_count_for_each():
@@ -233,7 +215,13 @@ def test_worker_is_drawn_before_its_first_message(lab):
         await client.subscribe(inbox := client.new_inbox())
         await client.publish("$JS.API.CONSUMER.MSG.NEXT.WAIT.crew", b"1", reply=inbox)
 
-    lab.do(pull())
-    wait_until(
-        lambda: list_lines(flow.draw(Player(lab.tape, "flow").at())) == [("early", "consumer/WAIT/crew")]
-    )
+    def is_drawn():
+        lab.do(pull())
+        return list_lines(flow.draw(Player(lab.tape, "flow").at())) == [("early", "consumer/WAIT/crew")]
+
+    wait_until(is_drawn)
+    lab.run("js stream rm WAIT -f")
+    lab.run("js stream add WAIT --subjects wait --defaults")
+    lab.run("js consumer add WAIT crew --pull --defaults")
+    lab.settle()
+    wait_until(is_drawn)

@@ -142,3 +142,26 @@ def test_long_subjects_in_one_box_keep_the_part_that_differs():
     marks = keyed(system.draw(width=NARROW))
     lines = [m.runs[0][0] for key, m in marks.items() if key.startswith("sender/shop/line/")]
     assert len(lines) == 2 and "europe" in "".join(lines) and "america" in "".join(lines)
+
+
+@pytest.mark.parametrize(
+    ("names", "ends"),
+    [
+        (
+            ["NATS-JetStream-example-publisher", "NATS-JetStream-example-subscriber"],
+            ["publisher", "subscriber"],
+        ),
+        (["NATS-JetStream-example-publisher#2", "NATS-JetStream-example-publisher"], ["r#2", "publisher"]),
+        (["billing-department-order-worker-1", "shipping-department-order-worker-1"], ["rker-1", "rker-1"]),
+    ],
+)
+def test_long_names_keep_what_tells_them_apart(names, ends):
+    system = System().connect(names[1], "a")
+    system.publish("a", names[1], by=names[0])
+    scene = system.draw()
+    shown = [
+        keyed(scene)[f"{side}/{name}/name"].runs[0][0]
+        for side, name in zip(("sender", "client"), names, strict=True)
+    ]
+    assert shown[0] != shown[1] and all(map(str.endswith, shown, ends))
+    assert all(name[-12:] in " ".join(flow.describe(system.add(after=60).state)) for name in names)

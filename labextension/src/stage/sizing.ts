@@ -7,23 +7,27 @@ const HYSTERESIS = 24; // extra px needed to switch back to wide, so that a scro
 const MAX_WIDTH = 1400;
 const BASE_SCREEN_HEIGHT = 700; // in full screen, the height at which the bars are as large as in a notebook
 const MAX_NARROW_SCALE = 1.1; // a larger narrow picture would have its lower half below the window
+const MIN_SIMPLE_WIDTH = 840; // the simple level is for reading at a glance, so its wide picture must hardly shrink
+const MIN_SIMPLE_RATIO = 1.3; // of width to height; in a higher pane, the narrow picture of that level fills more
 const CELL_CONTEXT = 96; // px of the window that a view in a cell leaves to its command and to the next cell
 const APP_BARS = 220; // px of the screen that a browser and a notebook application take
 
 /** Sets a stage's size variables and classes from its width and, in a cell, from the window's height. */
 export class Sizing {
   narrow = false; // whether to request the narrow picture
+  narrowIfSimple = true; // the same at the simple level
 
   constructor(
     private el: HTMLElement,
     fontScale: number
   ) {
     this.narrow = el.clientWidth > 0 && el.clientWidth < minWideWidth(fontScale);
+    this.narrowIfSimple = !this.suitsWideSimple(fontScale);
   }
 
   /**
-   * Set the stage's CSS size variables and classes for a picture of this width, and update `narrow`. Return the pixels
-   * per unit, or 0 (changing nothing) if the stage is hidden.
+   * Set the stage's CSS size variables and classes for a picture of this width, and choose the next one's width. Return
+   * the pixels per unit, or 0 (changing nothing) if the stage is hidden.
    */
   fit(pictureWidth: number, fontScale: number): number {
     const { el } = this;
@@ -50,7 +54,17 @@ export class Sizing {
       el.style.setProperty('--tallest', `${measureWindow(el) - CELL_CONTEXT - bars}px`);
     }
     this.narrow = width < minWideWidth(fontScale) + (this.narrow ? HYSTERESIS : 0);
+    this.narrowIfSimple = !this.suitsWideSimple(fontScale);
     return unit;
+  }
+
+  /** Return whether the simple level's wide picture fills the stage better than its narrow one. */
+  private suitsWideSimple(fontScale: number): boolean {
+    const { el } = this;
+    const width = el.clientWidth - (this.narrowIfSimple ? HYSTERESIS : 0);
+    const height = el.matches('.nl-in-cell:not(.nl-full)') ? 0 : el.clientHeight; // a cell grows with its picture
+    const isPresented = el.closest('.jp-mod-presentationMode') !== null; // then large text matters most
+    return !isPresented && width >= Math.max(MIN_SIMPLE_WIDTH * fontScale, MIN_SIMPLE_RATIO * height);
   }
 }
 

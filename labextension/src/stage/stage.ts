@@ -95,7 +95,7 @@ export class Stage {
       model,
       this.id,
       {
-        isNarrow: () => this.sizing.narrow,
+        isNarrow: () => this.isNarrow,
         isSimple: () => this.pane?.detail === false,
         onScene: (scene, cursor) => this.showScene(scene, cursor),
         onDelta: delta => this.applyDelta(delta),
@@ -171,6 +171,11 @@ export class Stage {
   /** Whether the view is at the detailed level. */
   get isDetailed(): boolean {
     return this.pane?.detail ?? true;
+  }
+
+  /** Whether the stage wants the narrow picture. A replay keeps the width of the simple image that it replaces. */
+  private get isNarrow(): boolean {
+    return this.sizing.narrow || (!this.isDetailed && (this.sizing.narrowIfSimple || Boolean(this.model.get('picture'))));
   }
 
   /** Replay the view's experiment, in detail if that is `required` or the learner's choice. */
@@ -676,12 +681,12 @@ export class Stage {
 
   /** Fit the stage to its available width; request a new scene if it switches between wide and narrow. */
   private resize(): void {
-    const { narrow } = this.sizing;
+    const wasNarrow = this.isNarrow;
     const unit = this.sizing.fit(this.info.width, this.preferences.fontScale);
     if (!unit) {
       return;
     }
-    if (narrow !== this.sizing.narrow) {
+    if (wasNarrow !== this.isNarrow) {
       this.kernel.requestScene();
     }
     this.scrubber.resize(unit);

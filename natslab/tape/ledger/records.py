@@ -136,6 +136,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     _life: tuple[str, int] = ("created", 0)  # how its life began (see NEW_LIFE), and at which position
     _report_n: int = 0  # the position of its latest report
     _filter_subjects: list[str] = []  # as configured; `filters` leaves ">" out
+    _inactive_threshold: float = 0  # seconds; 0 = it stays without clients
     _evicted: int = 0  # the highest sequence whose cell was dropped from the history
     _reported_floor: int = 0
     _reported_dseq: int = 0
@@ -226,6 +227,10 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     def last_chance(self, cell: Cell) -> bool:
         """Return whether the cell has reached max_deliver, so that it will not be delivered again."""
         return 0 < self.max_deliver <= cell.attempt
+
+    def _outlasts_wait(self, cell: Cell) -> bool:
+        """Return whether it would still exist after a cell's ack wait, even if it had no clients."""
+        return not 0 < self._inactive_threshold < self.wait(cell.attempt)
 
     def wants(self, subject: str) -> bool:
         """Return whether `subject` matches the consumer's filters; True if it has none."""

@@ -172,6 +172,7 @@ def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> No
     consumer.ack = config.ack_policy
     consumer.ack_wait = config.ack_wait / 1e9 or 30.0
     consumer.backoff = [wait / 1e9 for wait in config.backoff or ()]
+    consumer._inactive_threshold = config.inactive_threshold / 1e9
     consumer.max_deliver = config.max_deliver or -1
     consumer.limit = config.max_ack_pending or -1
     consumer.filters = [subject for subject in config.filters if subject != ">"]

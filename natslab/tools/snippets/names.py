@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Collection, Sequence
+from pathlib import Path
 
 from natslab._util.redaction import redact
 from natslab._util.secret_detection import find_spans
@@ -23,6 +25,8 @@ _DEFAULT = re.compile(r"NATS \.NET Client|NATS CLI.*|faststream-\d.*|natslab .*"
 _GENERATED = re.compile(r".*\d{3}.*|.*\d[^\W\d].*|[\da-fA-F]{6,}|[A-Za-z\d]{22,}")
 #: File names that a language prescribes. Their folder names the program.
 _ENTRY_POINTS = ("__main__", "main", "Main", "index", "Program")
+#: Folders that projects of any purpose have. The folder above them names the program.
+_USUAL_FOLDERS = ("app", "bin", "cmd", "lib", "main", "src", "deno", "go", "java", "node", "python", "rust")
 _WORD = re.compile(r"[^\W_]+")
 
 
@@ -61,6 +65,13 @@ def choose_naming(lab: Lab, source: Source, arguments: Sequence[str], given: str
             name = name.rstrip("_")
         return clean(name)
 
-    path = source.path and source.path.absolute()
-    stem = path and (path.parent.name if path.stem in _ENTRY_POINTS else path.stem)
-    return Naming(given, convert, clean(stem or ""))
+    return Naming(given, convert, clean(_name_file(source.path.absolute()) if source.path else ""))
+
+
+def _name_file(path: Path) -> str:
+    """Return a file's name without its suffix or, for one like src/main.rs, the name of its project."""
+    if path.stem not in _ENTRY_POINTS:
+        return path.stem
+    project = next(folder for folder in path.parents if folder.name not in _USUAL_FOLDERS)
+    is_home = project == Path(os.path.expanduser("~"))  # which is named after a person
+    return project.name if project.name and not is_home else path.parent.name

@@ -20,7 +20,7 @@ For lessons:
 from natslab.tape.ledger.records import Attempt, Cell, Consumer, Stream
 from natslab.views.acks.fold import fold
 from natslab.views.acks.graph import dot
-from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.acks.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw
 from natslab.views.acks.state import State, Totals, start
 from natslab.views.acks.steps import NARRATED, concerns, keeps_headline, step
 from natslab.views.acks.summary import describe, table
@@ -30,6 +30,7 @@ __all__ = [
     "SIMPLE",
     "SOURCES",
     "TITLE",
+    "WIDE_SIMPLE",
     "Attempt",
     "Cell",
     "Consumer",

@@ -24,7 +24,7 @@ from natslab.views.acks.summary import (
 )
 
 TITLE = "Acks"
-SIMPLE = True
+SIMPLE = WIDE_SIMPLE = True
 SOURCES = "from the state file, advisories and acks"
 
 

@@ -4,44 +4,36 @@ from __future__ import annotations
 
 from natslab._util.text import format_elapsed, format_int, pluralize
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW, RECENTLY, Flight, Group, Scene
+from natslab.drawing.scene import NARROW, RECENTLY, WIDTH, Flight, Group, Scene
 from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, runs_width, short_name, text_width
+from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.tape.observations.observation import is_user
 from natslab.views._captions import Caption, draw_captions
+from natslab.views._consumer_rows import Status, draw_name_and_counts, find_status, is_abandoned
 from natslab.views._contract import describe_outage, describe_staleness
-from natslab.views._dots import COLOURS, choose_font, draw_face, draw_timer
+from natslab.views._dots import choose_font, draw_face, draw_timer
 from natslab.views.acks import analysis
 from natslab.views.acks.controls import REPLIES, fetch_actions, find_target, reply_action
 from natslab.views.acks.lanes import Lanes, ack_actions
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, compute_totals
 from natslab.views.acks.summary import describe, describe_reset, format_counts, format_messages
-from natslab.views.acks.workers import draw_workers, is_abandoned
+from natslab.views.acks.workers import draw_workers
 
-LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 124.0
+LEFT = 24.0
+TOPS = {NARROW: 124.0, WIDTH: 134.0}  # of the stream's name, by the scene's width
 MAX_PITCH, MAX_MESSAGES, MAX_CONSUMERS = 54.0, 15, 3
 MAX_HEIGHT = 500
 
-_CAPTIONS = {
-    "": "",
-    "stored": "pending",
-    "flight": "ack\npending",
-    "nak": "nak",
-    "expired": "ack wait\nexpired",
-    "acked": "acked",
-    "settled": "acked",
-    "terminated": "terminated",
-    "removed": "removed",
-    "exhausted": "reached\nmax_deliver",
-}
+#: The ledger's reasons for which a message is due again.
+_CAUSES = {"nak": "nak", "expired": "ack wait\nexpired", "flight": "its worker\nhas gone"}
 
 
 def draw_simple(state: State, scene: Scene) -> bool:
     """Fill an empty scene with the simple level. Return False if that could not be truthful."""
     stream, plan = state.streams.get(analysis.focused_stream(state)), build_plan(state)
-    scene.width = NARROW
+    scene.width = state.width
     if stream is not None:
         ranked = [*plan.lanes[::-1], *plan.bands[::-1]] if plan else []
         for count in range(MAX_CONSUMERS, 0, -1):
@@ -127,10 +119,10 @@ class _Canvas:
     def __init__(self, state: State, stream: Stream, plan: Plan | None, consumers: list[Consumer]) -> None:
         self.state, self.stream, self.consumers = state, stream, consumers
         self.lanes = Lanes(state, plan) if plan else None
-        self.pen = Pen()
+        self.pen, self.top, self.right = Pen(), TOPS[state.width], state.width - LEFT
         self.flights: list[Flight] = []
         self.last = max([stream.last, *(c.delivered for c in consumers)])
-        size = min(MAX_MESSAGES, int((RIGHT - LEFT) / (text_width(str(self.last), "t12") + 11)))
+        size = min(MAX_MESSAGES, int((self.right - LEFT) / (text_width(str(self.last), "t12") + 11)))
         # The window begins just before the oldest message that the consumer has not finished.
         start = stream.first
         for focus in consumers[:1]:
@@ -140,7 +132,7 @@ class _Canvas:
             )
         start = max(1, min(start - size // 3, self.last - size + 1))
         self.seqs = range(start, min(start + size, self.last + 1))
-        self.pitch = (RIGHT - LEFT) / max(len(self.seqs), min(size, (RIGHT - LEFT) / MAX_PITCH))
+        self.pitch = (self.right - LEFT) / max(len(self.seqs), min(size, (self.right - LEFT) / MAX_PITCH))
         self.box = min(int(self.pitch) - 6, 48 if len(consumers) < 2 else 32)
         self.r = self.box / 2 - (2 if self.box > 40 else 0)
         self.font = choose_font(str(self.last), 2 * self.r)
@@ -187,15 +179,15 @@ class _Canvas:
 
     def draw_stream(self) -> float:
         """Draw the stream's name and a dot for each message, and return the y below them."""
-        stream, top = self.stream, TOP + 10
+        stream, top = self.stream, self.top + 10
         heading = Pen(f"stream/{stream.name}")
         heading.label(
-            "name", LEFT, TOP, [("stream ", "t13 ink2"), (fit(stream.name, 140, "t13 w6"), "t13 w6")]
+            "name", LEFT, self.top, [("stream ", "t13 ink2"), (fit(stream.name, 140, "t13 w6"), "t13 w6")]
         )
         count = pluralize(stream.messages, "message")
         visible = stream.within(self.seqs.start, self.seqs.stop - 1)
         text = f"showing {visible} of {count}" if visible < stream.messages else f"{count} stored"
-        heading.label("count", RIGHT, TOP, text, "t12 ink2 end", max_width=236)
+        heading.label("count", self.right, self.top, text, "t12 ink2 end", max_width=236)
         self.pen.add(heading.group(f"Stream {short_name(stream.name, 60)} stores {count}."))
         for seq in self.seqs:
             pen, kept = Pen(f"col/{stream.name}/{seq}"), stream.holds(seq)
@@ -211,17 +203,17 @@ class _Canvas:
         top = y + (22 if any(cell and cell.attempt > 1 for cell in cells) else 13)
         states = []
         for seq, cell in zip(self.seqs, cells, strict=True):
-            status = consumer.shown(cell, self.state.now) if cell else self.state.status(consumer, seq)
-            if status:
+            status = find_status(self.state, consumer, seq, is_abandoned(self.state, consumer, seq))
+            text = status.words.replace(" ", "\n") or "before\nits start" * (seq < consumer.first)
+            if cell and status.words == "due again":
+                text = f"due again:\n{_CAUSES[consumer.shown(cell, self.state.now)]}"
+            if status.words:
                 self.draw_message(consumer, seq, status, top + self.r)
-            done = consumer.ack == "none" and _CAPTIONS[status] == "acked"
-            skipped = "before\nits start" if seq < consumer.first else ""
-            text = "delivered" if done else _CAPTIONS[status] or skipped
             states.append(Caption(f"state/{seq}", self.x(seq), text))
         pen = Pen(f"captions/{consumer.key}")
         visible = self.seqs.start - 1 <= consumer.floor < self.seqs.stop
         line = self.x(consumer.floor + 0.5) if visible else 0
-        low = draw_captions(pen, states, self.pitch, top + 2 * self.r + 5, line)
+        low = draw_captions(pen, states, self.pitch, top + 2 * self.r + 5, self.state.width, line)
         start = low
         if len(self.consumers) == 1:
             low = max(low + 6, top + 2 * self.r + 49)  # the buttons stay put when a caption wraps
@@ -238,37 +230,28 @@ class _Canvas:
         """Draw a consumer's name, and its counts over the whole stream."""
         totals, pen = compute_totals(self.state, consumer), Pen(f"lane/{consumer.key}")
         counts = {"ack pending": totals.ack_pending, "pending": totals.stored}
-        text = " · ".join(f"{name} {format_int(n)}" for name, n in counts.items())
-        kind = ("paused consumer " if consumer.paused else "consumer ", "t13 ink2")
-        available = RIGHT - LEFT - runs_width([kind, (text, "t12")]) - 10
-        pen.label("name", LEFT, y, [kind, (fit(consumer.name, available, "t13 w6"), "t13 w6")])
-        pen.label("counts", RIGHT, y, text, "t12 ink2 num end")
+        draw_name_and_counts(
+            pen, consumer, {k: format_int(n) for k, n in counts.items()}, LEFT, self.right, y
+        )
         title = f"Consumer {short_name(consumer.name, 60)}: {format_counts(self.state, consumer)}."
         self.pen.add(pen.group(title, state={"ack floor": consumer.floor, **counts}))
 
-    def draw_message(self, consumer: Consumer, seq: int, status: str, y: float) -> None:
+    def draw_message(self, consumer: Consumer, seq: int, status: Status, y: float) -> None:
         """Draw a message's state at a consumer, with its timer, and its flight if it was just delivered."""
         assert self.lanes is not None
         cell, x, now = consumer.cells.get(seq), self.x(seq), self.state.now
         mark = self.lanes.draw_current(consumer, seq, cell, x, y, self.r)[0]
         assert isinstance(mark, Group)
         pen, side, r = Pen(mark.key), self.lanes.side_key(consumer, seq), self.r
-        due = consumer.deadline(cell) if cell and status == "flight" else None
-        left = _format_timer(max(0, due - now)) if due is not None and r >= 19 else ""
-        colour, is_last = COLOURS[status], cell and consumer.last_chance(cell)
-        if colour == "retry" and is_last:
-            colour = "dead"
-        elif colour == "flight" and not is_last and is_abandoned(self.state, consumer, seq):
-            colour = "retry"
-        self.draw_dot(pen, x, y, seq, colour, left)
-        end = consumer.due(cell) if cell and status in ("flight", "nak") else None
-        if cell and cell.last and end is not None and end > now and self.width <= 2 * r:
-            draw_timer(pen, x, y, r, colour, (cell.last.ended if status == "nak" else cell.last.since, end))
+        left = _format_timer(status.span[1] - now) if status.span and r >= 19 else ""
+        self.draw_dot(pen, x, y, seq, status.colour, left)
+        if status.span and self.width <= 2 * r:
+            draw_timer(pen, x, y, r, status.colour, status.span)
         mark.marks = pen.marks
         mark.classes = "card" if mark.actions and self.target else ""
-        mark.state = {**mark.state, "state": _CAPTIONS[status].replace("\n", " ")}
-        if cell is None and status == "flight":
-            mark.title = f"Message {format_int(seq)} is ack pending."
+        mark.state = {**mark.state, "state": status.words}
+        if cell is None and status.words != "pending":
+            mark.title = status.describe(f"Message {format_int(seq)}", consumer)
         self.pen.add(mark)
         if cell and cell.attempt > 1:
             title = f"Message {format_int(seq)} was delivered {format_int(cell.attempt)} times."
@@ -282,9 +265,9 @@ class _Canvas:
                 max_width=self.pitch,
             )
         delivering = self.state.change.kind in ("delivered", "redelivered", "working")
-        if delivering and cell and cell.last and due is not None and now - cell.last.t < RECENTLY:
+        if delivering and cell and cell.last and cell.state == "flight" and now - cell.last.t < RECENTLY:
             end, t = y - r, cell.last.t
-            d = f"M{px(x)} {px(TOP + 10 + self.box)}V{px(end)}"
+            d = f"M{px(x)} {px(self.top + 10 + self.box)}V{px(end)}"
             key = f"fly/{consumer.key}/{seq}/{cell.attempt}"
             self.flights.append(Flight(key=key, d=d, x=x, y=end, t0=t, t1=t, r=4, title=mark.title))
         if (
@@ -320,12 +303,12 @@ class _Canvas:
 
     def draw_buttons(self, consumer: Consumer, seq: int, y: float) -> float:
         """Draw the ack, nak and term buttons for a held message from `y` down; return the y below them."""
-        self.pen.rect("reply/box", LEFT, y, RIGHT - LEFT, 52, "edge line none", 9)
+        self.pen.rect("reply/box", LEFT, y, self.right - LEFT, 52, "edge line none", 9)
         self.pen.label("reply/to", LEFT + 12, y + 22, f"Reply to message {seq}", "t13 w6", max_width=215)
         hint = "Or click another unacked message." if len(self.held) > 1 else "A click runs the command."
         self.pen.label("reply/hint", LEFT + 12, y + 40, hint, "t12 ink2")
         for i, (verb, meaning) in enumerate(REPLIES.items()):
-            pen, x = Pen(f"reply/{verb}"), RIGHT - 196 + 64 * i
+            pen, x = Pen(f"reply/{verb}"), self.right - 196 + 64 * i
             pen.rect("box", x, y + 10, 58, 32, "edge ink3 base-raised" if i else "ink fill", 6)
             pen.label("word", x + 29, y + 30.5, verb, "t13 middle" if i else "t13 middle ground")
             action = reply_action(verb, consumer, seq)

@@ -6,11 +6,11 @@ from collections.abc import Mapping
 
 from natslab._util.text import format_int, natural_key, pluralize
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer
 from natslab.tape.observations.observation import format_seqs, is_user, merge_ranges
+from natslab.views._consumer_rows import is_abandoned
 from natslab.views.acks.state import State, unsettled_cells
 
 MIN_BURST = 100  # deliveries to one worker, beyond which a burst may only have been counted
@@ -23,13 +23,6 @@ _STYLES = {
     "abandoned": ("never acked", "edge dead dash"),
     "overdue": ("overdue:", "edge ink3 dash"),
 }
-
-
-def is_abandoned(state: State, consumer: Consumer, seq: int) -> bool:
-    """Return whether the worker that got a message last has gone without answering it."""
-    stream = state.observed.context.streams.get(consumer.stream) if state.observed else None
-    record = stream.consumers.get(consumer.name) if stream else None
-    return record is not None and record.fates.get(seq) == "gone"
 
 
 def _find_holdings(state: State, consumer: Consumer) -> dict[str, dict[int, str]]:
@@ -69,7 +62,7 @@ def draw_workers(
     if not (holdings := _find_holdings(state, consumer)):
         return 0
     names = sorted(sorted(holdings, key=lambda name: not holdings[name])[:MAX_WORKERS], key=natural_key)
-    width = min(MAX_WIDTH, (NARROW - 2 * EDGE + GAP) / len(names) - GAP)
+    width = min(MAX_WIDTH, (state.width - 2 * EDGE + GAP) / len(names) - GAP)
     absent = state.observed.context.absent if state.observed else {}
     has_unseen = consumer.dseq > sum(consumer.clients.values())
     for i, name in enumerate(names):

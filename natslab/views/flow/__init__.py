@@ -9,7 +9,7 @@ For lessons:
 """
 
 from natslab.views.flow.fold import fold
-from natslab.views.flow.picture import SIMPLE, SOURCES, TITLE, draw
+from natslab.views.flow.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw
 from natslab.views.flow.state import Options, State, start
 from natslab.views.flow.summary import DESCRIBES_STATE, describe, describe_step, step, table
 
@@ -18,6 +18,7 @@ __all__ = [
     "SIMPLE",
     "SOURCES",
     "TITLE",
+    "WIDE_SIMPLE",
     "Options",
     "State",
     "describe",

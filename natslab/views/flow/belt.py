@@ -9,18 +9,11 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import fit, short_name, text_width
+from natslab.drawing.text import short_name
 from natslab.tape.ledger.records import Consumer, Stream
+from natslab.views._consumer_rows import count_progress, draw_absence, draw_heading, draw_legend
 from natslab.views._dots import draw_timer
-from natslab.views.flow.consumers import (
-    COLOURS,
-    LEGEND_GAP,
-    LEGEND_SIGN,
-    count_progress,
-    find_status,
-    is_excluded,
-    measure_entry,
-)
+from natslab.views.flow.consumers import find_drawn_status
 from natslab.views.flow.dots import RADIUS, STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.gaps import describe_removals
 from natslab.views.flow.layout import SLOT, SMALL_LINE, ConsumerRow, Row
@@ -40,15 +33,6 @@ def find_latest_trip(state: State, row: Row, consumers: Sequence[str] = ()) -> s
         if trip.channel == row.key and (trip.kind == "send" or is_answer):
             return key
     return ""
-
-
-def draw_heading(pen: Pen, x: float, y: float, kind: str, name: str, room: float) -> None:
-    """Draw "stream ORDERS" or the like within `room` pixels, in smaller type if necessary."""
-    size = "t13" if text_width(f"{kind} ", "t13") + text_width(name, "t13 w6") <= room else "t11"
-    is_whole = text_width(f"{kind} ", size) + text_width(name, f"{size} w6") <= room
-    # The shape shows the kind too, so the name gets the room if both do not fit.
-    before = [(f"{kind} ", f"{size} ink2")] if is_whole else []
-    pen.label("name", x, y, [*before, (fit(name, room, f"{size} w6", 3), f"{size} w6")])
 
 
 def draw_belt(state: State, options: Options, row: Row, stream: Stream) -> Iterator[Mark]:
@@ -108,15 +92,7 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
     for i, line in enumerate(entry.remarks):
         pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)
     y = box.y + box.port + 18 if entry.has_dots else y
-    after = find_latest_trip(state, row, entry.names)
-    for entries in entry.legend:
-        x, y = left, y + SMALL_LINE
-        for colour, text in entries:
-            key = f"key/{text.lstrip('≈0123456789 ').partition(' in ')[0]}"
-            paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
-            pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)
-            pen.label(key, x + LEGEND_SIGN, y, text, "t11 ink2", max_width=room - LEGEND_SIGN, after=after)
-            x += measure_entry(text) + LEGEND_GAP
+    draw_legend(pen, entry.legend, (left, y), room, find_latest_trip(state, row, entry.names))
     consumers = [each for n in entry.names if (each := state._ledger.find(stream, n))]
     if not consumers:
         return pen.group(f"{name}: deleted.")
@@ -127,21 +103,17 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
 
 def _draw_message(state: State, options: Options, row: Row, consumer: Consumer, seq: int, y: float) -> Mark:
     """Return the dot of a message at a consumer, with its timer; a dash if it is not for that consumer."""
-    status, number, x = find_status(state, consumer, seq), row.channel.find_number(seq), locate_slot(row, seq)
+    status, number = find_drawn_status(state, consumer, seq), row.channel.find_number(seq)
     key, message = f"msg/consumer/{consumer.key}/{seq}", name_message(options, number)
+    at = locate_slot(row, seq), y
     if not status.words:
-        if not is_excluded(state._ledger.streams[consumer.stream], consumer, seq):
-            title = f"natslab does not know whether {message} is for this consumer."
-            return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
-        title = f"This consumer's filter or start excludes {message}."
-        return path(f"{key}/none", f"M{px(x - 4)} {px(y)}H{px(x + 4)}", "edge ink3", 1.5, title=title)
-    verb = "has" if status.words.startswith("reached") else "is"
-    title, colour = f"{message} {verb} {status.words} at {short_name(consumer.name)}.", COLOURS[status.words]
-    ack = state.trips.get(status.ack)
-    if ack and state.mode == "live" and state.now - ack.t < STREAM_LEG_TIME:
-        colour, status = "flight", status._replace(ack="")  # its ack is still seen travelling
+        return draw_absence(key, at, state, consumer, seq, message)
+    cell, colour, title = consumer.cells.get(seq), status.colour, status.describe(message, consumer)
+    ack = f"ack/{consumer.key}/{seq}/{cell._acked}" if cell and cell._acked and not status.span else ""
+    if ack in state.trips and state.mode == "live" and state.now - state.trips[ack].t < STREAM_LEG_TIME:
+        colour, ack = "flight", ""  # its ack is still seen travelling
     arrival = row.channel.arrivals.get(seq, "")
-    dot = draw_dot(key, (x, y), number, colour, title, f"{consumer.stream} {seq}", arrival, status.ack)
+    dot = draw_dot(key, at, number, colour, title, f"{consumer.stream} {seq}", arrival, ack)
     if status.span:
         draw_timer(ring := Pen(key), 0, 0, RADIUS, colour, status.span)
         dot.marks += ring.marks

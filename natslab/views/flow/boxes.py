@@ -14,6 +14,7 @@ from natslab.tape.work import MAX_HELD
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_dot, format_more, name_message
 from natslab.views.flow.layout import HEAD, LINE, SMALL_LINE, Box, Part, Plan
+from natslab.views.flow.names import fit_name
 from natslab.views.flow.plan import format_total
 from natslab.views.flow.state import Client, Item, Options, State
 
@@ -96,7 +97,7 @@ def _draw_compact(state: State, part: Part, after: str = "") -> Pen:
     """Return a pen with a box that has no dots. Its status or server follows its name if there is room."""
     pen, box, client = _start_box(part, 32, after), part.box, part.clients[0]
     pad = 12 if box.w > 126 else 8
-    _draw_name(pen, part.name, box.x + pad, box.y + 18, box.w - 2 * pad)
+    _draw_name(pen, state, part.name, box.x + pad, box.y + 18, box.w - 2 * pad)
     is_placed = len(state.servers) > 1 and client.server and not part.is_group
     aside = part.status or (f"on {client.server}" if is_placed else "")
     room = box.w - 2 * pad - text_width(_NAMES.get(part.name, part.name), "t14 w6") - 6
@@ -134,10 +135,8 @@ def _drop_shared_tokens(subject: str, others: list[str], room: float) -> str:
     return subject if start is None else fit("…" * bool(start) + ".".join(tokens[start:]), room - 1, "t11")
 
 
-def _draw_name(pen: Pen, name: str, x: float, y: float, room: float) -> None:
-    name = _NAMES.get(name, name)
-    font = next((f for f in ("t14 w6", "t12 w6") if text_width(name, f) <= room), "t11 w6")
-    pen.label("name", x, y, fit(name, room, font, 6), font)  # names often differ at the end
+def _draw_name(pen: Pen, state: State, name: str, x: float, y: float, room: float) -> None:
+    pen.label("name", x, y, *fit_name(_NAMES.get(name, name), state.clients, room))
 
 
 def _draw_sender(state: State, options: Options, part: Part) -> Iterator[Mark]:
@@ -147,7 +146,7 @@ def _draw_sender(state: State, options: Options, part: Part) -> Iterator[Mark]:
         yield _draw_compact(state, part).group(title, opens=["sequence"])
         return
     pen, box, client = _start_box(part, 43), part.box, part.clients[0]
-    _draw_name(pen, part.name, box.x + (12 if box.w > 126 else 8), box.y + 25, box.w - 18)
+    _draw_name(pen, state, part.name, box.x + (12 if box.w > 126 else 8), box.y + 25, box.w - 18)
     yield pen.group(title, opens=["sequence"])
     waiting = [] if part.is_group else sorted(client.retrying.items())[: int((box.w - 12) // PITCH)]
     if 0 < len(waiting) < len(client.retrying):
@@ -196,7 +195,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
             status = text
         elif status != "crashed":
             item = None  # without those words, its dot would look like a count
-    _draw_name(pen, part.name, x + 20, box.y + (19 if status or is_worker else 25), room)
+    _draw_name(pen, state, part.name, x + 20, box.y + (19 if status or is_worker else 25), room)
     if status:
         pen.label("status", x + 20, box.y + 33, status, "t11 ink2", max_width=room, after=trip)
     pen.circle("seat", x, box.y + 20, 12, "edge line dots", 1.5)
@@ -255,7 +254,7 @@ def _draw_buffer(pen: Pen, state: State, options: Options, client: Client, x: fl
         pen.add(_draw_item(state, options, f"{pen.key}/{item.serial}", item, x - 4 - PITCH * i, True))
     if rest := len(items) - len(shown):
         text = "…" if len(client.buffer) >= MAX_HELD else format_more(rest)
-        pen.label("more", x + 8 - PITCH * room, 24, text, "t11 w6 end")
+        pen.label("more", x + 11 - PITCH * room, 24, text, "t11 w6 end")
     elif not (items or client.working or client.status) and (
         not client.last or state.now - client.last.t > _IDLE_TIME
     ):

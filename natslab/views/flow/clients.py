@@ -92,7 +92,8 @@ def _find_fate(state: State, item: Item) -> str:
     if consumer is None or cell is None:
         return "" if item.seq else "core"
     if cell.waits:
-        return "" if consumer.last_chance(cell) or cell.attempt > item.attempt else "unacked"
+        is_due = consumer._outlasts_wait(cell) and not consumer.last_chance(cell)
+        return "unacked" if is_due and cell.attempt <= item.attempt else ""
     return "acked" if cell.state == "acked" and consumer.ack != "none" else ""
 
 

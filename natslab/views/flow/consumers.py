@@ -3,33 +3,23 @@
 from __future__ import annotations
 
 import heapq
-import math
 from itertools import chain, islice, zip_longest
-from typing import NamedTuple
 
-from natslab._util.text import format_int
-from natslab.drawing.text import text_width
 from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, Stream
-from natslab.views import _dots
+from natslab.views._consumer_rows import (
+    COLOURS,
+    LEGEND_LINE,
+    Status,
+    count_progress,
+    find_status,
+    list_exceptions,
+    wrap_legend,
+)
 from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
 from natslab.views.flow.state import Channel, State
 
-LEGEND_SIGN, LEGEND_GAP = 13.0, 9.0  # the room for a legend entry's colour, and between two entries
-_WORDS = {
-    "stored": "pending", "flight": "ack pending", "nak": "due again", "expired": "due again",
-    "acked": "acked", "settled": "delivered", "terminated": "terminated", "exhausted": "reached max_deliver",
-}  # fmt: skip
-COLOURS = {words: _dots.COLOURS[status] for status, words in _WORDS.items()}
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
-
-
-class Status(NamedTuple):
-    """A stored message's delivery status at one consumer. `words` is "" if it is not known to be for it."""
-
-    words: str
-    span: tuple[float, float] | None = None  # the wait before it can be delivered again, in tape seconds
-    ack: str = ""  # the trip that has settled it
 
 
 def list_consumers(state: State, stream: str) -> list[Consumer]:
@@ -49,41 +39,11 @@ def choose_consumer(state: State, stream: str) -> Consumer | None:
     return max(reversed(list_consumers(state, stream)), key=lambda each: bool(each.dseq), default=None)
 
 
-def find_status(state: State, consumer: Consumer, seq: int) -> Status:
-    """Return a stored message's status at a consumer."""
-    cell = consumer.cells.get(seq)
-    if cell is None:
-        return Status(_WORDS.get(state._ledger.status(consumer, seq), ""))
-    words, last, due = _WORDS.get(consumer.shown(cell, state.now), ""), cell.last, consumer.due(cell)
-    if words == "acked" and consumer.ack == "none":
-        return Status("delivered")
-    if words == "due again" and consumer.last_chance(cell):
-        return Status("reached max_deliver")
-    if last is None or due is None or due <= state.now:
-        return Status(words, ack=f"ack/{consumer.key}/{seq}/{cell._acked}" if cell._acked else "")
-    holder = state.clients.get(last.client)
-    if holder and holder.left >= last.t and not consumer.last_chance(cell):
-        words = "due again"
-    return Status(words, (last.ended if cell.state == "nak" else last.since, due))
-
-
-def is_excluded(stream: Stream, consumer: Consumer, seq: int) -> bool:
-    """Return whether a message is known not to be for a consumer, because of its filter or its start."""
-    is_filtered = seq in stream.subjects and not consumer.wants(stream.subjects[seq])
-    return is_filtered or seq < consumer.first or seq <= consumer._passed
-
-
-def count_progress(state: State, consumers: list[Consumer]) -> dict[str, str]:
-    """Return the totals of num_ack_pending and num_pending as text, with "≈" before an estimate."""
-    ledger, exact = state._ledger, [state._ledger.find_undelivered(each) for each in consumers]
-    pending = sum(
-        ledger.count_undelivered(each) if count is None else count
-        for each, count in zip(consumers, exact, strict=True)
-    )
-    return {
-        "ack pending": format_int(sum(map(ledger.count_unacked, consumers))),
-        "pending": "≈" * (None in exact) + format_int(pending),
-    }
+def find_drawn_status(state: State, consumer: Consumer, seq: int) -> Status:
+    """Return a stored message's status at a consumer, given the clients that this view saw leave."""
+    last = cell.last if (cell := consumer.cells.get(seq)) else None
+    holder = state.clients.get(last.client) if last else None
+    return find_status(state, consumer, seq, bool(last and holder and holder.left >= last.t))
 
 
 def add_consumers(state: State, row: Row, limit: int, spare_lines: int = 0) -> None:
@@ -134,19 +94,20 @@ def _size_row(
         del counts["ack pending"]
     entries = [(COLOURS[words], f"{count} {words}") for words, count in counts.items()]
     if consumer and entry.has_dots:
-        statuses = [find_status(state, consumer, seq) for seq in row.sequences]
-        # Without an ack on the tape, a message below the ack floor may also have been terminated.
-        is_unsure = consumer.ack == "none" or any(each.words == "delivered" for each in statuses)
+        statuses = [find_drawn_status(state, consumer, seq) for seq in row.sequences]
+        drawn = {each.words for each in statuses}
+        if "due again" in drawn and "ack pending" not in drawn:  # the count includes those dots
+            entries = [("retry" if colour == "flight" else colour, text) for colour, text in entries]
         entries.insert(
-            0, ("done", "delivered" if consumer.ack == "none" else "done" if is_unsure else "acked")
+            0, ("done", "delivered" if consumer.ack == "none" else "done" if "done" in drawn else "acked")
         )
-        steady = len(_wrap(entries, width))
-        entry.legend = _wrap(entries + _list_exceptions(state, statuses), width)
+        steady = len(wrap_legend(entries, width))
+        entry.legend = wrap_legend(entries + list_exceptions(statuses, state.now), width)
         box.port = 40 + SMALL_LINE * len(entry.remarks)
-        box.h = box.port + 24 + SMALL_LINE * max(len(entry.legend), steady + spare_lines)
+        box.h = box.port + 24 + LEGEND_LINE * max(len(entry.legend), steady + spare_lines)
     else:
-        entry.legend = _wrap(entries, width)
-        box.h = 25 + SMALL_LINE * (len(entry.remarks) + len(entry.legend))
+        entry.legend = wrap_legend(entries, width)
+        box.h = 25 + SMALL_LINE * len(entry.remarks) + LEGEND_LINE * len(entry.legend)
         box.port = box.h / 2
 
 
@@ -156,33 +117,6 @@ def _list_remarks(consumer: Consumer) -> list[str]:
     settings += [f"ack {consumer.ack}"] * (consumer.ack in ("none", "all"))
     filters = f"filter {', '.join(consumer.filters[:9])}" if consumer.filters else ""
     return list(filter(None, [filters, ", ".join(settings)]))
-
-
-def _list_exceptions(state: State, statuses: list[Status]) -> list[tuple[str, str]]:
-    """Return the legend's entries for the rarer states among these dots, with the earliest redelivery."""
-    entries = []
-    if due := [each.span[1] if each.span else 0 for each in statuses if each.words == "due again"]:
-        wait = f" in {format_int(math.ceil(min(due) - state.now))} s" if min(due) else ""
-        entries.append(("retry", f"due again{wait}"))
-    ended = dict.fromkeys(each.words for each in statuses if COLOURS.get(each.words) == "dead")
-    return entries + [("dead", words) for words in ended]
-
-
-def measure_entry(text: str) -> float:
-    """Return the width of a legend's entry. It depends only on the number of digits, so that none jitters."""
-    return LEGEND_SIGN + text_width("".join("0" if c.isdigit() else c for c in text), "t11")
-
-
-def _wrap(entries: list[tuple[str, str]], width: float) -> list[list[tuple[str, str]]]:
-    """Break a legend's entries into lines of at most `width` pixels."""
-    lines: list[list[tuple[str, str]]] = []
-    used = math.inf
-    for entry in entries:
-        if (used := used + LEGEND_GAP + measure_entry(entry[1])) > width:
-            lines.append([])
-            used = measure_entry(entry[1])
-        lines[-1].append(entry)
-    return lines
 
 
 def _rank_sequences(stream: Stream, consumer: Consumer | None, room: int) -> list[int]:

@@ -9,6 +9,7 @@ from natslab.drawing.text import short_name
 from natslab.tape.observations.observation import is_user
 from natslab.views.flow.channels import format_sent
 from natslab.views.flow.dots import name_message
+from natslab.views.flow.names import shorten_for_sentence
 from natslab.views.flow.state import NEW_SCENE, Channel, Edge, Options
 
 _TOGETHER = 2.0  # seconds within which channels are equally recent, so that busy ones do not take turns
@@ -48,12 +49,12 @@ def _list_clients(sides: Iterable[dict[str, Edge]]) -> list[str]:
     return list(dict.fromkeys("you" if is_user(name) else name for name in names))
 
 
-def _join(names: list[str], room: int = _MAX_LIST) -> str:
-    """Return a list of names or, if that is long, the first and the number of the others."""
-    text = join_names(short_name(name, 30) for name in names[:9])
+def _join(names: list[str], room: int = _MAX_LIST, rest: str = "") -> str:
+    """Return a list of names or, if that is long, the first and `rest`, by default the others' number."""
+    text = join_names(map(shorten_for_sentence, names[:9]))
     if len(names) < 3 or (len(text) <= room and len(names) <= 9):
         return text
-    return f"{short_name(names[0], 30)} and {pluralize(len(names) - 1, 'other')}"
+    return f"{shorten_for_sentence(names[0])} and {rest or pluralize(len(names) - 1, 'other')}"
 
 
 def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, str]:
@@ -82,7 +83,7 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
         receivers = [name for name in receivers if name not in senders] + [itself] * (senders[0] in receivers)
     headline = f"{_join(senders)} sent {name_message(options, 0) if total == 1 else f'{options.noun}s'}"
     headline += f" to {_join(receivers)}" * bool(receivers)
-    place = _join(subjects, 2 * _MAX_LIST)
+    place = _join(subjects, 2 * _MAX_LIST, "others")  # a count would leave out those of a moment earlier
     if len(headline) + len(place) < _MAX_HEADLINE:
         return _end_sentence(f"{headline} on {place}"), ""
     return f"{headline}.", _end_sentence(f"The {'subjects were' if subjects[1:] else 'subject was'} {place}")

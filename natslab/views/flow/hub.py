@@ -10,8 +10,9 @@ from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import short_name, text_width
+from natslab.views._consumer_rows import draw_heading
 from natslab.views._contract import describe_outage
-from natslab.views.flow.belt import draw_belt, draw_consumers, draw_heading, find_latest_trip
+from natslab.views.flow.belt import draw_belt, draw_consumers, find_latest_trip
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
@@ -132,7 +133,7 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         )
         room -= text_width(text, "t11") + 5
     elif stream and view == "kv" and box.w > 200:
-        text = pluralize(stream.messages, "revision")
+        text = f"{pluralize(stream.messages, 'revision')} kept"
         pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
     draw_heading(pen, left, box.y + 20, kind, channel.label, room)

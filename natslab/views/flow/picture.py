@@ -14,7 +14,7 @@ from natslab.views.flow.summary import describe, find_featured
 
 TITLE = "Flow"
 SOURCES = "reported by the clients and servers"
-SIMPLE = True
+SIMPLE = WIDE_SIMPLE = True
 
 
 def draw(state: State, options: Options = DEFAULTS) -> Scene:

@@ -21,7 +21,7 @@ For lessons:
 
 from natslab.views.stream.fold import fold
 from natslab.views.stream.graph import dot
-from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, draw, table
+from natslab.views.stream.picture import SIMPLE, SOURCES, TITLE, WIDE_SIMPLE, draw, table
 from natslab.views.stream.readers import Hand, Reader
 from natslab.views.stream.state import Answer, Gone, Limits, Range, Slot, State, Stream, start
 from natslab.views.stream.steps import NARRATED, concerns, keeps_headline, step
@@ -32,6 +32,7 @@ __all__ = [
     "SIMPLE",
     "SOURCES",
     "TITLE",
+    "WIDE_SIMPLE",
     "Answer",
     "Gone",
     "Hand",

@@ -14,7 +14,7 @@ from natslab.views.stream.state import State, Stream
 from natslab.views.stream.summary import MAX_CARDS, describe, make_table, table_rows, timed_headline
 
 TITLE = "Stream"
-SIMPLE = True
+SIMPLE = WIDE_SIMPLE = True
 SOURCES = "from stream state and PubAcks"
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import command, format_int, pluralize
 from natslab.drawing.pen import Pen
-from natslab.drawing.scene import NARROW, RECENTLY, Action, Flight, Group, Scene
+from natslab.drawing.scene import NARROW, RECENTLY, WIDTH, Action, Flight, Group, Scene
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._captions import Caption, draw_captions
@@ -12,8 +12,8 @@ from natslab.views._contract import describe_outage
 from natslab.views._dots import choose_font, draw_face, draw_timer
 from natslab.views.stream import glyphs
 from natslab.views.stream.belt import Row
+from natslab.views.stream.consumer_rows import draw_consumers
 from natslab.views.stream.plan import COLLAPSED_UNITS, Belt, Column, choose_columns
-from natslab.views.stream.readers import Reader
 from natslab.views.stream.reasons import LIMITS, SHORT_REASONS
 from natslab.views.stream.state import Slot, State, Stream
 from natslab.views.stream.summary import (
@@ -23,7 +23,6 @@ from natslab.views.stream.summary import (
     format_bytes,
     format_duration,
     format_limits,
-    format_position,
     format_storage,
     is_exhausted,
     is_unwanted,
@@ -31,8 +30,9 @@ from natslab.views.stream.summary import (
     refusal_reason,
 )
 
-LEFT, RIGHT, TOP = 24.0, NARROW - 24.0, 128.0
-MAX_PITCH, MAX_COLUMNS, MAX_STREAMS, MAX_SHELVES, MAX_READERS = 72.0, 14, 3, 4, 7
+LEFT = 24.0
+TOPS = {NARROW: 128.0, WIDTH: 136.0}  # of the first stream's name, by the scene's width
+MAX_PITCH, MAX_COLUMNS, MAX_STREAMS, MAX_SHELVES = 72.0, 14, 3, 4
 MAX_HEIGHT = 500
 LEAD = 2  # removed messages still drawn on the left
 #: (height of a message, whether subjects get a row each); the first that fits is used
@@ -49,7 +49,7 @@ def draw_simple(state: State, scene: Scene) -> None:
     elif len(shown) == 1 and shown[0].exists and len(shown[0].gap_reasons()) > 1:
         scene.sentence = [(describe_stream(shown[0], has_two_lines=True), "")]
     for height, by_subject in _LAYOUTS if len(shown) == 1 else _LAYOUTS[-1:]:
-        pen, y, scene.flights = Pen(), TOP, []
+        pen, y, scene.flights = Pen(), TOPS[state.width], []
         for stream in shown[:MAX_STREAMS]:
             strip = _Strip(state, stream, pen, height, by_subject=by_subject)
             y = strip.draw(y) + 26
@@ -116,14 +116,14 @@ class _Strip:
     def __init__(self, state: State, stream: Stream, pen: Pen, height: float, *, by_subject: bool) -> None:
         self.state, self.stream, self.pen = state, stream, pen
         self.flights: list[Flight] = []
-        self.alone = len(state.shown) == 1
+        self.alone, self.right = len(state.shown) == 1, state.width - LEFT
         narrowest = text_width(str(stream.last), "t12") + 12
         for count in range(MAX_COLUMNS, 0, -1):
             columns = choose_columns(stream, count, LEAD)
             units = [COLLAPSED_UNITS if c.kind == "rest" else 1 for c in columns]
-            if sum(units) * narrowest <= RIGHT - LEFT:
+            if sum(units) * narrowest <= self.right - LEFT:
                 break
-        pitch, x = min(max(MAX_PITCH, narrowest), (RIGHT - LEFT + 6) / (sum(units) or 1)), LEFT
+        pitch, x = min(max(MAX_PITCH, narrowest), (self.right - LEFT + 6) / (sum(units) or 1)), LEFT
         for i, size in enumerate(units):
             columns[i] = columns[i]._replace(x=round(x + size * pitch / 2 - 3, 2), w=size * pitch - 6)
             x += size * pitch
@@ -159,10 +159,10 @@ class _Strip:
             for column in columns:
                 self.draw_column(column, y + self.height / 2)
             if not columns:
-                self.pen.rect(f"empty/{name}", LEFT, y, RIGHT - LEFT, self.height, "panel fill", 7)
+                self.pen.rect(f"empty/{name}", LEFT, y, self.right - LEFT, self.height, "panel fill", 7)
                 self.pen.label(
                     f"empty/{name}/words",
-                    NARROW / 2,
+                    self.state.width / 2,
                     y + self.height / 2 + 4,
                     "no messages yet",
                     "t12 ink2 middle",
@@ -171,19 +171,10 @@ class _Strip:
             captions = [
                 Caption(str(c.first), c.x, self.caption(c) * (c in columns)) for c in self.belt.columns
             ]
-            y = draw_captions(pen, captions, self.belt.pitch, y + self.height + 3)
+            y = draw_captions(pen, captions, self.belt.pitch, y + self.height + 3, self.state.width)
             self.pen.add(*pen.marks)
         y = self.draw_incidents(y)
-        readers = list(self.stream.readers.values()) if self.alone else []
-        for reader in readers[:MAX_READERS]:
-            y += 44 if len(readers) < 4 else 36
-            self.draw_reader(reader, y - 4)
-        if rest := readers[MAX_READERS:]:
-            y += 20
-            self.pen.label(
-                f"reader/{name}", LEFT, y, f"Not shown: {pluralize(len(rest), 'more consumer')}", "t12 ink3"
-            )
-        return y
+        return draw_consumers(self.pen, self.state, self.stream, self.belt, y) if self.alone else y
 
     def draw_heading(self, y: float) -> None:
         """Draw the stream's name, its counts, and the rule that applies."""
@@ -191,11 +182,11 @@ class _Strip:
         counts = f"{format_int(stream.messages)} stored"
         if stream.came > stream.messages:
             counts += f" · {format_int(stream.came - stream.messages)} removed"
-        name = fit(stream.name, RIGHT - LEFT - 64 - text_width(counts, "t12"), "t13 w6")
+        name = fit(stream.name, self.right - LEFT - 64 - text_width(counts, "t12"), "t13 w6")
         pen.label("name", LEFT, y, [("stream ", "t13 ink2"), (name, "t13 w6")])
-        pen.label("total", RIGHT, y, counts, "t12 ink2 num end")
+        pen.label("total", self.right, y, counts, "t12 ink2 num end")
         rule = describe_rule(stream) if stream.exists else f"It {describe_end(stream)}."
-        pen.label("how", LEFT, y + 18, rule, "t12 ink2", max_width=RIGHT - LEFT)
+        pen.label("how", LEFT, y + 18, rule, "t12 ink2", max_width=self.right - LEFT)
         title = f"{short_name(stream.name, 40)}: {format_limits(stream)}; {format_storage(stream)}."
         purge = Action(command("js stream purge", stream.name, flags="-f"), "Purge all messages")
         self.pen.add(pen.group(title, state={"messages": stream.messages}, actions=[purge] * stream.exists))
@@ -234,7 +225,7 @@ class _Strip:
         pen = Pen(mark.key)
         slot = self.stream.slots[column.first] if column.kind == "slot" else None
         due = self.stream.expires(slot) if slot else 0
-        if slot and slot.text and h > 40 and (w > 60 or text_width(slot.text, "t11") <= w - 6):
+        if slot and slot.text != text and h > 40 and (w > 60 or text_width(slot.text, "t11") <= w - 6):
             note = slot.text
         width = min(w, max(text_width(text, font), 0 if due else text_width(note, "t11")) + 10)
         draw_face(pen, 0, 0, r, fit(text, w, font), colour, font=font, width=width, note=note)
@@ -252,7 +243,7 @@ class _Strip:
         """Let the newest message fly in from the right to (x, y), if it was just stored."""
         arrived = self.state.change.kind in ("stored", "turnover") and self.state.now - slot.t < RECENTLY
         if arrived and slot.seq == self.stream.last:
-            key, d = f"fly/{self.stream.name}/{slot.seq}", f"M{NARROW - 6} {px(y)}H{px(x)}"
+            key, d = f"fly/{self.stream.name}/{slot.seq}", f"M{self.state.width - 6} {px(y)}H{px(x)}"
             title = f"Message {slot.seq} is stored in {short_name(self.stream.name)}."
             self.flights.append(Flight(key=key, d=d, x=x, y=y, t0=slot.t, t1=slot.t, r=5, title=title))
 
@@ -265,7 +256,7 @@ class _Strip:
             text = f"{pluralize(stream.refused, 'message')} rejected"
             text += f"{', latest' * (stream.refused > 1)}: {refusal_reason(refused)}" if refused else ""
             pen.add(*glyphs.draw_cross(pen.key, LEFT + 8, y - 8))
-            pen.label("refused", LEFT + 24, y - 3.5, text, "t13", max_width=RIGHT - LEFT - 24)
+            pen.label("refused", LEFT + 24, y - 3.5, text, "t13", max_width=self.right - LEFT - 24)
         if stream.duplicates:
             y += 26
             text = f"{pluralize(stream.duplicates, 'duplicate')} not stored"
@@ -275,21 +266,6 @@ class _Strip:
                 else ""
             )
             pen.add(glyphs.draw_equals(f"{pen.key}/twice", LEFT + 8, y - 8, 6, 5.2, 2))
-            pen.label("duplicate", LEFT + 24, y - 3.5, text, "t13", max_width=RIGHT - LEFT - 24)
+            pen.label("duplicate", LEFT + 24, y - 3.5, text, "t13", max_width=self.right - LEFT - 24)
         self.pen.add(*pen.marks)
         return y
-
-    def draw_reader(self, reader: Reader, y: float) -> None:
-        """Draw a consumer's name and counts at `y`, below a line that ends at its position."""
-        pen, x = Pen(f"reader/{self.stream.name}/{reader.name}"), max(LEFT, self.belt.after(reader.delivered))
-        pen.rect("track", LEFT, y - 18, max(0, self.belt.right - LEFT), 2, "hair fill")
-        pen.rect("passed", LEFT, y - 18, x - LEFT, 2, "ink2 fill")
-        pen.add(glyphs.draw_caret(f"{pen.key}/caret", x, y - 18, True))
-        counts = (
-            f"ack pending {format_int(reader.out)} · " * bool(reader.out)
-            + f"pending {format_int(reader.due)}"
-        )
-        name = fit(reader.name, RIGHT - LEFT - 80 - text_width(counts, "t12"), "t12 w6")
-        pen.label("name", LEFT, y - 2, [("consumer ", "t12 ink2"), (name, "t12 w6")])
-        pen.label("counts", RIGHT, y - 2, counts, "t12 ink2 num end")
-        self.pen.add(pen.group(f"Consumer {short_name(reader.name, 40)}: {format_position(reader)}."))

@@ -118,3 +118,14 @@ def test_view_without_a_narrow_layout_scrolls(open_stage):
     wide = stage.page.evaluate("document.querySelector('.nl-picture').getBoundingClientRect().width")
     assert wide == 720
     assert any("nl-scroll" in name for name in stage.page.evaluate(SCROLLS))
+
+
+@pytest.mark.parametrize(
+    ("width", "height", "is_narrow"), [(800, 300, True), (900, 500, False), (900, 800, True)]
+)
+def test_simple_level_is_wide_only_in_a_wide_and_low_pane(open_stage, width, height, is_narrow):
+    setup = f"document.getElementById('host').style.height = '{height}px'"
+    stage = open_stage(full(picture()), width=width, pane=True, setup=setup)
+    stage.page.evaluate("nextFrame(4)")
+    assert stage.sent("hello") == [{"op": "hello", "simple": True, **({"narrow": True} if is_narrow else {})}]
+    assert resize(stage, 1200) == [{"op": "hello", "simple": True}] * is_narrow

@@ -32,7 +32,7 @@ def paste(own, tmp_path):
     def run(body, options="", file="", flags=""):
         code = CONNECT.format(options) + body
         if file:
-            (path := tmp_path / file).parent.mkdir(exist_ok=True)
+            (path := tmp_path / file).parent.mkdir(parents=True, exist_ok=True)
             path.write_text(code)
         wait = "10ms" if LISTEN in body else "60s"
         target = f"'{path}'" if file else ""
@@ -268,6 +268,12 @@ def test_a_file_runs_once_for_each_given_name(own, paste):
     assert second.exit_code is None and again.exit_code is None
 
 
-def test_an_entry_point_is_named_after_its_folder(own, paste):
-    paste(PUBLISH, file="kitchen/__main__.py")
-    assert list_connected(own) == ["kitchen"]
+@pytest.mark.parametrize(
+    ("file", "name"),
+    [("kitchen/__main__.py", "kitchen"), ("till/src/app/main.py", "till"), ("ann/app/main.py", "app")],
+)
+def test_an_entry_point_is_named_after_its_project(own, paste, file, name, tmp_path, monkeypatch):
+    for variable in ("HOME", "USERPROFILE") * (name == "app"):
+        monkeypatch.setenv(variable, str(tmp_path / "ann"))
+    paste(PUBLISH, file=file)
+    assert list_connected(own) == [name]

@@ -1,0 +1,142 @@
+"""A consumer's row is the same in the flow view and at the simple levels of the acks and stream views."""
+
+import pytest
+
+from natslab.drawing.scene import NARROW, WIDTH, Text, read_only, walk
+from natslab.playback.player import Player
+from natslab.tape.event import Ack, Drop
+from natslab.tape.tape import Tape
+from natslab.views.stream.simple import MAX_HEIGHT
+from tests.kit.wording import mentions
+from tests.views.flows import System
+from tests.views.pictures import assert_legible, keyed
+
+#: The key of the dot of a message at the consumer "c", and of the circle in it.
+DOTS = {"flow": "msg/consumer/S/c/{}/face", "acks": "msg/S/{}@c", "stream": "at/S/c/{}"}
+
+
+def draw(system, view, **settings):
+    tape = Tape()
+    for event in system.events:
+        tape.append(event)
+    scene = Player(tape, view).scene(**{"detail": False, "width": WIDTH, "mode": "paused", **settings})
+    tape.close()
+    assert_legible(scene)
+    return scene
+
+
+def list_colours(scene, count):
+    """Return the colours of the first messages at the consumer "c"; None for one without a dot."""
+    marks = keyed(scene)
+    circles = (marks.get(f"{DOTS[scene.view].format(seq)}/o") for seq in range(1, count + 1))
+    return [circle and circle.classes.split()[1] for circle in circles]
+
+
+def read(scene):
+    return " ".join(run for mark in walk(scene.marks) if isinstance(mark, Text) for run, _ in mark.runs)
+
+
+def answer(system, verb, seq):
+    return system.deliver("w", seq).add(Ack(stream="S", consumer="c", seq=seq, verb=verb, client="w"))
+
+
+def fill(count, system=None):
+    system = system or System().create()
+    for _ in range(count):
+        system.store()
+    return system
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_each_state_has_one_colour_and_one_name(view):
+    system = fill(6).deliver("w", 1).ack("w", 1).deliver("w", 2).deliver("gone", 3).kill("gone")
+    scene = draw(answer(answer(system, "nak", 4), "term", 5), view)
+    assert list_colours(scene, 6) == ["done", "flight", "retry", "retry", "dead", "stored"]
+    assert all(words in read(scene) for words in ("acked", "3 ack pending", "due again", "terminated"))
+    assert "1 pending" in read(scene)
+    rings = [
+        seq for seq in range(1, 7) if f"{DOTS[view].removesuffix('/face').format(seq)}/timer" in keyed(scene)
+    ]
+    assert rings == [2, 3]
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_a_nak_of_the_last_attempt_is_final(view):
+    scene = draw(answer(fill(1, System().create().add_consumer("c", max_deliver=1)), "nak", 1), view)
+    assert list_colours(scene, 1) == ["dead"]
+    assert "max_deliver" in read(scene) and "due again" not in read(scene)
+
+
+@pytest.mark.parametrize("view", DOTS)
+@pytest.mark.parametrize(("threshold", "colour"), [(2e9, "flight"), (9e9, "retry")])
+def test_no_redelivery_is_promised_by_a_consumer_that_may_expire_first(view, threshold, colour):
+    system = fill(1, System().create().add_consumer("c", inactive_threshold=threshold))
+    scene = draw(system.connect("w").deliver("w", 1).kill("w"), view)
+    assert list_colours(scene, 1) == [colour]
+    if view == "flow":
+        assert bool(system.draw().note) == (colour == "retry")
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_a_consumer_without_acks_has_no_count_of_them(view):
+    system = fill(2, System().create().add_consumer("c", ack_policy="none")).deliver("w", 1)
+    text = read(draw(system, view))
+    assert "delivered" in text and "1 pending" in text and "ack pending" not in text
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_the_simple_level_uses_a_wide_stage_but_is_narrow_by_default(view):
+    system = fill(12)
+    wide, narrow = draw(system, view), draw(system, view, width=None)
+    assert (wide.width, narrow.width) == (WIDTH, NARROW)
+    assert max(mark.x for mark in wide.marks if mark.message) > NARROW
+    assert draw(system, "queue").width == NARROW
+
+
+def test_the_count_of_unacked_messages_has_the_colour_of_its_dots():
+    system = fill(2).deliver("gone", 1).kill("gone")
+    sign = "consumer/S/c/key/ack pending/sign"
+    assert "retry" in keyed(system.draw())[sign].classes
+    assert "flight" in keyed(system.deliver("w", 2).draw())[sign].classes
+
+
+def test_stream_view_shows_a_removed_message_only_at_a_consumer_that_got_it():
+    system = fill(3).deliver("w", 1).ack("w", 1).add(Drop(stream="S", seq=1, why="deleted"))
+    scene = draw(system.add(Drop(stream="S", seq=2, why="deleted")), "stream")
+    assert list_colours(scene, 3) == ["done", None, "stored"]
+    assert not [key for key in keyed(scene) if key.startswith("at/S/c/2")]
+
+
+def test_stream_view_has_a_dash_for_a_filtered_message_and_aligns_its_rows():
+    marks = keyed(draw(fill(2).add_consumer("other", filter_subject="S.old"), "stream"))
+    assert "at/S/other/2/none" in marks and marks["at/S/c/2"].x == marks["msg/S/2"].x
+
+
+def test_a_consumer_of_the_last_message_per_subject_has_dashes_for_the_earlier_ones(lab):
+    lab.run("js stream add LOG --subjects 'log.>' --defaults")
+    for subject in "abb":
+        lab.run(f"nats pub log.{subject} line -J")
+    lab.run("js consumer add LOG c --pull --deliver subject --defaults")
+    lab.settle()
+    scene = lab.view("stream", "LOG").player.scene(detail=False)
+    assert {"at/LOG/c/1", "at/LOG/c/2/none", "at/LOG/c/3"} <= keyed(scene).keys()
+    assert "not for" in read(scene)
+    assert lab.run("js consumer next LOG c --count 3 --wait 0s").seqs == [1, 3]
+
+
+@pytest.mark.parametrize(("count", "named"), [(4, 4), (6, 6), (50, 6)])
+def test_stream_view_fits_the_pane_with_many_consumers(count, named):
+    system = fill(3)
+    for i in range(1, count):
+        system.add_consumer(f"c{i}")
+    scene = draw(system, "stream", width=NARROW)
+    assert all(list_colours(scene, 3)) and scene.height <= MAX_HEIGHT
+    assert sum(key.startswith("reader/") and key.endswith("/name") for key in keyed(scene)) == named
+    assert count == named or mentions(read(scene), count - named)
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_a_read_only_view_keeps_its_dots(view):
+    scene = draw(fill(1), view)
+    scene.marks = read_only(scene.marks)
+    assert list_colours(scene, 1) == ["stored"]
