@@ -259,7 +259,8 @@ export class LessonPane extends Panel {
     const listed = [...picker.options].slice(1).map(({ value, textContent }) => [value, textContent]);
     if (views.length && JSON.stringify(listed) !== JSON.stringify(views.map(({ name, title }) => [name, title]))) {
       const chosen = views.some(({ name }) => name === picker.value) ? picker.value : '';
-      picker.replaceChildren(followOption, ...views.map(({ name, title }) => h('option', { value: name }, title)));
+      const options = views.map(({ name, title }) => h('option', { value: name }, title));
+      picker.replaceChildren(followOption, h('optgroup', { label: this.services.trans.__('Always show') }, ...options));
       picker.value = chosen;
     }
     picker.hidden = !views.length;
