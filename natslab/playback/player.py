@@ -355,7 +355,8 @@ class Player(Reader):
             saved = state.now, state.mode, state.selection, state.width
             state.now, state.mode, state.selection = max(state.now, now or 0.0), mode, selection
             state.detail = detail or not self.has_simple_level
-            state.width = width if state.detail or hasattr(self.view, "WIDE_SIMPLE") else NARROW
+            is_wide_simple = width == WIDTH and hasattr(self.view, "WIDE_SIMPLE")
+            state.width = width if state.detail or is_wide_simple else NARROW
             try:
                 yield state
             finally:

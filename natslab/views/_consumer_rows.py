@@ -12,6 +12,7 @@ from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
+from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, last_per_subject
 from natslab.views._contract import ViewState
 
@@ -29,7 +30,7 @@ COLOURS = {
 LEGEND_LINE = 14.0
 _SIGN, _GAP = 13.0, 9.0  # the room for a legend entry's colour, and between two entries
 
-Entry = tuple[str, str]  # of a legend: a colour, or "none" for the dash, and its words
+Entry = tuple[str, str]  # of a legend: a colour, or "none" or "unknown" for those signs, and its words
 
 
 class Status(NamedTuple):
@@ -49,6 +50,11 @@ class Status(NamedTuple):
         return f"{message} {verb} {self.words} at {short_name(consumer.name)}."
 
 
+def list_consumers(state: ViewState, stream: str) -> list[Consumer]:
+    """Return a stream's consumers, except those through which the server feeds a mirror or source."""
+    return [each for each in state._ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
+
+
 def is_abandoned(state: ViewState, consumer: Consumer, seq: int) -> bool:
     """Return whether a view's story says that a message's latest worker has gone without answering it."""
     stream = state.observed.context.streams.get(consumer.stream) if state.observed else None
@@ -60,6 +66,8 @@ def find_status(state: ViewState, consumer: Consumer, seq: int, has_worker_left:
     """Return a message's state at a consumer. It is due again as soon as its worker has left."""
     cell = consumer.cells.get(seq)
     words = _WORDS.get(consumer.shown(cell, state.now) if cell else state._ledger.status(consumer, seq), "")
+    if words == "done" and not state._ledger.streams[consumer.stream].holds(seq):
+        return Status("removed")  # perhaps by a purge, before any delivery
     if consumer.ack == "none" and words in ("acked", "done"):
         return Status("delivered")
     if cell is None:
@@ -74,14 +82,14 @@ def find_status(state: ViewState, consumer: Consumer, seq: int, has_worker_left:
     return Status(words, (last.ended if cell.state == "nak" else last.since, due))
 
 
-def _is_excluded(state: ViewState, consumer: Consumer, seq: int) -> bool:
+def is_excluded(state: ViewState, consumer: Consumer, seq: int) -> bool:
     """Return whether a message is known not to be for a consumer, because of its filter or its start."""
     subjects = state._ledger.streams[consumer.stream].subjects
     if seq in subjects and not consumer.wants(subjects[seq]):
         return True
     newest = last_per_subject(state._ledger, consumer) if consumer.newest and seq in subjects else ()
     is_replaced = any(other > seq and subjects[other] == subjects[seq] for other in newest)
-    return is_replaced or seq < consumer.first or seq <= consumer._passed
+    return is_replaced or seq < consumer.first
 
 
 def count_progress(state: ViewState, consumers: list[Consumer]) -> dict[str, str]:
@@ -120,7 +128,7 @@ def draw_name_and_counts(
 def draw_absence(key: str, at: Point, state: ViewState, consumer: Consumer, seq: int, message: str) -> Mark:
     """Return the sign for a message without a status: a dash if it is not for the consumer, or else "?"."""
     x, y = at
-    if not _is_excluded(state, consumer, seq):
+    if not is_excluded(state, consumer, seq):
         title = f"natslab does not know whether {message} is for this consumer."
         return label(f"{key}/unknown", x, y + 4, "?", "t12 ink3 middle", title=title)
     return _draw_dash(f"{key}/none", x, y, f"This consumer's filter or start excludes {message}.")
@@ -166,6 +174,8 @@ def draw_legend(pen: Pen, lines: list[list[Entry]], at: Point, width: float, aft
             key = f"key/{text.lstrip('≈0123456789 ').partition(' in ')[0]}"
             if colour == "none":
                 pen.add(_draw_dash(f"{pen.key}/{key}/sign", x + 4.5, y - 4))
+            elif colour == "unknown":
+                pen.label(f"{key}/sign", x + 4.5, y, "?", "t11 ink3 middle")
             else:
                 paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
                 pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)

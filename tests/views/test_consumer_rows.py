@@ -1,5 +1,7 @@
 """A consumer's row is the same in the flow view and at the simple levels of the acks and stream views."""
 
+from itertools import pairwise
+
 import pytest
 
 from natslab.drawing.scene import NARROW, WIDTH, Text, read_only, walk
@@ -29,7 +31,7 @@ def list_colours(scene, count):
     """Return the colours of the first messages at the consumer "c"; None for one without a dot."""
     marks = keyed(scene)
     circles = (marks.get(f"{DOTS[scene.view].format(seq)}/o") for seq in range(1, count + 1))
-    return [circle and circle.classes.split()[1] for circle in circles]
+    return [circle and circle.classes.split()[:2][-1] for circle in circles]
 
 
 def read(scene):
@@ -140,3 +142,62 @@ def test_a_read_only_view_keeps_its_dots(view):
     scene = draw(fill(1), view)
     scene.marks = read_only(scene.marks)
     assert list_colours(scene, 1) == ["stored"]
+
+
+def report(system, delivered, **config):
+    """Report that the consumer "c" has finished with messages whose deliveries were not seen."""
+    at = {"consumer_seq": delivered, "stream_seq": delivered}
+    config = {"ack_wait": 5e9, "deliver_policy": "all", **config}
+    data = {"stream": "S", "name": "c", "config": config, "delivered": at, "ack_floor": at}
+    return system.snap("consumer", data)
+
+
+@pytest.mark.parametrize("view", DOTS)
+@pytest.mark.parametrize(("policy", "word"), [("explicit", "done"), ("none", "delivered")])
+def test_a_message_whose_ack_was_not_seen_is_not_called_acked(view, policy, word):
+    scene = draw(report(fill(2), 2, ack_policy=policy), view)
+    assert list_colours(scene, 2) == ["done", "done"]
+    assert word in read(scene).split() and "acked" not in read(scene).split()
+
+
+@pytest.mark.parametrize("view", DOTS)
+def test_a_last_attempt_is_not_due_again_when_its_worker_dies(view):
+    system = fill(1, System().create().add_consumer("c", max_deliver=1)).connect("w").deliver("w", 1)
+    assert list_colours(draw(system.kill("w"), view), 1) == ["flight"]
+
+
+def test_a_message_that_was_read_with_an_earlier_filter_is_unknown():
+    scene = draw(report(report(fill(2), 2), 2, filter_subject="S.new"), "stream")
+    assert "at/S/c/1/unknown" in keyed(scene) and "unknown" in read(scene) and "not for" not in read(scene)
+
+
+def test_a_purged_job_is_not_drawn_as_done(lab):
+    lab.run("js stream add S --subjects job --retention work --defaults")
+    lab.run("js consumer add S c --pull --defaults")
+    lab.run("nats pub job x --count 4 -J")
+    lab.run("js consumer next S c")
+    lab.run("js stream purge S --keep 1 -f")
+    lab.settle()
+    colours = list_colours(lab.view("acks", "S").player.scene(detail=False, width=600), 4)
+    assert (colours[0], colours[3]) == ("done", "stored") and "done" not in colours[1:]
+
+
+def test_a_work_queues_caption_has_the_words_of_the_consumers_dot():
+    system = answer(fill(1, System().create(retention="workqueue")), "nak", 1)
+    assert read(draw(system, "stream")).count("due again") == 2
+
+
+def test_stream_view_leaves_out_the_consumers_of_mirrors():
+    scene = draw(fill(1).add_consumer("JS_MIRROR_x").add_consumer("none"), "stream")
+    assert "JS_MIRROR" not in read(scene) and "not for" not in read(scene)
+
+
+def test_long_sequences_get_stretched_dots_without_rings_that_do_not_overlap():
+    system = System().create()
+    system.stored["S"] = 9_999_990
+    marks = keyed(draw(fill(12, system).deliver("w", 10_000_002), "stream", width=NARROW))
+    dots = [
+        (mark.x, marks[f"{key}/o"].w) for key, mark in marks.items() if key.startswith("at/") and mark.message
+    ]
+    assert len(dots) > 2 and all(b - a >= (w + v) / 2 for (a, w), (b, v) in pairwise(dots))
+    assert not any(key.endswith("/timer") for key in marks)

@@ -165,3 +165,15 @@ def test_long_names_keep_what_tells_them_apart(names, ends):
     ]
     assert shown[0] != shown[1] and all(map(str.endswith, shown, ends))
     assert all(name[-12:] in " ".join(flow.describe(system.add(after=60).state)) for name in names)
+
+
+def test_long_names_with_the_same_end_keep_their_beginning():
+    system = System()
+    for team in ("inventory", "notification"):
+        system.connect(worker := f"{team}-service-worker", "jobs")
+        system.publish("jobs", worker, by=f"{team}-service-publisher")
+    marks = keyed(system.draw(width=NARROW))
+    assert (
+        len({mark.runs[0][0] for key, mark in marks.items() if "-service-" in key and key.endswith("/name")})
+        == 4
+    )

@@ -203,6 +203,7 @@ export class Stage {
       }
       setLayout();
       this.picture.skipTransitions = true;
+      this.sizing.fit(this.info.width, this.preferences.fontScale); // the layout decides which width to request
       kernel.requestScene();
     };
     if (isInCell) {

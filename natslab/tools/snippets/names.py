@@ -65,7 +65,9 @@ def choose_naming(lab: Lab, source: Source, arguments: Sequence[str], given: str
             name = name.rstrip("_")
         return clean(name)
 
-    return Naming(given, convert, clean(_name_file(source.path.absolute()) if source.path else ""))
+    return Naming(
+        given, convert, clean(_name_file(Path(os.path.abspath(source.path))) if source.path else "")
+    )
 
 
 def _name_file(path: Path) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 import heapq
 from itertools import chain, islice, zip_longest
 
-from natslab.tape.event import COPYING_CONSUMERS
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.views._consumer_rows import (
     COLOURS,
@@ -13,6 +12,7 @@ from natslab.views._consumer_rows import (
     Status,
     count_progress,
     find_status,
+    list_consumers,
     list_exceptions,
     wrap_legend,
 )
@@ -20,11 +20,6 @@ from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
 from natslab.views.flow.state import Channel, State
 
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
-
-
-def list_consumers(state: State, stream: str) -> list[Consumer]:
-    """Return a stream's consumers, except those through which the server feeds a mirror or source."""
-    return [each for each in state._ledger.of_stream(stream) if not each.name.startswith(COPYING_CONSUMERS)]
 
 
 def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:

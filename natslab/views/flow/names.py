@@ -19,11 +19,15 @@ def shorten_for_sentence(name: str) -> str:
 
 
 def fit_name(name: str, others: Iterable[str], room: float) -> tuple[str, str]:
-    """Return a name and its font for `room` pixels. A long one loses the first words that others share."""
+    """Return a name and its font for `room` pixels.
+
+    A long one loses the first words that it shares with another, unless the rest could be another's too.
+    """
     if text_width(name, _FONTS[-1]) > room:
         starts = [match.start() for match in _WORD_START.finditer(name[:200])]
-        alike = [each for each in others if starts and each != name and each.startswith(name[: starts[0]])]
-        shared = [i for i in starts if alike and all(each.startswith(name[:i]) for each in alike)]
-        name = f"…{name[shared[-1] :]}" if shared else name
+        others = [each for each in others if each != name]
+        shared = (i for i in starts if any(each.startswith(name[:i]) for each in others))
+        cuts = [i for i in shared if not any(each.endswith(name[i:]) for each in others)]
+        name = f"…{name[cuts[-1] :]}" if cuts else name
     font = next((each for each in _FONTS if text_width(name, each) <= room), "t11 w6")
     return fit(name, room, font, 6), font

@@ -7,11 +7,11 @@ from msgspec.structs import replace
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import short_name, shorten
-from natslab.views._consumer_rows import count_progress
+from natslab.views._consumer_rows import count_progress, list_consumers
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
 from natslab.views.flow.cluster import find_group
-from natslab.views.flow.consumers import choose_consumer, list_consumers
+from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.dots import name_message
 from natslab.views.flow.exchanges import choose_exchange, describe_exchange
 from natslab.views.flow.gaps import has_unknown_sender

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen
-from natslab.drawing.text import short_name, text_width
+from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.ledger.records import Consumer
 from natslab.views._consumer_rows import (
     COLOURS,
@@ -15,6 +15,8 @@ from natslab.views._consumer_rows import (
     draw_name_and_counts,
     find_status,
     is_abandoned,
+    is_excluded,
+    list_consumers,
     list_exceptions,
     wrap_legend,
 )
@@ -27,11 +29,12 @@ MAX_ROWS, MAX_LARGE_ROWS = 6, 4
 #: The room above a row's name, from there to its dots' centres, and their radius.
 _LARGE, _SMALL = (20, 22, 13), (18, 15, 9)
 _USUAL = ("acked", "done", "delivered", "ack pending", "pending")  # in the legend's order
+_EXCLUDED, _UNKNOWN = "not for this consumer", "unknown"
 
 
 def draw_consumers(pen: Pen, state: State, stream: Stream, belt: Belt, y: float) -> float:
     """Draw a stream's consumers and their legend below `y`, and return the y below them."""
-    consumers, right = state._ledger.of_stream(stream.name), state.width - belt.left
+    consumers, right = list_consumers(state, stream.name), state.width - belt.left
     above, below, radius = _LARGE if len(consumers) <= MAX_LARGE_ROWS else _SMALL
     statuses: list[Status] = []
     y += 6 * bool(consumers)
@@ -52,7 +55,9 @@ def draw_consumers(pen: Pen, state: State, stream: Stream, belt: Belt, y: float)
     present = {each.words for each in statuses}
     entries = [(COLOURS[words], words) for words in _USUAL if words in present]
     entries += list_exceptions(statuses, state.now)
-    entries += [("none", "not for this consumer")] * any(mark.key.endswith("/none") for mark in pen.marks)
+    entries += [
+        (sign, words) for sign, words in (("none", _EXCLUDED), ("unknown", _UNKNOWN)) if words in present
+    ]
     lines = wrap_legend(entries, right - belt.left)
     legend = Pen(f"legend/{stream.name}")
     y = draw_legend(legend, lines, (belt.left, y + 6 * bool(lines)), right - belt.left)
@@ -63,7 +68,7 @@ def draw_consumers(pen: Pen, state: State, stream: Stream, belt: Belt, y: float)
 def _draw_message(
     pen: Pen, state: State, consumer: Consumer, column: Column, y: float, radius: float
 ) -> Status:
-    """Draw a consumer's state of a column's message, and return that state."""
+    """Draw a consumer's state of a column's message, and return it, or the words for its sign."""
     seq, key = column.first, f"at/{consumer.key}/{column.first}"
     if column.kind == "rest":
         pen.label(f"{key}/rest", column.x, y + 2, "…", "t12 ink3 middle")
@@ -73,9 +78,10 @@ def _draw_message(
     status = find_status(state, consumer, seq, is_abandoned(state, consumer, seq))
     if not status.words:
         pen.add(draw_absence(key, (column.x, y), state, consumer, seq, f"message {format_int(seq)}"))
-        return status
-    dot, radius, width = Pen(key), min(radius, column.w / 2), text_width(str(seq), "t12") + 4
-    draw_face(dot, 0, 0, radius, str(seq), status.colour, width=width)
+        return Status(_EXCLUDED if is_excluded(state, consumer, seq) else _UNKNOWN)
+    dot, text = Pen(key), fit(str(seq), column.w, "t12")
+    radius, width = min(radius, column.w / 2), min(column.w, text_width(text, "t12") + 4)
+    draw_face(dot, 0, 0, radius, text, status.colour, width=width)
     if status.span and width <= 2 * radius:
         draw_timer(dot, 0, 0, radius, status.colour, status.span)
     title, message = status.describe(f"Message {format_int(seq)}", consumer), f"{consumer.stream} {seq}"

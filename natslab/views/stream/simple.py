@@ -8,6 +8,7 @@ from natslab.drawing.scene import NARROW, RECENTLY, WIDTH, Action, Flight, Group
 from natslab.drawing.shapes import px
 from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._captions import Caption, draw_captions
+from natslab.views._consumer_rows import find_status, is_abandoned
 from natslab.views._contract import describe_outage
 from natslab.views._dots import choose_font, draw_face, draw_timer
 from natslab.views.stream import glyphs
@@ -92,7 +93,7 @@ def describe_rule(stream: Stream) -> str:
     return next(iter(rules.values()), "no limit on the number, total size or age of its messages")
 
 
-def _describe_wait(stream: Stream, slot: Slot) -> str:
+def _describe_wait(state: State, stream: Stream, slot: Slot) -> str:
     """Return the caption of a stored message: what it waits for, or what is special about it, or ""."""
     if stream.limits.retention == "limits":
         if slot.marker or slot.ttl > 0:
@@ -106,6 +107,10 @@ def _describe_wait(stream: Stream, slot: Slot) -> str:
     if not names:
         return "done"
     if stream.limits.retention == "workqueue":
+        consumer = state._ledger.find(stream.name, names[0])
+        status = consumer and find_status(state, consumer, slot.seq, is_abandoned(state, consumer, slot.seq))
+        if status and status.words == "due again":
+            return "due\nagain"
         return "ack\npending" if awaits_ack(stream, slot) else "pending"
     return f"kept for\n{short_name(names[0], 12) if len(names) == 1 else f'{len(names)} consumers'}"
 
@@ -196,7 +201,7 @@ class _Strip:
         if column.kind == "rest":
             return ""
         if column.kind == "slot":
-            return _describe_wait(self.stream, self.stream.slots[column.first])
+            return _describe_wait(self.state, self.stream, self.stream.slots[column.first])
         records = [g for g in self.stream.gone if g.seq <= column.last and column.first <= g.last]
         why = records[0].why if len({g.why for g in records}) == 1 else ""
         if why not in SHORT_REASONS:

@@ -270,7 +270,7 @@ def test_a_file_runs_once_for_each_given_name(own, paste):
 
 @pytest.mark.parametrize(
     ("file", "name"),
-    [("kitchen/__main__.py", "kitchen"), ("till/src/app/main.py", "till"), ("ann/app/main.py", "app")],
+    [("kitchen/__main__.py", "kitchen"), ("till/src/app/../app/main.py", "till"), ("ann/app/main.py", "app")],
 )
 def test_an_entry_point_is_named_after_its_project(own, paste, file, name, tmp_path, monkeypatch):
     for variable in ("HOME", "USERPROFILE") * (name == "app"):
