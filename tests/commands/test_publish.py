@@ -10,7 +10,7 @@ from typing import Any
 
 import pytest
 
-from natslab.commands.core.trace import parse_hops
+from natslab.commands.core.trace import _is_complete, parse_hops
 from natslab.errors import (
     ClientError,
     CommandError,
@@ -267,3 +267,12 @@ class TestTrace:
         line = f"trace tr.c -s nats://127.0.0.1:{port} --user {user} --password {lab.login['password']}"
         result = go(line)
         assert [h.name for h in result.egress] == ["ear"]
+
+
+def test_a_trace_is_incomplete_until_the_server_in_the_middle_has_reported():
+    def report(path, hops):
+        return {"hops": hops, "request": {"header": {"Nats-Trace-Hop": [path]}}}
+
+    first, middle, last = report("", 1), report("1", 1), report("1.1", 0)
+    assert not any(map(_is_complete, ([], [first], [last], [first, last], [middle, last])))
+    assert _is_complete([last, first, middle])

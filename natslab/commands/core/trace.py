@@ -116,7 +116,9 @@ def _is_complete(events: list[dict[str, Any]]) -> bool:
 
     The reports take different routes, so they arrive in any order.
     """
-    return any(not _hop_path(e) for e in events) and len(events) > sum(int(e.get("hops", 0)) for e in events)
+    paths = [_hop_path(e) for e in events]
+    has_senders = all(path[:-1] in paths for path in paths)
+    return has_senders and len(events) > sum(int(e.get("hops", 0)) for e in events)
 
 
 def _hop_path(event: dict[str, Any]) -> list[int]:
