@@ -18,12 +18,12 @@ INSTALL_INPUTS := pyproject.toml hatch_build.py $(wildcard labextension/*.json n
 NODE_MODULES := labextension/node_modules/.package-lock.json
 LINT_MODULES := labextension/lint/node_modules/.package-lock.json
 WITH_NODE = PATH="$(abspath $(BIN)):$$PATH"
-GATE := lint fast lessons slow alone features
+GATE := lint fast lessons nbval slow alone features
 # Each part of the gate records the duration of its tests. `quick`, `live` and `unit` look for unused snapshots.
 IN_GATE = -q -p natslab.cli.quick_nbval --snapshot-disable-unused --junitxml=build/junit/$@.xml
 TIERS := lint quick live notebooks browser alone
 # The first track, and the first lesson that pictures each of the views routing, queue, acks and raft.
-FIRST_LESSONS := $(wildcard $(patsubst %,notebooks/%-*.ipynb,24 13 04 03 01 00))
+FIRST_LESSONS := $(wildcard $(patsubst %,natslab/notebooks/%-*.ipynb,24 13 04 03 01 00))
 NO_BROWSER := tests --ignore=tests/browser --ignore=tests/benchmarks --ignore=tests/data --ignore=tests/windows
 SERVER_TESTS := $(NO_BROWSER) --ignore=tests/notebooks
 
@@ -40,7 +40,7 @@ unexport PYTHONDONTWRITEBYTECODE
 unexport VIRTUAL_ENV CONDA_PREFIX
 
 .PHONY: help lab test gate test-all check ruff lint format fast slow quick live alone unit oldest nbval notebooks
-.PHONY: lessons features browser coverage soak binder windows eslint bench docs site snapshots pictures build clean
+.PHONY: lessons features browser coverage soak binder windows eslint bench docs site snapshots book pictures build clean
 
 help:  ## list the targets
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -146,14 +146,14 @@ oldest:  ## run unit with the oldest packages that pyproject.toml allows
 	PIP_CONSTRAINT=$(VENV)-oldest/constraints.txt $(MAKE) $(VENV)-oldest/.installed VENV=$(VENV)-oldest
 	$(MAKE) unit VENV=$(VENV)-oldest
 
-nbval: $(STAMP)  ## run every lesson, and compare its outputs with the stored ones
-	$(BIN)/pytest --nbval notebooks/ -q -n $(WORKERS) --dist loadfile
+nbval: $(STAMP)  ## run the book in notebooks/, and compare its outputs with the stored ones
+	$(BIN)/pytest --nbval notebooks/ $(IN_GATE) -n $(WORKERS) --dist loadfile $(T)
 
 # The plugin of IN_GATE must be loaded before the other one imports nbformat.
-lessons: $(STAMP)  ## run nbval, and check every step of the lessons' replays; T='-k 04-' selects lessons
-	$(BIN)/python -m pytest --nbval notebooks/ $(IN_GATE) -p tests.replays.under_nbval -n $(WORKERS) --dist loadfile $(T)
+lessons: $(STAMP)  ## run the lessons' sources, and check every step of their replays; T='-k 04-' selects lessons
+	$(BIN)/python -m pytest --nbval natslab/notebooks/ $(IN_GATE) -p tests.replays.under_nbval -n $(WORKERS) --dist loadfile $(T)
 
-notebooks: lessons  ## run lessons, and try the lessons' tasks and review questions
+notebooks: lessons nbval  ## run lessons and nbval, and try the lessons' tasks and review questions
 	$(PYTEST) -q -n $(WORKERS) --maxschedchunk 1 -m 'not soak' tests/notebooks
 
 features: $(STAMP) $(NODE_MODULES)  ## run one browser test for each feature that a learner meets
@@ -204,6 +204,7 @@ docs: $(STAMP)  ## generate the command reference and index, the lists of lesson
 	$(BIN)/python -m natslab.course.lessons.reference
 	$(BIN)/python -m natslab.explain.reference
 	$(BIN)/python -m tests.kit.worker_file
+	$(MAKE) --no-print-directory book
 
 # Only make's command line sets these, not the environment; make exports them to the recipe.
 LESSONS :=
@@ -216,6 +217,9 @@ site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records onl
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
 	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
+
+book: $(STAMP)  ## generate notebooks/ from the lessons' sources
+	$(BIN)/python -m natslab.course.book notebooks
 
 pictures: $(STAMP)  ## store the outputs of the lessons that changed, and the images in the docs; T=24, T=raft or T=views forces some
 	$(BIN)/python -m tests.browser.pictures $(T)

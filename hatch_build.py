@@ -39,7 +39,7 @@ SOURCES = (
 )
 #: JupyterLab provides the extension's other packages at run time, so only the type check needs them.
 BUNDLERS = ("@jupyter/builder", "@jupyterlab/core-meta", "esbuild")
-#: The course in notebooks/. Lessons that are run in that folder write other files there.
+#: The course in natslab/notebooks/. Lessons that are run in that folder write other files there.
 COURSE = ("[0-9][0-9]-*.ipynb", "course.toml", "sanitize.cfg")
 #: A partial stub package (PEP 561), which type checkers lay over natslab.
 STUBS = "natslab-stubs"
@@ -61,12 +61,11 @@ class CustomBuildHook(BuildHookInterface[Any]):
         if self.target_name == "wheel":
             stubs = _write_stubs(Path(self.root), Path(self._generated.name, STUBS))
             build_data["force_include"][str(stubs)] = STUBS
-        if version == "standard":  # an editable install reads notebooks/
-            target = "natslab/notebooks" if self.target_name == "wheel" else "notebooks"
-            for path in _find_files(Path(self.root, "notebooks"), COURSE):
+        if version == "standard":
+            for path in _find_files(Path(self.root, "natslab/notebooks"), COURSE):
                 is_compacted = self.target_name == "wheel" and path.suffix == ".ipynb"
                 source = _compact(path, Path(self._generated.name)) if is_compacted else path
-                build_data["force_include"][str(source)] = f"{target}/{path.name}"
+                build_data["force_include"][str(source)] = f"natslab/notebooks/{path.name}"
 
     def finalize(self, version: str, build_data: dict[str, Any], artifact_path: str) -> None:
         """Remove the generated files, and compress a wheel further than hatchling can."""
@@ -169,7 +168,7 @@ def _compact(notebook: Path, folder: Path) -> Path:
     copy, content = folder / notebook.name, json.loads(notebook.read_bytes())
     for output in (output for cell in content.get("cells", ()) for output in cell.get("outputs", ())):
         for fields in output, output.get("data", {}):
-            for key in fields.keys() & {"text", "text/plain", "text/html", "image/svg+xml"}:
+            for key in fields.keys() & {"text", "text/plain", "text/html"}:
                 fields[key] = "".join(fields[key])
     text = json.dumps(content, separators=(",", ":"), ensure_ascii=False)
     copy.write_bytes(text.encode())

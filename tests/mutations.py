@@ -78,7 +78,7 @@ def covering_commands(condition, data):
     names = {re.sub(r" \((setup|call|teardown)\)$", "", context.split("|")[0]) for context in contexts}
     tests = sorted(name for name in names if name.startswith("tests/"))
     lessons = sorted({name.partition("::")[0] for name in names if ".ipynb::" in name} - {*tests})
-    lessons = [name for name in lessons if (ROOT / "notebooks" / name).exists()]
+    lessons = [name for name in lessons if (ROOT / "natslab/notebooks" / name).exists()]
     words = set(re.findall(r"[a-z]{2,}", str(condition.path.with_suffix(""))))
     sizes = Counter(test.partition("::")[0] for test in tests)
 
@@ -91,7 +91,7 @@ def covering_commands(condition, data):
     # A whole file also has the tests that assert what a shared fixture or a cache computed earlier.
     selections = [selection for selection in (tests[:MAX_TESTS], files[:MAX_FILES]) if selection]
     return [[*PYTEST, *selection] for selection in selections] + [
-        [sys.executable, "-m", "natslab", "test", f"notebooks/{name}"] for name in lessons[:MAX_LESSONS]
+        [sys.executable, "-m", "natslab", "test", name] for name in lessons[:MAX_LESSONS]
     ]
 
 

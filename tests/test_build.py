@@ -135,7 +135,11 @@ def test_node_that_cannot_require_es_modules_is_not_used(monkeypatch):
 def test_files_that_lessons_write_are_not_packaged(project):
     course = {"00-first.ipynb", "course.toml", "sanitize.cfg"}
     write_files(
-        project / "notebooks", *course, "lesson-30/app.creds", "natslab-progress.jsonl", "Untitled.ipynb"
+        project / "natslab/notebooks",
+        *course,
+        "lesson-30/app.creds",
+        "natslab-progress.jsonl",
+        "Untitled.ipynb",
     )
     (wheel,) = WheelBuilder(str(project)).build(versions=["standard"])
     (sdist,) = SdistBuilder(str(project)).build()

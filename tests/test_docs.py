@@ -108,7 +108,14 @@ def test_readme_lists_every_page() -> None:
 def test_nothing_installs_natslab_from_a_package_index() -> None:
     # The name is not ours there, so anyone could publish a package under it.
     by_name = re.compile(r"(pip install|uv add|tool install|uvx) ([-\w]+ )*['\"]?natslab(?![-\w]|\S* @ )")
-    patterns = "*.md", "docs/*.md", "notebooks/*.ipynb", "natslab/**/*.py", "labextension/src/**/*.ts*"
+    patterns = (
+        "*.md",
+        "docs/*.md",
+        "notebooks/*.ipynb",
+        "natslab/notebooks/*.ipynb",
+        "natslab/**/*.py",
+        "labextension/src/**/*.ts*",
+    )
     paths = [path for pattern in patterns for path in ROOT.glob(pattern)]
     assert not [path for path in paths if by_name.search(path.read_text(encoding="utf-8"))]
 
@@ -116,7 +123,7 @@ def test_nothing_installs_natslab_from_a_package_index() -> None:
 def test_every_lesson_is_listed() -> None:
     lessons = text_of(ROOT / "docs" / "lessons.md")
     assert [
-        p.name for p in (ROOT / "notebooks").glob("*.ipynb") if f"notebooks/{p.name}" not in lessons
+        p.name for p in (ROOT / "natslab/notebooks").glob("*.ipynb") if f"notebooks/{p.name}" not in lessons
     ] == []
 
 
@@ -126,7 +133,7 @@ def test_every_capability_cites_a_checked_lesson_cell() -> None:
     assert len(rows) == page.count("/notebooks/"), "a row has a capability, a lesson and a cell"
     proofs = {
         (path.name, cell["id"])
-        for path in (ROOT / "notebooks").glob("*.ipynb")
+        for path in (ROOT / "natslab/notebooks").glob("*.ipynb")
         for cell in json.loads(text_of(path))["cells"]
         if "check" in cell["metadata"].get("tags", [])
         or "".join(cell["source"]).startswith(
@@ -158,7 +165,7 @@ def test_capabilities_are_grouped_by_the_chapters_of_the_course(tmp_path: Path) 
         (title, list(dict.fromkeys(re.findall(r"notebooks/(.+?)\.ipynb", rows))))
         for title, rows in sections.items()
     ]
-    chapters = tomllib.loads(text_of(ROOT / "notebooks" / "course.toml"))["chapters"]
+    chapters = tomllib.loads(text_of(ROOT / "natslab/notebooks" / "course.toml"))["chapters"]
     assert listed == [(chapter["title"], list(chapter["lessons"])) for chapter in chapters]
     assert new_row in sections["Security"]
     assert page.count(".ipynb)") == text_of(ROOT / "docs" / "capabilities.md").count(".ipynb)") + 1

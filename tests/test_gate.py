@@ -55,4 +55,9 @@ def test_each_test_runs_once_whatever_its_markers(runs):
 def test_every_lesson_runs_with_its_replays(runs):
     (run,) = (run for run in runs if "tests.replays.under_nbval" in (run.p or ()))
     assert run.nbval and run.expression == "True"
-    assert all(collects(run, Path("notebooks", path.name)) for path in (ROOT / "notebooks").glob("*.ipynb"))
+    assert all(collects(run, path.relative_to(ROOT)) for path in ROOT.glob("natslab/notebooks/*.ipynb"))
+
+
+def test_the_book_runs(runs):
+    (run,) = (run for run in runs if collects(run, Path("notebooks/00-meet-the-lab.ipynb")))
+    assert run.nbval and run.expression == "True"

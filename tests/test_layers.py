@@ -39,6 +39,7 @@ ORDER = [
     "tools.explorer tools.snippets",
     "commands",
     "course.lessons",
+    "course.book",
     "course.server_extension",
     "course.challenges course.crash_tests course.playground course.practice_systems",
     "course.classroom",

@@ -43,10 +43,10 @@ def wheel(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.slow
 def test_the_wheel_is_complete(wheel: Path) -> None:
     names = zipfile.ZipFile(wheel).namelist()
-    lessons = {f"natslab/notebooks/{p.name}" for p in (ROOT / "notebooks").glob("*.ipynb")}
+    lessons = {f"natslab/notebooks/{p.name}" for p in (ROOT / "natslab/notebooks").glob("*.ipynb")}
     assert len(lessons) >= 5
     for name in lessons:
-        source = ROOT / name.removeprefix("natslab/")
+        source = ROOT / name
         assert nbformat.reads(zipfile.ZipFile(wheel).read(name), 4) == nbformat.read(source, 4)
     assert {
         "_natslab_pytest.py",

@@ -23,7 +23,7 @@ def read_texts():
     """Return the manual, which includes the commands' help, the lessons and the reference, by name."""
     pages = [ROOT / "README.md", *ROOT.glob("docs/*.md")]
     texts = {page.name: page.read_text(encoding="utf-8") for page in pages if page.name != "architecture.md"}
-    for lesson in ROOT.glob("notebooks/*.ipynb"):
+    for lesson in ROOT.glob("natslab/notebooks/*.ipynb"):
         texts[lesson.name] = "\n".join(map(source_of, read_json(lesson)["cells"]))
     for name, target, members in ENTRIES:
         documented = [target, *(getattr(target, member) for member in members)]

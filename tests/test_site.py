@@ -16,6 +16,7 @@ from bs4 import BeautifulSoup
 from markdown_it import MarkdownIt
 
 from natslab.course.authoring.skeleton import write_skeleton
+from natslab.course.book.files import read_illustrated
 from natslab.course.lessons import notebook_file
 from natslab.course.lessons.lessons import catalogue, shipped
 from natslab.course.lessons.search import Index, read_lesson, split_excerpt
@@ -46,10 +47,10 @@ def read_page(root: Path, name: str) -> BeautifulSoup:
 def built(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = tmp_path_factory.mktemp("repository")
     (root / "docs").mkdir()
-    (root / "notebooks").mkdir()
+    (root / "natslab/notebooks").mkdir(parents=True)
     (root / "README.md").write_text(README)
     (root / "docs/guide.md").write_text(GUIDE)
-    write_skeleton(root / "notebooks/80-news")
+    write_skeleton(root / "natslab/notebooks/80-news")
     done = build(root, with_api=True)
     assert done.returncode == 0, done.stdout + done.stderr
     return root
@@ -182,7 +183,7 @@ def test_page_missing_from_the_readme_is_refused(root: Path, tmp_path: Path) -> 
 
 @pytest.mark.slow
 def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    folder, lesson = root / "build/site-cache", root / "notebooks/80-news.ipynb"
+    folder, lesson = root / "build/site-cache", root / "natslab/notebooks/80-news.ipynb"
     strict, reusing = recordings.RecordingCache(folder), recordings.RecordingCache(folder, reuse=True)
     digest = json.loads((folder / "80-news.json").read_bytes())["code_digest"]
     monkeypatch.setattr(recordings, "code_digest", lambda: digest)
@@ -198,7 +199,7 @@ def test_recording_lasts_until_code_changes(root: Path, monkeypatch: pytest.Monk
 
 @pytest.mark.soak
 def test_failing_lesson_fails_the_build(root: Path) -> None:
-    lesson = root / "notebooks/80-news.ipynb"
+    lesson = root / "natslab/notebooks/80-news.ipynb"
     lesson.write_text(lesson.read_text().replace("(1, 1)", "(1, 2)"))
     done = build(root)
     assert done.returncode == 1 and lesson.name in done.stderr
@@ -206,7 +207,7 @@ def test_failing_lesson_fails_the_build(root: Path) -> None:
 
 @pytest.mark.soak
 def test_what_if_question_without_an_answer_fails_the_build(root: Path) -> None:
-    lesson = root / "notebooks/80-news.ipynb"
+    lesson = root / "natslab/notebooks/80-news.ipynb"
     notebook = notebook_file.read(lesson)
     source = "**What if** ben is away?\n\n```diff\n- news --as ben\n+ other --as ben\n```\n\n"
     source += "<!--\nassert ben.count == 7\n# result: Ben got nothing.\n-->"
@@ -224,7 +225,7 @@ def test_what_if_question_without_an_answer_fails_the_build(root: Path) -> None:
 
 def test_unrecorded_lesson_shows_its_stored_pictures() -> None:
     name = "03-request-reply.ipynb"
-    page = LessonPage(name, notebook_file.read(shipped() / name), None)
+    page = LessonPage(name, read_illustrated(shipped() / name, ROOT / "notebooks"), None)
     assert page.files and all(path.endswith(".svg") and path in page.text for path in page.files)
 
 

@@ -21,6 +21,7 @@ def test_only_changed_or_named_lessons_and_pictures_are_written(tmp_path, monkey
     path = tmp_path / "80-news.ipynb"
     monkeypatch.setattr(pictures, "LESSONS", tmp_path)
     monkeypatch.setattr(pictures, "find_chromium", lambda: None)
+    monkeypatch.setattr(pictures, "write_book", lambda sources, book: None)
     monkeypatch.setattr(pictures, "views", lambda images: None)  # the manual's
 
     def redraws(*names):

@@ -33,7 +33,7 @@ _NO_REPOSITORY = (
     "--root",
     type=click.Path(exists=True, file_okay=False, resolve_path=True, path_type=Path),
     default=HERE.parent,
-    help="The folder with README.md, docs and notebooks.",
+    help="The folder with README.md, docs and natslab/notebooks.",
 )
 def main(lessons: str, reuse: bool, jobs: int, address: str, root: Path) -> None:
     """Build the site in build/site, recording whatever is not in build/site-cache."""
@@ -41,7 +41,7 @@ def main(lessons: str, reuse: bool, jobs: int, address: str, root: Path) -> None
     recordings = RecordingCache(cache, reuse)
     try:
         repository = Repository.parse(address) if address else None
-        for line in recordings.update(_select_lessons(root / "notebooks", lessons), jobs):
+        for line in recordings.update(_select_lessons(root / sources.LESSONS, lessons), jobs):
             click.echo(line)
         _build_site(root, site, recordings, _get_story(root, cache / "playground.json", reuse), repository)
     except NatslabError as e:
@@ -88,7 +88,7 @@ def _build_site(
                 "Fix them in the files of the same name: index.md is README.md, and a page in notebooks/ "
                 "is a lesson.",
             )
-        search.write_index(root / "notebooks", pages)
+        search.write_index(root / sources.LESSONS, pages)
         if problems := list(links.find_problems(pages)):
             raise CommandError("\n".join(["The site has broken links:", *problems]), "Fix or remove them.")
         if site.exists():

@@ -8,7 +8,7 @@ from collections.abc import Iterable, Iterator
 from itertools import groupby
 from pathlib import Path
 
-from natslab.course.lessons import notebook_file
+from natslab.course.book.files import read_illustrated
 from natslab.course.lessons.outline import Lesson, build_outline
 from natslab.errors import CommandError
 from natslab.playback import html_page
@@ -18,6 +18,7 @@ from website.playground_recording import Story
 from website.recordings import RecordingCache
 from website.repository import Repository
 
+LESSONS = "natslab/notebooks"  # their sources; the book in notebooks/ has their pictures
 COPIED = "_copied"  # the project's folder of files that go into the site unchanged
 _COURSE_PAGE = "docs/lessons.md"
 _INSTALLATION_PAGE = "docs/installation.md"
@@ -68,8 +69,8 @@ def _project_files(
     for image in root.glob("*/images/*"):
         yield image.relative_to(root).as_posix(), image.read_bytes()
 
-    paths = sorted((root / "notebooks").glob("*.ipynb"))
-    notebooks = {path.name: notebook_file.read(path) for path in paths}
+    paths = sorted((root / LESSONS).glob("*.ipynb"))
+    notebooks = {path.name: read_illustrated(path, root / "notebooks") for path in paths}
     for path in paths:
         binder_url = repository.build_binder_url(f"notebooks/{path.name}") if repository else ""
         page = LessonPage(path.name, notebooks[path.name], recordings.load(path), binder_url=binder_url)
@@ -79,7 +80,7 @@ def _project_files(
     yield f"{COPIED}/_static/player.css", html_page.stylesheet()
     yield f"{COPIED}/_static/lesson.css", html_page.lesson_stylesheet()
 
-    lessons = build_outline(root / "notebooks", notebooks).lessons
+    lessons = build_outline(root / LESSONS, notebooks).lessons
     chapters = dict(_chapter_pages(lessons))
     reference = api.build_pages()
     yield from (chapters | reference).items()

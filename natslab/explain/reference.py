@@ -58,4 +58,4 @@ def _format_code(text: str) -> str:
 
 
 if __name__ == "__main__":
-    write_atomic(Path("docs/errors.md"), build_page(Path("notebooks")))
+    write_atomic(Path("docs/errors.md"), build_page(Path("natslab/notebooks")))

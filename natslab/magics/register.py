@@ -40,6 +40,10 @@ _QUESTION = re.compile(r"^(\s*%natslab search .*\?)[ \t]*$")
 _CELL_MAGIC = re.compile(r"%%(nats|natslab|js)(?![\w?])[^\S\n]?(.*)")
 _TICK_MS = 200
 _IMPORT_TIMEOUT = 10.0  # seconds that a cell waits for the background imports; they take 0.3 s
+_BOOK_REMARK = (
+    "This edition of the lesson is made for JupyterLab with natslab's extension. Without it, you may prefer "
+    "the book, which is the folder notebooks/ in natslab's repository."
+)
 
 
 def nats(line: str, cell: str | None = None, local_ns: Mapping[str, Any] | None = None) -> Any:
@@ -220,6 +224,7 @@ class Loaded:
         self._comm_targets: CommTargets | None = None
         self._restore_interrupts: Callable[[], None] | None = None
         self._cell_errors: dict[str, str] = {}
+        self._has_suggested_book = False
         self._outputs = OutputRecorder(ip)
         print_warnings = functools.partial(display.print_warnings, None)
         shell = Shell(
@@ -400,6 +405,14 @@ class Loaded:
         """Return the level at which a lesson's picture begins, if a user runs it without a live pane."""
         if self._comm_targets is None or self._comm_targets.has_pane or not is_interactive:
             return None
+        level = self._find_lesson_level()
+        if level and self._comm_targets.lacks_workbench and not self._has_suggested_book:
+            self._has_suggested_book = True
+            display.show_remark(_BOOK_REMARK, is_aside=True)
+        return level
+
+    def _find_lesson_level(self) -> Literal["simple", "detailed"] | None:
+        """Return the level of the running cell's picture, if that belongs to a learner's copy."""
         # Colab and VS Code do not name the notebook as Jupyter does, so only the title shows a lesson there.
         request = self._get_request().get("content", {})
         title = cell_titles.find_title(request.get("code", ""))

@@ -24,7 +24,7 @@ from playwright.sync_api import Browser, Error, Page
 
 from natslab.course.authoring.kernels import jupyter_server_config
 
-LESSONS = Path(__file__).parents[2] / "notebooks"
+LESSONS = Path(__file__).parents[2] / "natslab/notebooks"
 FLAGS = [
     "--no-sandbox", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-sync",
     "--disable-background-networking", "--disable-component-update", "--disable-dev-shm-usage",

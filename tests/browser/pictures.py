@@ -1,4 +1,4 @@
-"""`make pictures`: run the lessons, store their outputs, and regenerate the docs' images.
+"""`make pictures`: run the lessons, store their outputs, and regenerate the book and the docs' images.
 
 Pictures differ from run to run and fill the repository's history, so a lesson is written only if an output
 that the tests compare has changed, or if an argument names it (`24`) or a view that it shows (`raft`).
@@ -9,6 +9,7 @@ A view's name also selects its images in docs/views.md, and `views` selects all 
 from __future__ import annotations
 
 import copy
+import json
 import subprocess
 import sys
 import tempfile
@@ -21,18 +22,22 @@ from playwright.sync_api import Browser, sync_playwright
 from natslab.commands.doctor import find_chromium
 from natslab.course.authoring.masks import Masks, open_masks
 from natslab.course.authoring.outputs import run_lesson, write_notebook
+from natslab.course.book.files import read_illustrated, write_book
+from natslab.course.lessons.lessons import shipped
 from tests import manual
 from tests.browser.animation import animation
 from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
 from tests.browser.playground.tab import SLOW, visit
+from tests.kit.checkout import ROOT
 from tests.kit.sample_programs import documented_exploration
 
+BOOK = ROOT / "notebooks"
 IMAGES = manual.VIEWS.parent / "images"
 
 
 def store(path: Path, wanted: list[str]) -> bool:
     """Run a lesson; if it has changed, or is `wanted` by name or view, write it and return True."""
-    stored = nbformat.read(path, 4)
+    stored = read_stored(path)
     with open_masks() as masks:
         notebook = run_lesson(path, env=masks.environment)
         cells = zip(notebook.cells, stored.cells, strict=True)
@@ -46,6 +51,11 @@ def store(path: Path, wanted: list[str]) -> bool:
         keep_pictures(notebook, stored, read_committed(path), redrawn=wanted)
     write_notebook(path, notebook)
     return True
+
+
+def read_stored(path: Path):
+    """Return a lesson with the pictures that the book has for it."""
+    return nbformat.reads(json.dumps(read_illustrated(path, BOOK)), 4)
 
 
 def read_committed(path: Path):
@@ -213,9 +223,10 @@ def main() -> int:
     """Regenerate everything, or the lessons and images named in the arguments. Return the exit code."""
     wanted = sys.argv[1:]
     for path in sorted(LESSONS.glob("*.ipynb")):
-        shown = set(map(view_of, pictures(nbformat.read(path, 4).cells)))
+        shown = set(map(view_of, pictures(read_stored(path).cells)))
         if not wanted or any(path.name.startswith(word) or word in shown for word in wanted):
             print(path.name, "written" if store(path, wanted) else "unchanged")
+    write_book(shipped(), BOOK)
     if not wanted or "views" in wanted:
         views([*manual.pictures()])
         fault_diagram()

@@ -60,6 +60,11 @@ def test_lesson_has_simple_pictures_with_replay(browser, tmp_path, app, without)
         nb = open_notebook(browser, jupyter, without_pane.NAME, 1366, height=768)
         if without:
             expect(nb.cell(4).locator(".jp-InputPlaceholder")).to_contain_text("Result")
+        nb.run(0)
+        nb.page.wait_for_timeout(2100)  # the time that the extension gets to connect
+        for index in (3, 6):
+            nb.run(index)
+        expect(nb.page.get_by_text("folder notebooks/")).to_have_count(len(without))
         without_pane.check_pictures(nb.run, nb.cell, jupyter.docs)
         assert nb.faults == []
         close_notebook(nb)

@@ -122,4 +122,4 @@ def test_every_lesson_link_leads_to_a_section():
 
 def test_page_of_the_manual_is_up_to_date():
     page = (ROOT / "docs/errors.md").read_text(encoding="utf-8")
-    assert page == reference.build_page(ROOT / "notebooks"), "run `make docs`"
+    assert page == reference.build_page(ROOT / "natslab/notebooks"), "run `make docs`"

@@ -23,11 +23,11 @@ def build_front_page(root: Path, *options: str) -> subprocess.CompletedProcess[s
     if not (root / "README.md").exists():
         top = (ROOT / "README.md").read_text(encoding="utf-8").partition("\n## ")[0]
         (root / "README.md").write_text(top + _TABLE, encoding="utf-8")
-        for folder in ("docs", "notebooks"):
-            (root / folder).mkdir()
+        for folder in ("docs", "natslab/notebooks"):
+            (root / folder).mkdir(parents=True)
         for name in ("installation", "lessons", "guide", "glossary"):
             (root / f"docs/{name}.md").write_text(f"# {name}\n", encoding="utf-8")
-        write_skeleton(root / "notebooks/80-news")
+        write_skeleton(root / "natslab/notebooks/80-news")
     done = build(root, "--lessons", "none", *options)
     assert done.returncode == 0, done.stdout + done.stderr
     return done

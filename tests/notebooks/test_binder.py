@@ -21,7 +21,7 @@ pytestmark = [
 ]
 
 ROOT = Path(__file__).parents[2]
-LESSONS = sorted(path.name for path in (ROOT / "notebooks").glob("*.ipynb"))
+LESSONS = sorted(path.name for path in (ROOT / "natslab/notebooks").glob("*.ipynb"))
 #: The programs that stand for repo2docker's base image, and for the packages in apt.txt.
 BASE_PROGRAMS = (
     "bash cat chmod cp curl cut diff env find git grep head ls mkdir "
@@ -79,7 +79,7 @@ def test_the_image_keeps_no_npm_files(image):
 
 @pytest.mark.parametrize("name", LESSONS)
 def test_lesson_runs(image, name, tmp_path):
-    notebook = nbformat.read(ROOT / "notebooks" / name, as_version=4)
+    notebook = nbformat.read(ROOT / "natslab/notebooks" / name, as_version=4)
     for cell in notebook.cells:
         if cell.source.startswith("%%natslab needs"):  # it prints a note if the image lacks the program
             cell.metadata["tags"] = sorted({*cell.metadata.get("tags", []), "nbval-ignore-output"})
@@ -90,7 +90,7 @@ def test_lesson_runs(image, name, tmp_path):
 @pytest.mark.parametrize("name", list(workshop.CUTS))
 def test_workshop_lesson_runs_on_one_core(image, name):
     core = str(min(os.sched_getaffinity(0)))
-    image.run(shutil.which("taskset"), "-c", core, "natslab", "test", ROOT / "notebooks" / name)
+    image.run(shutil.which("taskset"), "-c", core, "natslab", "test", ROOT / "natslab/notebooks" / name)
 
 
 def test_nbgitpuller_brings_an_added_lesson_and_keeps_the_learners_work(image):

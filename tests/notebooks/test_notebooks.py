@@ -1,4 +1,4 @@
-"""The structure of every lesson; `pytest --nbval notebooks/` runs them."""
+"""The structure of every lesson; `make lessons` runs them."""
 
 from __future__ import annotations
 
@@ -16,8 +16,9 @@ import pytest
 from natslab.course.lessons import editions, outline
 from natslab.course.lessons.lessons import catalogue
 from natslab.course.lessons.sections import sections
+from tests.kit.checkout import ROOT
 
-LESSONS = sorted((Path(__file__).parents[2] / "notebooks").glob("*.ipynb"))
+LESSONS = sorted((Path(__file__).parents[2] / "natslab/notebooks").glob("*.ipynb"))
 #: A capstone has stages instead of predictions, proofs and pictures; see tests/course/challenges.
 GUIDED = [path for path in LESSONS if "-capstone-" not in path.name]
 
@@ -45,7 +46,7 @@ def test_a_lesson_is_stored_without_errors(path: Path) -> None:
 
 @pytest.mark.parametrize("path", GUIDED, ids=lambda p: p.stem)
 def test_a_lesson_is_stored_with_its_pictures(path: Path) -> None:
-    notebook = read(path)
+    notebook = nbformat.read(ROOT / "notebooks" / path.name, as_version=4)
     pictures = [o for o in outputs(notebook) if "image/svg+xml" in o.get("data", {})]
     asked = sum(
         line.startswith(("%natslab picture", "metrics.dashboard()"))

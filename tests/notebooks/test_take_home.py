@@ -24,7 +24,7 @@ from natslab.runtime.lab import Lab
 
 def load_lesson_code(lesson: str, **given: Any) -> dict[str, Any]:
     """Execute a lesson's imports and function definitions in the namespace `given`, and return it."""
-    (path,) = (Path(__file__).parents[2] / "notebooks").glob(f"{lesson}-*.ipynb")
+    (path,) = (Path(__file__).parents[2] / "natslab/notebooks").glob(f"{lesson}-*.ipynb")
     kinds = ast.Import, ast.ImportFrom, ast.FunctionDef, ast.AsyncFunctionDef
     for cell in json.loads(path.read_bytes())["cells"]:
         if cell["cell_type"] == "code":

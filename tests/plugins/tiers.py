@@ -25,7 +25,7 @@ SLOW_MARKERS = {"slow", "soak", "alone"}
 PROCESS_EVENTS = {"subprocess.Popen", "os.fork", "os.forkpty", "os.posix_spawn", "os.system"}
 #: These take longest. If they started last, the other workers would be idle until they end.
 SLOWEST = (
-    "notebooks/", "tests/notebooks/", "tests/tools/explorer/", "tests/testing/",
+    "natslab/notebooks/", "notebooks/", "tests/notebooks/", "tests/tools/explorer/", "tests/testing/",
     "tests/servers/test_program_", "tests/util/test_user_secrets.py", "tests/playback/test_result_folder.py",
     "tests/released/", "tests/course/challenges/", "tests/course/rewind/", "tests/course/fence/",
     "tests/magics/", "tests/course/commands/test_stopped_lab.py", "tests/sources/", "tests/servers/",

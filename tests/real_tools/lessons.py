@@ -8,7 +8,7 @@ from tests.kit.checkout import ROOT
 
 def read_cell(identifier: str) -> str:
     """Return the source of the cell with this id, which begins with its lesson's number."""
-    (path,) = (ROOT / "notebooks").glob(f"{identifier[:2]}-*.ipynb")
+    (path,) = (ROOT / "natslab/notebooks").glob(f"{identifier[:2]}-*.ipynb")
     (cell,) = (cell for cell in json.loads(path.read_bytes())["cells"] if cell["id"] == identifier)
     return "".join(cell["source"])
 

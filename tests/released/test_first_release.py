@@ -21,7 +21,7 @@ from natslab.views._contract import list_views
 from tests.released.surface import rows
 
 RELEASED = Path(__file__).parents[1] / "data" / "released"
-LESSONS = Path(__file__).parents[2] / "notebooks"
+LESSONS = Path(__file__).parents[2] / "natslab/notebooks"
 
 
 def test_released_api_is_still_present() -> None:

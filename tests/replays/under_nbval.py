@@ -1,6 +1,6 @@
 """Check a lesson's replays in the same run that compares its outputs, so that the lesson runs only once.
 
-`python -m pytest --nbval -p tests.replays.under_nbval notebooks/` adds two tests to the cells of each lesson.
+`python -m pytest --nbval -p tests.replays.under_nbval natslab/notebooks/` adds two tests to each lesson.
 """
 
 import tempfile

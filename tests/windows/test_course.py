@@ -13,7 +13,7 @@ pytestmark = MARKS
 #: The number of cells that say that they have skipped something which Windows cannot do.
 SKIPPING = {"29": 4, "38": 1, "48": 1, "50": 1}
 LESSONS = sorted(
-    (path.name for path in ROOT.glob("notebooks/[0-9]*.ipynb")), reverse=True
+    (path.name for path in ROOT.glob("natslab/notebooks/[0-9]*.ipynb")), reverse=True
 )  # the longest first
 
 

@@ -12,12 +12,21 @@ export function isCopy({ context }: NotebookPanel): boolean {
   return !!(metadata?.lesson ?? metadata?.originals);
 }
 
+/** Return whether a notebook is a chapter of the book, which runs like any notebook. */
+function isChapter({ context }: NotebookPanel): boolean {
+  return !!(context.model.getMetadata('natslab') as { book?: unknown } | undefined)?.book;
+}
+
+/** Return whether a notebook has a lesson's file name, and is not a chapter of the book. */
+export function isNamedLesson(panel: NotebookPanel): boolean {
+  return isLesson(panel.context.path) && !isChapter(panel);
+}
+
 /** Return whether a notebook is a lesson, or a renamed copy of one. Other projects number their notebooks too. */
 export function holdsLesson(panel: NotebookPanel): boolean {
   return (
     isCopy(panel) ||
-    (isLesson(panel.context.path) &&
-      cellsOf(panel).some(cell => cell.cell_type === 'code' && sourceOf(cell).includes(LOAD)))
+    (isNamedLesson(panel) && cellsOf(panel).some(cell => cell.cell_type === 'code' && sourceOf(cell).includes(LOAD)))
   );
 }
 

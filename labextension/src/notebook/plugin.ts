@@ -5,9 +5,9 @@ import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import { runInBackground } from '../background';
 import { STEPPING_CLASS } from '../lesson/plugin';
-import { isCopy, isOrdinary } from '../lesson/recognition';
+import { isCopy, isNamedLesson, isOrdinary } from '../lesson/recognition';
 import { revealOutput } from '../lesson/scrolling';
-import { idPrefixOf, isLesson } from '../panel/progress';
+import { idPrefixOf } from '../panel/progress';
 import { LOAD_ONCE } from '../resume/run';
 import { VIEW_MIME, WIDGET_MIME } from '../still';
 import { IWorkbench } from '../tokens';
@@ -26,7 +26,7 @@ function sourceOf({ model }: Cell): string {
 function loadBefore(cell: Cell, panel: NotebookPanel): void {
   const { content, sessionContext } = panel;
   const { path } = panel.context;
-  if (!isCopy(panel) && isLesson(path) && cell.model.id.startsWith(idPrefixOf(path))) {
+  if (!isCopy(panel) && isNamedLesson(panel) && cell.model.id.startsWith(idPrefixOf(path))) {
     return; // the kernel cannot catch up with an author's edition, which offers Resume instead
   }
   const sources = content.widgets.slice(0, content.widgets.indexOf(cell) + 1).map(sourceOf);

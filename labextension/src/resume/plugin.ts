@@ -7,8 +7,8 @@ import { INotebookTracker, NotebookActions, type NotebookPanel } from '@jupyterl
 import { BoxPanel, Widget } from '@lumino/widgets';
 import { runInBackground } from '../background';
 import { CATEGORY, COMMANDS } from '../ids';
+import { isNamedLesson } from '../lesson/recognition';
 import { experimentIndex, roleOf } from '../lesson/roles';
-import { isLesson } from '../panel/progress';
 import { h, setText } from '../stage/dom';
 import { IWorkbench } from '../tokens';
 import { reportPage } from './page';
@@ -130,7 +130,7 @@ class ResumeBar extends Widget {
       return;
     }
     const { trans } = this.workbench;
-    const lesson = isLesson(panel.context.path);
+    const lesson = isNamedLesson(panel);
     panel.toggleClass('natslab-lesson', lesson);
     const isUnfinished = ({ lastRun, reachedEnd } = positionIn(panel)): boolean => !!lastRun && !reachedEnd;
     const offer = lesson && (!!this.failure || (this.needsKernel && isUnfinished()));
@@ -171,7 +171,7 @@ export const resumePlugin: JupyterFrontEndPlugin<void> = {
       label: trans.__('Resume here'),
       caption: trans.__('Bring the lab into the state that the selected cell needs'),
       describedBy: { args: null },
-      isEnabled: () => isLesson(tracker.currentWidget?.context.path ?? ''),
+      isEnabled: () => !!tracker.currentWidget && isNamedLesson(tracker.currentWidget),
       execute: () => tracker.currentWidget && bars.get(tracker.currentWidget)?.resume()
     });
     tracker.currentChanged.connect(() => commands.notifyCommandChanged(COMMANDS.resume));

@@ -88,6 +88,8 @@ class Masks:
             if place not in stored_texts:
                 continue
             old, _ = stored_texts[place]
+            if "image/svg+xml" not in old and new.get("image/svg+xml", "").startswith('<svg class="natslab'):
+                del new["image/svg+xml"]  # the source of a shipped lesson keeps only a picture's text
             texts = self.mask_text(new[key], old[key], measures)
             if texts != (new[key], old[key]) and "text/html" in new and "text/html" in old:
                 new["text/html"] = old["text/html"] = "SAME AS THE TEXT"

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import json
 import os
+import shutil
 import tempfile
 from contextlib import ExitStack
 from functools import partial
@@ -17,6 +18,7 @@ import pytest
 
 from natslab.course.authoring import kernels, nbval_marks
 from natslab.course.authoring.masks import open_masks
+from natslab.course.lessons import book_mark
 from natslab.course.lessons.lessons import shipped
 from natslab.course.lessons.notebook_file import source_of
 
@@ -72,9 +74,12 @@ def _set_up_notebook(collector: Any, stack: ExitStack) -> None:
 
     def start_kernel(**options: Any) -> tuple[Any, Any]:
         """Start a kernel that keeps a history in memory; return its manager and client."""
-        if _is_shipped_lesson(collector):  # it writes files, which a second run must not find
+        is_chapter = book_mark.is_chapter(collector.nb)
+        if is_chapter or _is_shipped_lesson(collector):  # it writes files, which a second run must not find
             folder = tempfile.TemporaryDirectory(prefix="natslab-", ignore_cleanup_errors=True)
             options["cwd"] = stack.enter_context(folder)
+            if is_chapter and (support := collector.path.with_name(book_mark.SUPPORT)).is_dir():
+                shutil.copytree(support, Path(folder.name, support.name))
         stack.enter_context(options["stderr"])  # nbval never closes it
         manager, client = start(
             extra_arguments=["--HistoryManager.hist_file=:memory:"],

@@ -29,6 +29,13 @@ def prepare_folder(
     written.
     """
     plan = earlier = course.read_plan(folder)
+    chapters = [
+        path for path in add if lessons.find_source(path) != path
+    ]  # they select natslab's own lessons
+    if chapters and plan_name is None:
+        add = [path for path in add if path not in chapters]
+        if chosen := only or [name.removesuffix(".ipynb") for name in lessons.selection(folder) or ()]:
+            only = [*chosen, *(path.stem for path in chapters)]
     if plan_name is not None and only:
         raise CommandError("A plan selects its own lessons.", "Use either --plan or --only.")
     if plan_name is not None:

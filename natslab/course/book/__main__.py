@@ -1,14 +1,13 @@
-"""Write the book into a folder: `python -m natslab.course.book FOLDER`."""
+"""`make book`: write the book into the folder that is given as the argument."""
 
 from __future__ import annotations
 
 import sys
 from pathlib import Path
 
-from natslab._util.files import write_atomic
-from natslab.course.book.files import build_book
+from natslab.course.book.files import write_book
+from natslab.course.lessons.lessons import shipped
 
 if __name__ == "__main__":
-    for name, text in build_book().items():
-        (path := Path(sys.argv[1], name)).parent.mkdir(parents=True, exist_ok=True)
-        write_atomic(path, text)
+    for path in write_book(shipped(), Path(sys.argv[1])):
+        print(f"Wrote {path}.")

@@ -10,13 +10,15 @@ from typing import Any
 from natslab.course.book import prose
 from natslab.course.book.selection import LAB, Selection, find_role, read_code
 from natslab.course.book.support import move_code
-from natslab.course.lessons import bets, editions, marks, what_if
+from natslab.course.lessons import bets, book_mark, editions, marks, what_if
 from natslab.course.lessons.notebook_file import source_of, tags_of
 from natslab.course.lessons.variables import parse_statements
 
 #: The tags that tell nbval and nbclient how to run a cell, and what to compare.
 _TAGS = ("measured", "nbval-ignore-output", "nbval-skip", "raises-exception", "skip-execution")
 _PICTURE = re.compile(r"%natslab picture\b.*")
+#: A command that shows its result in the middle of a cell too. One that starts a lab does not.
+_SHOWS_RESULT = re.compile(r"%(nats|js|natslab(?! +(up|leaf|supercluster)\b)) ")
 _NOTE = (
     "*Lesson {} of the [NATS course](README.md). Every output below comes from a real nats-server. "
     "To run it, or to try its predictions and changes with a click, [install natslab](README.md#run-it).*"
@@ -43,6 +45,7 @@ def build_chapter(name: str, lesson: dict[str, Any], files: dict[str, str]) -> d
             if "execution_count" in output:
                 output["execution_count"] = count
     metadata = {key: lesson["metadata"][key] for key in ("kernelspec", "language_info")}
+    metadata["natslab"] = {book_mark.KEY: book_mark.digest_code({"cells": cells})}
     return {"cells": cells, "metadata": metadata, "nbformat": 4, "nbformat_minor": 5}
 
 
@@ -92,13 +95,16 @@ class _Chapter:
         elif marks.is_solution(cell):
             introduction = "**One solution**"
         elif (label or role == "measure") and (
-            moved := move_code(cell["id"], code, bool(outputs), self._files)
+            moved := move_code(cell["id"], label, code, bool(outputs), self._files)
         ):
             self._files[moved.path] = moved.content
             if code.startswith("%%writefile"):
                 borrowed, outputs = ["import shutil"] * self._is_new("shutil"), []
             link = f"[{moved.path}]({moved.path})"
-            code, introduction = moved.code, f"{prose.escape(label or 'Load some helpers')} (see {link}):"
+            code, introduction = (
+                moved.code,
+                f"{prose.escape(label or 'Load some helpers')}. The code is in {link}.",
+            )
         if borrowed and code.startswith("%%"):  # a cell magic must be its cell's first line
             self._append(f"{cell['id']}-names", "\n".join(borrowed), [], [])
         elif borrowed:
@@ -159,7 +165,7 @@ def _can_take_picture(cell: dict[str, Any]) -> bool:
         return False
     last = cell["source"].rstrip().rpartition("\n")[2]
     statements = parse_statements(cell["source"])
-    is_value = bool(statements) and isinstance(statements[-1], ast.Expr) and not re.match(r"%(nats|js)", last)
+    is_value = bool(statements) and isinstance(statements[-1], ast.Expr) and not _SHOWS_RESULT.match(last)
     has_result = any(output["output_type"] == "execute_result" for output in cell["outputs"])
     return not (_PICTURE.search(cell["source"]) or (is_value and has_result) or last.endswith(";"))
 

@@ -17,7 +17,8 @@ Each lesson is a notebook with its outputs, so you can read it right here. Begin
 ## Run it
 
 Install natslab with its course, as its manual describes, and run `jupyter lab` in this folder. Each notebook
-starts its own servers, and `pytest --nbval .` runs them all as tests.
+starts its own servers, and `pytest --nbval .` runs them all as tests. JupyterLab shows the stored pictures
+as text until you trust the notebooks, with `jupyter trust *.ipynb`.
 
 `natslab lab` opens the interactive edition instead. There you answer each prediction before you see the
 result, try the what-if changes with a click, and have your solutions checked.

@@ -13,7 +13,7 @@ from natslab.course.lessons.what_if import Question
 from natslab.errors import CommandError
 
 _MAX_EDIT = 110  # characters of a sentence that describes a change
-_MAX_OPTIONS = 90  # characters of a prediction's options on one line
+_MAX_OPTIONS = 70  # characters of a prediction's options on one line
 _KEPT = re.compile(r"(`[^`]+`|\*\*?\w[^*]*\*\*?)")  # the markup that a card shows too
 _SPECIAL = re.compile(r"[*<$\\]|(?<!\w)_|_(?!\w)")
 _BAND = re.compile(r"--band (\S+)")
@@ -47,8 +47,9 @@ def read_bet(cell: dict[str, Any]) -> bets.Bet:
 def write_prediction(bet: bets.Bet) -> str:
     """Return a prediction's question, with its options, as a block quote."""
     lines, options = [f"**Predict.** {escape(bet.text)}"], list(map(escape, bet.options))
-    if bet.kind == "one" and len(inline := " · ".join(options)) <= _MAX_OPTIONS:
-        lines += ["", inline]
+    is_plain = len("".join(options)) <= _MAX_OPTIONS and not re.search(r",\s|\b(and|or)\b", " ".join(options))
+    if bet.kind == "one" and is_plain:
+        lines += ["", f"Choose: {', '.join(options[:-1])}{',' * (len(options) > 2)} or {options[-1]}."]
     elif options:
         lines[0] = f"{lines[0]} {_OPTION_LABELS.get(bet.kind, '')}".rstrip()
         lines += ["", *(f"- {option}" for option in options)]

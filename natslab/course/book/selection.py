@@ -80,7 +80,7 @@ class Selection:
 
     def _resolve(self, index: int) -> list[tuple[str, int, ast.stmt]]:
         """Return the names that a cell reads, also in the functions that it calls, and where each was set."""
-        pending, found = sorted(list_inputs([self._code[index]])), {}
+        pending, found = sorted(_list_inputs(self._code[index])), {}
         while pending:
             name = pending.pop()
             earlier = [each for each in self._binders.get(name, []) if each[0] < index]
@@ -111,6 +111,14 @@ class Selection:
                     lines.append(line)
             borrowed[index] = sorted(lines, key=lambda line: (line == LAB, line.startswith("from"), line))
         return borrowed
+
+
+def _list_inputs(code: str) -> set[str]:
+    """Return the names that a cell needs. One that it sets, and reads only in a magic, is its own."""
+    nodes = [node for statement in parse_statements(code) for node in ast.walk(statement)]
+    own = {node.id for node in nodes if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Store)}
+    own |= {node.arg for node in nodes if isinstance(node, ast.arg)}
+    return (list_inputs([code]) - own) | list_inputs([code.replace("{=", "{")])
 
 
 def _is_lab(statement: ast.stmt) -> bool:

@@ -7,11 +7,12 @@ import re
 from pathlib import PurePosixPath
 from typing import NamedTuple
 
+from natslab.course.lessons.book_mark import SUPPORT
 from natslab.course.lessons.variables import parse_statements
 
-FOLDER = "support"
 MAX_LINES = 15  # of supporting code that stays in its chapter
 _WRITEFILE = re.compile(r"%%writefile +(\S+)\n(.*)", re.DOTALL)
+_ORIGIN = re.compile(r"from lesson (\d\d)")  # in a label; such a file is named after that lesson
 _FUNCTIONS = (ast.FunctionDef, ast.AsyncFunctionDef)
 
 
@@ -23,7 +24,7 @@ class Moved(NamedTuple):
     code: str
 
 
-def move_code(name: str, code: str, has_outputs: bool, files: dict[str, str]) -> Moved | None:
+def move_code(name: str, label: str, code: str, has_outputs: bool, files: dict[str, str]) -> Moved | None:
     """Return the file for a supporting cell with the id `name`; None if the cell stays as it is.
 
     `files` has the contents of the book's files so far, by path. One with the same content is used again.
@@ -32,7 +33,8 @@ def move_code(name: str, code: str, has_outputs: bool, files: dict[str, str]) ->
         return None
     if written := _WRITEFILE.fullmatch(code):
         target, content = PurePosixPath(written[1]), f"{written[2]}\n"
-        paths = (f"{FOLDER}/{prefix}{target.name}" for prefix in (f"{name[:2]}-", f"{name}-"))
+        number = origin[1] if (origin := _ORIGIN.search(label)) else name[:2]
+        paths = (f"{SUPPORT}/{prefix}{target.name}" for prefix in (f"{number}-", f"{name}-"))
         path = next((path for path in files if files[path] == content), "")
         path = path or next(each for each in paths if each not in files)
         return Moved(path, content, f'shutil.copyfile("{path}", "{target}");')
@@ -43,7 +45,7 @@ def move_code(name: str, code: str, has_outputs: bool, files: dict[str, str]) ->
         content, rest = _split_functions(code, statements)
         if content.count("\n") < MAX_LINES:
             return None
-    path = f"{FOLDER}/{name}.{'py' if _is_python(content) else 'ipy'}"
+    path = f"{SUPPORT}/{name}.{'py' if _is_python(content) else 'ipy'}"
     return Moved(path, f"{content}\n", f"%run -i {path}\n{rest}".rstrip())
 
 
@@ -59,7 +61,8 @@ def _awaits(nodes: list[ast.stmt] | list[ast.AST]) -> bool:
 
 def _split_functions(code: str, statements: list[ast.stmt]) -> tuple[str, str]:
     """Return the functions that can be defined before the rest of a cell runs, and that rest."""
-    lines, functions = code.strip().split("\n"), []
+    lines = code.strip().split("\n")
+    functions: list[str] = []
     for node in reversed(statements):
         if not isinstance(node, _FUNCTIONS) or node.decorator_list:
             continue

@@ -7,7 +7,7 @@ import itertools
 from pathlib import Path
 from typing import Any
 
-from natslab.course.lessons import course, editions, lessons, notebook_file, what_if
+from natslab.course.lessons import book_mark, course, editions, lessons, notebook_file, what_if
 from natslab.course.lessons.experiment_starts import find_experiment_starts
 from natslab.course.lessons.lesson_cells import ORIGINALS_KEY, LessonCell, list_originals, read_owner, role_of
 from natslab.course.lessons.pane_cues import Cue, find_cue
@@ -41,7 +41,10 @@ class LessonCopy:
             with contextlib.suppress(CommandError, OSError):
                 author_edition = lessons.catalogue(path.parent).get(self._name)
         self._read()
-        is_copy = "lesson" in self._notebook["metadata"].get("natslab", {})
+        metadata = self._notebook["metadata"].get("natslab", {})
+        if book_mark.KEY in metadata:  # a chapter of the book has only the name of its lesson
+            author_edition = None
+        is_copy = "lesson" in metadata
         self.is_lesson = is_copy or author_edition is not None
         self.is_authors = not is_copy and (
             author_edition is None or author_edition.resolve() == path.resolve()

@@ -16,7 +16,7 @@ import msgspec
 
 from natslab._util.files import MB, Batch, LimitError, read_bytes, read_json, writing_together
 from natslab._util.text import available_hint, command
-from natslab.course.lessons import course, notebook_file, outdated, outline, progress
+from natslab.course.lessons import book_mark, course, notebook_file, outdated, outline, progress
 from natslab.course.lessons.editions import find_bet, find_exercises, learner_edition, source_of
 from natslab.course.lessons.sections import NEXT_LINK, cut_sections, read_cuts, with_minutes
 from natslab.errors import CommandError
@@ -28,11 +28,9 @@ _LINK = re.compile(rf"\[([^\]]+)\]\(({course.LESSON_NAME.pattern})(?:#[^)]*)?\)"
 
 
 def shipped() -> Path:
-    """Return the folder of natslab's own lessons, in the package or a checkout. Raises CommandError."""
-    package = Path(__file__).resolve().parents[2]
-    for folder in (package / "notebooks", package.parent / "notebooks"):
-        if folder.is_dir():
-            return folder
+    """Return the folder of natslab's own lessons, their sources in the package. Raises CommandError."""
+    if (folder := Path(__file__).resolve().parents[2] / "notebooks").is_dir():
+        return folder
     raise CommandError(
         "The lessons are not installed.", "Install natslab again, from a wheel or from its repository."
     )
@@ -131,12 +129,20 @@ def resolve_lesson(number: str, folder: Path | None = None) -> str:
 def find_notebook(notebook: Path) -> Path:
     """Return the absolute path of a notebook, or of the shipped lesson with that file name.
 
-    Raises CommandError, listing the lessons, if there is neither.
+    Raises CommandError, listing the lessons, if there is neither. A book's chapter stands for its source.
     """
     for candidate in (notebook.expanduser(), _shipped_path(notebook)):
         if candidate is not None and candidate.is_file():
-            return candidate.absolute()
+            return find_source(candidate.absolute())
     raise CommandError(f"The notebook {notebook} does not exist.", _lessons_hint())
+
+
+def find_source(path: Path) -> Path:
+    """Return the shipped source of an unedited chapter of the book; for any other file, its own path."""
+    source = _shipped_path(Path(path.name))
+    if source and source.is_file() and (notebook := try_read(path)) and book_mark.is_chapter(notebook):
+        return source
+    return path
 
 
 def _shipped_path(notebook: Path) -> Path | None:

@@ -9,7 +9,7 @@ from typing import Any
 
 from natslab.course.lessons.editions import CHECK, label_of, source_of, tags_of
 
-_MAGIC = re.compile(r"^([ \t]*(?:\w+ = )?(?:await )?)([%!](?![ =]).*)$", re.MULTILINE)
+_MAGIC = re.compile(r"^([ \t]*(?:[\w*,. ()\[\]]+ = )?(?:await )?)([%!](?![ =]).*)$", re.MULTILINE)
 _NOT_PYTHON = re.compile(r"\s*%%(?!natslab (check|proves)\b)")
 _EXPRESSION = re.compile(r"\{=([^}]*)")
 _NAME = re.compile(r"(?<![\w.'\"])[A-Za-z_]\w*")

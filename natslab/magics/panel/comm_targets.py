@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 PANEL, VIEW, HELLO = "natslab", "natslab.view", "natslab.hello"
 CONNECT_WAIT = 3.0  # seconds in which a page connects after the hello, or after it was opened
 
+_CONNECT_TIME = 2.0  # seconds after the hello
+
 
 class CommTargets:
     """Registers the workbench's comm targets, and hands new comms to the `PanelSession`.
@@ -65,6 +67,11 @@ class CommTargets:
     def _finish_cell(self, _: object) -> None:
         if self._panels is not None:
             self._panels.finish_cell()
+
+    @property
+    def lacks_workbench(self) -> bool:
+        """Whether no page with natslab's extension has connected, although it has had time to."""
+        return self._panels is None and time.monotonic() - self._hello_at > _CONNECT_TIME
 
     @property
     def has_pane(self) -> bool:

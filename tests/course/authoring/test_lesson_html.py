@@ -15,12 +15,14 @@ from natslab.course.authoring import lesson_recording
 from natslab.course.authoring.lesson_export import export_notebook
 from natslab.course.authoring.lesson_html import LessonLayout
 from natslab.course.authoring.lesson_recording import LessonRecording, Run
+from natslab.course.book.files import read_illustrated
 from natslab.course.commands.comparison.output import CellOutput
 from natslab.course.commands.comparison.runs import MeasuredAnswer, RunRecord
 from natslab.course.commands.your_run import YourRunCard
 from natslab.course.lessons import lessons, notebook_file
 from natslab.course.lessons.what_if import find_questions
 from natslab.playback.picture_facts import PictureFacts
+from tests.kit.checkout import ROOT
 
 QUESTIONS = """\
 **What if** it is doubled?
@@ -50,7 +52,7 @@ def lay_out(notebook: dict[str, Any], recording: LessonRecording | None = None) 
 
 
 def read_lesson(number: str) -> dict[str, Any]:
-    return notebook_file.read(next(lessons.shipped().glob(f"{number}-*.ipynb")))
+    return read_illustrated(next(lessons.shipped().glob(f"{number}-*.ipynb")), ROOT / "notebooks")
 
 
 def read_unfolded(page: BeautifulSoup, folds: str = "details") -> str:
@@ -97,10 +99,10 @@ def test_machinery_takes_no_room() -> None:
 
 def test_text_about_a_result_waits_for_the_prediction() -> None:
     page = lay_out(read_lesson("04"))
-    assert "The picture shows which member" in page.select_one(".lesson-gate[data-after=draw]").text
+    assert "an uneven split" in page.select_one(".lesson-gate[data-after=draw]").text
     text = read_unfolded(page)
     assert "--as w1" in text and "## Load balancing at scale" in text
-    assert "The picture shows which member" not in text and "Published 12 messages" not in text
+    assert "an uneven split" not in text and "Published 12 messages" not in text
 
 
 def test_change_that_could_not_be_run_gets_no_result_and_counts_as_unanswered() -> None:

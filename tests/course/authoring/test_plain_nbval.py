@@ -81,6 +81,6 @@ def test_a_lesson_passes_with_the_projects_settings_and_only_the_plugins_of_the_
     if place == "binder":  # as binder/postBuild does
         subprocess.run([sys.executable, "-m", "natslab", "lessons", "notebooks"], cwd=tmp_path, check=True)
     else:
-        shutil.copytree(shipped(), tmp_path / "notebooks")
+        shutil.copytree(ROOT / "notebooks", tmp_path / "notebooks")
     options = [f"-pno:{name}" for name in absent]
     assert run_nbval(tmp_path, *options, "notebooks/00-meet-the-lab.ipynb") == []
