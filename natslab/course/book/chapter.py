@@ -21,7 +21,7 @@ _PICTURE = re.compile(r"%natslab picture\b.*")
 _SHOWS_RESULT = re.compile(r"%(nats|js|natslab(?! +(up|leaf|supercluster)\b)) ")
 _NOTE = (
     "*Lesson {} of the [NATS course](README.md). Every output below comes from a real nats-server. "
-    "To run it, or to try its predictions and changes with a click, [install natslab](README.md#run-it).*"
+    "To run it, or to work through it interactively, [install natslab](README.md#run-it).*"
 )
 #: Lines that a reader cannot be expected to know, each with the comment that it gets at its first use.
 _COMMENTS = {
@@ -76,7 +76,7 @@ class _Chapter:
             self._bet = prose.read_bet(cell)
             self._add_text(cell["id"], prose.write_prediction(self._bet))
         elif role == "answer":
-            self._answer = cell["id"]
+            self._answer = "" if self._bet.kind == "several" else cell["id"]  # a list cannot be continued
             self._add_text(cell["id"], prose.write_answer(cell, self._bet))
         elif role == "check":
             self._add_text(cell["id"], prose.write_moral(cell))

@@ -66,6 +66,11 @@ def write_answer(cell: dict[str, Any], bet: bets.Bet) -> str:
         raise CommandError(f"The answer {cell['id']} has no stored output.", "Run natslab store first.")
     result, *reasons = "".join(texts[-1]).split("\n")
     command, _, body = source_of(cell).partition("\n")
+    if bet.kind == "several":  # the reasons for the wrong options are half of the answer
+        explained = bets.parse_answer(bet, [], body).reasons.items()
+        return "\n".join(
+            [escape(result), "", *(escape(f"- {option}: {why}") for option, why in explained)]
+        ).rstrip()
     if band := _BAND.search(command):
         answer = bets.parse_answer(bet, [], body, band[1])
         expected = [f"about {option.removeprefix('about ')}" for option in answer.actual_choices]

@@ -70,6 +70,17 @@ def test_a_random_answer_is_true_of_every_run(options, expected):
     assert answer["source"] == f"It got {expected}."
 
 
+def test_a_question_with_several_answers_explains_every_option():
+    _, answer = build(
+        code("%%natslab predict n\nWho gets it?\n- [ ] ann\n- [ ] bob"),
+        code(
+            "%%natslab answer n ann\nIt reached {}.\nann: She is in.\nbob: He is out.",
+            "It reached ann.\nShe is in.",
+        ),
+    )
+    assert answer["source"] == "It reached ann.\n\n- ann: She is in.\n- bob: He is out."
+
+
 def test_an_answer_without_a_stored_result_is_refused():
     with pytest.raises(CommandError, match="80-2"):
         build(code("%%natslab predict n\nHow many?"), code("%%natslab answer n 1\nIt got {}."))
