@@ -131,6 +131,23 @@ def test_a_cell_that_unpacks_a_magics_result_gets_its_names_too():
     )
 
 
+def test_each_new_lab_is_looked_up_again():
+    cells = (cell for _ in "ab" for cell in (code("lab = natslab.current()", hidden=True), code("lab.url")))
+    assert ["natslab.current()" in source for source in list_sources(build(*cells), "code")] == [True, True]
+
+
+def test_a_picture_that_tests_skip_keeps_its_own_cell():
+    skipped = picture("[routing] a", "<svg/>")
+    skipped.metadata.tags = ["nbval-skip"]
+    assert [cell["metadata"] for cell in build(code("a = 1"), skipped)] == [{}, {"tags": ["nbval-skip"]}]
+
+
+@pytest.mark.parametrize("header", ["@app.route\ndef f():", "def f(default=app):"])
+def test_a_function_that_needs_the_statements_above_it_stays_in_its_cell(header):
+    source = f"app = await start()\n\n{header}\n{LONG}"
+    assert list_sources(build(code(source, label="Start it")), "code") == [source]
+
+
 def test_a_task_shows_its_solution_but_not_its_check_or_wrong_solutions():
     wrong = new_markdown_cell("n = 0")
     wrong.cell_type = "raw"
