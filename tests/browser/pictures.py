@@ -44,6 +44,7 @@ def store(path: Path, wanted: list[str]) -> bool:
         if (
             not wanted
             and notebook.metadata == stored.metadata
+            and len(pictures(notebook.cells)) == len(pictures(stored.cells))
             and all(is_same(*pair, masks) for pair in cells)
         ):
             return False

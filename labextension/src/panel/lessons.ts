@@ -7,7 +7,6 @@ import { ServerConnection, type Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
 import { OUTLINE_FILE, parseOutline, sortLessons, type LessonOutline, type Outline } from '../course/outline';
-import { isNamedLesson } from '../lesson/recognition';
 import { codeOf } from '../lesson/title';
 import { listReplaced } from '../lesson/translation';
 import { positionIn } from '../resume/run';
@@ -83,7 +82,7 @@ export class Lessons {
     this.readQueue = restored;
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
       const panel = tracker.find(candidate => candidate.content === notebook);
-      if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isNamedLesson(panel)) {
+      if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isLesson(panel.context.path)) {
         this.recordRun(panel, [cell, ...listReplaced(notebook, cell)].filter(({ model }) => model.type === 'code').map(({ model }) => model.id));
         if (GRADED_CELL.test(codeOf(cell))) {
           void this.loadMastery();

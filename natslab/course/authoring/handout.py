@@ -29,7 +29,7 @@ def hand_out(
     untouched copies that are not selected.
     """
     problems = [] if problems is None else problems
-    if folder.resolve() == lessons.shipped().resolve():
+    if lessons.holds_originals(folder):
         raise CommandError(
             f"{folder} holds natslab's original lessons, so the learners' copies cannot be written there.",
             "Choose another folder.",

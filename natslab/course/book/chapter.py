@@ -115,6 +115,8 @@ class _Chapter:
         if role == "proves" and self.cells[-1]["id"] == self._answer:
             self.cells[-1]["source"] += f" {introduction}"
         else:
+            if introduction and (above := self.cells[-1])["cell_type"] == "markdown":
+                above["source"] = re.sub(r":\Z", ".", above["source"])  # its code no longer follows directly
             self._add_text(f"{cell['id']}-lead-in", introduction)
         code, self._waiting = "\n".join([*self._waiting, code]), []
         self._append(cell["id"], code, outputs, [tag for tag in tags_of(cell) if tag in _TAGS])

@@ -31,8 +31,8 @@ def build_book(sources: Path, book: Path) -> dict[Path, str]:
     lessons = {path.name: read_illustrated(path, book) for path in sorted(sources.glob("*.ipynb"))}
     texts: dict[str, str] = {}
     for name, lesson in lessons.items():
-        texts[name] = _format(build_chapter(name, lesson, texts))
-        remove_pictures(lesson)
+        texts[name] = _format(chapter := build_chapter(name, lesson, texts))
+        remove_pictures(lesson, chapter)
     texts["README.md"] = write_contents(build_outline(sources, lessons))
     texts[_COPIED] = (sources / _COPIED).read_text(encoding="utf-8")
     return {book / name: text for name, text in texts.items()} | {

@@ -14,11 +14,12 @@ def _list_bundles(notebook: dict[str, Any]) -> Iterator[dict[str, Any]]:
         yield from (output["data"] for output in cell.get("outputs", []) if "data" in output)
 
 
-def remove_pictures(lesson: dict[str, Any]) -> None:
-    """Delete the images in a lesson's outputs."""
+def remove_pictures(lesson: dict[str, Any], chapter: dict[str, Any]) -> None:
+    """Delete those images in a lesson's outputs that its chapter has."""
+    kept = {"".join(bundle[mime]) for bundle in _list_bundles(chapter) for mime in _IMAGES if mime in bundle}
     for bundle in _list_bundles(lesson):
-        for mime in _IMAGES:
-            bundle.pop(mime, None)
+        for mime in (mime for mime in _IMAGES if mime in bundle and "".join(bundle[mime]) in kept):
+            del bundle[mime]
 
 
 def restore_pictures(lesson: dict[str, Any], chapter: dict[str, Any]) -> None:

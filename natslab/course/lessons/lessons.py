@@ -137,6 +137,13 @@ def find_notebook(notebook: Path) -> Path:
     raise CommandError(f"The notebook {notebook} does not exist.", _lessons_hint())
 
 
+def holds_originals(folder: Path) -> bool:
+    """Return whether a folder has the lessons' sources or the book, which no copy may replace."""
+    first = (try_read(path) for path in folder.glob("00-*.ipynb"))
+    is_book = any(each and book_mark.KEY in each["metadata"].get("natslab", {}) for each in first)
+    return is_book or folder.resolve() == shipped().resolve()
+
+
 def find_source(path: Path) -> Path:
     """Return the shipped source of an unedited chapter of the book; for any other file, its own path."""
     source = _shipped_path(Path(path.name))

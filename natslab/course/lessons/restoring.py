@@ -57,7 +57,7 @@ def restore_work(files: Mapping[str, WorkFile], folder: Path, omitted: list[str]
     gets the course. `omitted` lists what the archive's reader left out. The files are written together: after
     a CommandError, none has changed.
     """
-    if folder.resolve() == lessons.shipped().resolve():
+    if lessons.holds_originals(folder):
         raise CommandError(
             f"{folder} contains natslab's original lessons, not your own copies.", "Specify another folder."
         )

@@ -10,6 +10,7 @@ from natslab.course.book.files import build_book, write_book
 from natslab.course.lessons import lessons, notebook_file
 from natslab.course.lessons.lesson_copy import LessonCopy
 from natslab.course.lessons.notebook_file import source_of
+from natslab.errors import CommandError
 from tests.kit.checkout import ROOT
 
 BOOK = ROOT / "notebooks"
@@ -58,6 +59,14 @@ def test_commands_find_the_source_of_a_chapter_unless_it_was_edited(tmp_path):
     edited = (BOOK / NAME).read_text(encoding="utf-8").replace("--count 12", "--count 13")
     (path := tmp_path / NAME).write_text(edited, encoding="utf-8")
     assert lessons.find_notebook(path) == path
+
+
+def test_learners_copies_never_replace_the_book_and_a_plan_takes_no_chapter(tmp_path):
+    shutil.copy(BOOK / "00-meet-the-lab.ipynb", tmp_path)
+    for folder, plan, add in (tmp_path, None, []), (tmp_path / "class", "90-minutes", [BOOK / NAME]):
+        with pytest.raises(CommandError):
+            prepare_folder(folder, [], plan, add, [], [])
+    assert [path.name for path in tmp_path.iterdir()] == ["00-meet-the-lab.ipynb"]
 
 
 def test_a_chapter_runs_like_any_notebook():

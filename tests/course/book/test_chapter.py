@@ -213,7 +213,9 @@ def test_pictures_return_to_their_outputs_and_a_new_one_wins():
         picture("[routing] same", "<svg>1</svg>"), picture("[routing] same", "<svg>2</svg>")
     )
     chapter, bare = build_chapter("80-news.ipynb", lesson, {}), copy.deepcopy(lesson)
-    remove_pictures(bare)
+    remove_pictures(bare, {"cells": []})
+    assert bare == lesson, "a picture that the book leaves out stays in its source"
+    remove_pictures(bare, chapter)
     assert "<svg>" not in str(bare)
     bare.cells[1].outputs[0].data["image/svg+xml"] = lesson.cells[1].outputs[0].data["image/svg+xml"] = "new"
     restore_pictures(bare, chapter)
