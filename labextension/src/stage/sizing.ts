@@ -22,7 +22,8 @@ export class Sizing {
     fontScale: number
   ) {
     this.narrow = el.clientWidth > 0 && el.clientWidth < minWideWidth(fontScale);
-    this.narrowIfSimple = !this.suitsWideSimple(fontScale);
+    // A cell's output has no width until it is attached. Most are wide, and a wrong guess costs a second scene.
+    this.narrowIfSimple = el.clientWidth ? !this.suitsWideSimple(fontScale) : !el.classList.contains('nl-in-cell');
   }
 
   /**

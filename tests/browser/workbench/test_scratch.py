@@ -97,5 +97,6 @@ def test_a_click_on_a_dot_in_a_recording_tells_why(notebook):
     for index in range(2):
         opened.run(index)
     stage = opened.cell(1).locator(".nl").first
-    stage.locator(".nl-flights circle").first.click(force=True)
+    expect(dot := stage.locator(".nl-flights circle").first).to_be_visible()
+    dot.click(force=True)
     expect(stage.locator(".nl-fate")).to_contain_text("a.*")
