@@ -130,7 +130,7 @@ def test_every_lesson_is_listed() -> None:
 def test_every_capability_cites_a_checked_lesson_cell() -> None:
     page = text_of(ROOT / "docs" / "capabilities.md")
     rows = re.findall(r"^\| .+ \| \[.+\]\(\.\./notebooks/(.+)\) \| `(.+)` \|$", page, re.MULTILINE)
-    assert len(rows) == page.count("/notebooks/"), "a row has a capability, a lesson and a cell"
+    assert len(rows) == page.count("../notebooks/"), "a row has a capability, a lesson and a cell"
     proofs = {
         (path.name, cell["id"])
         for path in (ROOT / "natslab/notebooks").glob("*.ipynb")

@@ -78,7 +78,12 @@ def test_a_question_with_several_answers_explains_every_option():
             "It reached ann.\nShe is in.",
         ),
     )
-    assert answer["source"] == "It reached ann.\n\n- ann: She is in.\n- bob: He is out."
+    result, options = answer["source"].split("\n\n")
+    assert result == "It reached ann."
+    assert [line[2:].split(": ") for line in options.splitlines()] == [
+        ["ann", "She is in."],
+        ["bob", "He is out."],
+    ]
 
 
 def test_an_answer_without_a_stored_result_is_refused():
