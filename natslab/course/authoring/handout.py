@@ -86,7 +86,7 @@ def hand_out(
 def _notices(notebook: Any) -> Iterator[str]:
     """Yield a sentence for each cell that learners get in a way that its author may not expect."""
     for number, cell in enumerate(notebook.cells, 1):
-        if not {editions.WRONG, editions.AGAIN}.isdisjoint(editions.tags_of(cell)):
+        if not editions.AUTHOR_TAGS.isdisjoint(editions.tags_of(cell)):
             continue
         if marks.is_whole_solution(cell):
             yield f"all of cell {number} becomes a gap, because its nbgrader metadata marks it as a solution."

@@ -28,6 +28,8 @@ _COMMENTS = {
     LAB: "the running servers; lab.url is their address",
     "%natslab instrument": "lets the pictures show the clients that your own code connects",
 }
+#: A learner's hint. The book prints the solution, and explains it.
+_HINT = re.compile(r"\s*<details><summary>Hint</summary>.*?</details>", re.DOTALL)
 _IMPORTS = re.compile(r"(?:(?:(?:import|from) [^(\n]*)?\n)*")
 
 
@@ -70,8 +72,8 @@ class _Chapter:
         if what_if.TAG in tags_of(cell):
             asked = (each for each in self._questions if each.index == index)
             self._add_text(cell["id"], *(prose.write_what_if(each, self._sources) for each in asked))
-        elif cell["cell_type"] == "markdown":
-            self._add_text(cell["id"], source_of(cell))
+        elif cell["cell_type"] == "markdown" or editions.BOOK_ONLY in tags_of(cell):
+            self._add_text(cell["id"], _HINT.sub("", source_of(cell)))
         elif role == "predict":
             self._bet = prose.read_bet(cell)
             self._add_text(cell["id"], prose.write_prediction(self._bet))

@@ -26,10 +26,11 @@ MAX_WIDTH = 66  # characters of a line in JupyterLab at 1000 pixels
 RECALL = "%natslab recall  # review questions that you got wrong in other lessons"
 WRONG = "wrong"  # the tag of a raw cell that holds a typical wrong solution
 AGAIN = "again"  # the tag of a raw cell that holds a bet with other numbers
+BOOK_ONLY = "book-only"  # the tag of a raw cell with Markdown that only the book prints
+AUTHOR_TAGS = {WRONG, AGAIN, BOOK_ONLY}  # learners do not get these
 PREDICTION_KEY = "natslab-prediction"  # where the workbench keeps the guess in a `predict` cell's metadata
 KIND_NAMES = {"bet": "prediction", "task": "task"}  # as users read them
 
-_AUTHOR_TAGS = {WRONG, AGAIN}  # learners do not get these
 _EXERCISE = re.compile(r"%%natslab (predict|check)[ \t]+(?:--\S+[ \t]+)*([\w-]+)")
 _STAGE = re.compile(r"%natslab challenge check \S+ --stage ([\w-]+)")
 
@@ -72,11 +73,11 @@ def learner_edition(
     edition.get("metadata", {}).pop("widgets", None)  # saved widget state holds outputs
     for number, cell in enumerate(edition["cells"], 1):
         try:
-            if _AUTHOR_TAGS.isdisjoint(tags_of(cell)):
+            if AUTHOR_TAGS.isdisjoint(tags_of(cell)):
                 marks.hide(cell)
         except CommandError as e:
             raise CommandError(e.what.replace("A cell", f"Cell {number}", 1), e.hint) from None
-    edition["cells"] = [cell for cell in edition["cells"] if _AUTHOR_TAGS.isdisjoint(tags_of(cell))]
+    edition["cells"] = [cell for cell in edition["cells"] if AUTHOR_TAGS.isdisjoint(tags_of(cell))]
     if annotate is not None:
         edition = annotate(edition)
     _insert_recall(edition["cells"])
@@ -210,7 +211,7 @@ def add_tool_metadata(notebook: dict[str, Any]) -> None:
     and code hosts do not show.
     """
     for cell in notebook["cells"]:
-        if not _AUTHOR_TAGS.isdisjoint(tags_of(cell)):
+        if not AUTHOR_TAGS.isdisjoint(tags_of(cell)):
             cell["metadata"]["raw_mimetype"] = "text/x-python"
     checks = {exercise.cell: exercise.id for exercise in find_exercises(notebook) if exercise.kind == "task"}
     grading.add_metadata(notebook["cells"], checks)

@@ -27,7 +27,7 @@ def digest_edition(lesson: dict[str, Any]) -> str:
     cells = [
         [cell["cell_type"], marks.learner_source(cell)]
         for cell in lesson["cells"]
-        if {editions.WRONG, editions.AGAIN}.isdisjoint(tags_of(cell))
+        if editions.AUTHOR_TAGS.isdisjoint(tags_of(cell))
     ]
     return hashlib.sha256(json.dumps(cells).encode()).hexdigest()[:16]
 

@@ -85,7 +85,7 @@ def plain_text(markdown: str) -> str:
 
 def _visible_source(cell: dict[str, Any]) -> str:
     """Return the part of a cell's source that may be searched. Raises CommandError for a bad mark."""
-    if not {editions.WRONG, editions.AGAIN, what_if.TAG}.isdisjoint(tags_of(cell)):
+    if not {*editions.AUTHOR_TAGS, what_if.TAG}.isdisjoint(tags_of(cell)):
         return ""
     if cell["cell_type"] == "markdown":
         kept, depth = [], 0

@@ -3,13 +3,15 @@
 import copy
 
 import pytest
-from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output
+from nbformat.v4 import new_code_cell, new_markdown_cell, new_notebook, new_output, new_raw_cell
 
 from natslab.course.authoring.outputs import KERNEL_METADATA
 from natslab.course.book.chapter import build_chapter
 from natslab.course.book.pictures import remove_pictures, restore_pictures
 from natslab.course.book.prose import escape
 from natslab.course.lessons.book_mark import is_chapter
+from natslab.course.lessons.editions import learner_edition
+from natslab.course.lessons.outdated import digest_edition
 from natslab.errors import CommandError
 
 LONG = "\n".join(f"    x = {i}" for i in range(20))
@@ -84,6 +86,16 @@ def test_a_question_with_several_answers_explains_every_option():
         ["ann", "She is in."],
         ["bob", "He is out."],
     ]
+
+
+def test_the_book_explains_a_solution_where_learners_get_a_hint():
+    hint, aside = (f"<details><summary>{name}</summary>\n\nMore\n\n</details>" for name in ("Hint", "Why"))
+    stage = new_markdown_cell(f"Stage\n\n{hint}\n\n{aside}")
+    walkthrough = new_raw_cell("Walkthrough", metadata={"tags": ["book-only"]})
+    assert list_sources(build(stage, walkthrough), "markdown") == [f"Stage\n\n{aside}", "Walkthrough"]
+    lesson = write_lesson(stage, walkthrough)
+    assert [cell["source"] for cell in learner_edition(lesson)["cells"][1:]] == [stage.source]
+    assert digest_edition(lesson) == digest_edition(write_lesson(stage))
 
 
 def test_an_answer_without_a_stored_result_is_refused():
