@@ -3,7 +3,7 @@
 import type { NotebookPanel } from '@jupyterlab/notebook';
 import { LOAD } from '../notebook/magics';
 import { cueAt } from '../pane/cues';
-import { isLesson, sourceOf } from '../panel/progress';
+import { isLesson, marksChapter, sourceOf } from '../panel/progress';
 import { cellsOf } from '../resume/run';
 
 /** Return whether a notebook is a learner's copy of a lesson, under any name. */
@@ -12,14 +12,9 @@ export function isCopy({ context }: NotebookPanel): boolean {
   return !!(metadata?.lesson ?? metadata?.originals);
 }
 
-/** Return whether a notebook is a chapter of the book, which runs like any notebook. */
-function isChapter({ context }: NotebookPanel): boolean {
-  return !!(context.model.getMetadata('natslab') as { book?: unknown } | undefined)?.book;
-}
-
 /** Return whether a notebook has a lesson's file name, and is not a chapter of the book. */
-export function isNamedLesson(panel: NotebookPanel): boolean {
-  return isLesson(panel.context.path) && !isChapter(panel);
+export function isNamedLesson({ context }: NotebookPanel): boolean {
+  return isLesson(context.path) && !marksChapter(context.model.getMetadata('natslab'));
 }
 
 /** Return whether a notebook is a lesson, or a renamed copy of one. Other projects number their notebooks too. */

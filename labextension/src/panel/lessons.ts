@@ -7,16 +7,18 @@ import { ServerConnection, type Contents } from '@jupyterlab/services';
 import { Signal, type ISignal } from '@lumino/signaling';
 import { LESSONS_FOLDER } from '../copy-lessons';
 import { OUTLINE_FILE, parseOutline, sortLessons, type LessonOutline, type Outline } from '../course/outline';
+import { isNamedLesson } from '../lesson/recognition';
 import { codeOf } from '../lesson/title';
 import { listReplaced } from '../lesson/translation';
 import { positionIn } from '../resume/run';
 import { exerciseKey, findExercises, parseMastery, PROGRESS_FILE, type Exercise, type Mastery } from './mastery';
 import { findSections, type TimedSection } from './minutes';
-import { folderOf, isFinished, isLesson, lessonTitle, positionOf, progressOf, ranAsExpected, type Position, type Progress } from './progress';
+import { folderOf, isFinished, isLesson, lessonTitle, marksChapter, positionOf, progressOf, ranAsExpected, type Position, type Progress } from './progress';
 
 const DEFAULT_FOLDERS = ['notebooks/', `${LESSONS_FOLDER}/`]; // relative to JupyterLab's root
 const COURSE_FILE = 'natslab-course.json'; // `natslab lessons` writes it into its folder
 const FIRST_LESSON = '00-meet-the-lab.ipynb';
+const BOOK_SUPPORT = 'support'; // a folder beside the book's chapters
 const METADATA_KEY = 'natslab'; // in a notebook's metadata
 
 export interface Lesson {
@@ -82,7 +84,7 @@ export class Lessons {
     this.readQueue = restored;
     NotebookActions.executed.connect((_, { notebook, cell, success }) => {
       const panel = tracker.find(candidate => candidate.content === notebook);
-      if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isLesson(panel.context.path)) {
+      if (panel && cell.model.type === 'code' && ranAsExpected(success, cell.model.getMetadata('tags')) && isNamedLesson(panel)) {
         this.recordRun(panel, [cell, ...listReplaced(notebook, cell)].filter(({ model }) => model.type === 'code').map(({ model }) => model.id));
         if (GRADED_CELL.test(codeOf(cell))) {
           void this.loadMastery();
@@ -135,19 +137,30 @@ export class Lessons {
     return exists ? chosenFolder : this.findFolder();
   }
 
-  /** Return the lessons' folder: '' for the root, or else a subfolder with a course file, a default folder, or null. */
+  /** Return the lessons' folder: '' for the root, or else a subfolder with a course file, a default folder, or null. The book is not one. */
   private async findFolder(): Promise<string | null> {
     const root = await this.contents.get('', { content: true }).catch(() => null);
     const files = (root?.content ?? []) as Contents.IModel[];
-    if (files.some(({ name }) => name === FIRST_LESSON || name === COURSE_FILE)) {
+    const has = (wanted: string): boolean => files.some(({ name }) => name === wanted);
+    if (has(COURSE_FILE) || (has(FIRST_LESSON) && !(has(BOOK_SUPPORT) && (await this.isChapter(FIRST_LESSON))))) {
       return '';
     }
     const subfolders = files.filter(({ type }) => type === 'directory').map(({ name }) => `${name}/`);
     const markers = [...subfolders.sort().map(folder => folder + COURSE_FILE), ...DEFAULT_FOLDERS.map(folder => folder + FIRST_LESSON)];
     // All at once, because a round trip to Binder for each folder would take seconds.
     const replies = await Promise.all(markers.map(marker => this.contents.get(marker, { content: false }).catch(() => null)));
-    const first = markers.find((_, index) => replies[index]);
-    return first ? folderOf(first) : null;
+    for (const marker of markers.filter((_, index) => replies[index])) {
+      if (marker.endsWith(COURSE_FILE) || !(await this.isChapter(marker))) {
+        return folderOf(marker);
+      }
+    }
+    return null;
+  }
+
+  /** Return whether the notebook at `path` is a chapter of the book. */
+  private async isChapter(path: string): Promise<boolean> {
+    const file = await this.contents.get(path, { content: true }).catch(() => null);
+    return marksChapter((file?.content as INotebookContent | undefined)?.metadata[METADATA_KEY]);
   }
 
   /** Update `folder`, `outline`, `list` and the mastery, and emit `changed`. */

@@ -30,6 +30,11 @@ export function isLesson(path: string): boolean {
   return /(^|\/)\d\d-[\w-]+\.ipynb$/.test(path);
 }
 
+/** Return whether a notebook's metadata `natslab` marks it as a chapter of the book, which runs like any notebook. */
+export function marksChapter(metadata: unknown): boolean {
+  return !!(metadata as { book?: unknown } | undefined)?.book;
+}
+
 /** Return a lesson's first heading or, without one, the words of its file name: "Key value" for "19-key-value.ipynb". */
 export function lessonTitle(name: string, cells: ICell[] = []): string {
   const markdown = cells.filter(({ cell_type }) => cell_type === 'markdown').map(sourceOf);

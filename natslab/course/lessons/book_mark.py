@@ -8,7 +8,7 @@ from typing import Any
 
 from natslab.course.lessons.notebook_file import source_of
 
-KEY = "book"  # in the notebook's metadata `natslab`; labextension/src/lesson/recognition.ts reads it too
+KEY = "book"  # in the notebook's metadata `natslab`; labextension/src/panel/progress.ts reads it too
 SUPPORT = "support"  # the folder beside the chapters, with the code that they load
 
 

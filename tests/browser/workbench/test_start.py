@@ -12,6 +12,7 @@ from playwright.sync_api import expect
 from natslab.course.authoring import handout, skeleton
 from tests.browser.jupyter import LESSONS, Jupyter
 from tests.browser.workbench.conftest import Bench
+from tests.kit.checkout import ROOT
 
 pytestmark = pytest.mark.browser
 
@@ -77,12 +78,15 @@ def test_launcher_palette_menu_and_settings(bench: Callable[..., Bench]) -> None
 
 
 @pytest.mark.usefixtures("own_page")
-def test_panel_copies_lessons_when_there_are_none(
-    bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path
+@pytest.mark.parametrize("book", ["", "notebooks"])
+def test_panel_copies_lessons_when_there_is_only_the_book(
+    bench: Callable[..., Bench], jupyter: Jupyter, tmp_path: Path, book: str
 ) -> None:
     lessons = list(jupyter.docs.glob("[0-9]*.ipynb"))
     for path in lessons:
         shutil.move(path, tmp_path)
+    (jupyter.docs / book / "support").mkdir(parents=True)
+    shutil.copy(ROOT / "notebooks/00-meet-the-lab.ipynb", jupyter.docs / book)
     try:
         b = bench("elsewhere.ipynb", ["1"])
         b.panel.get_by_role("button", name="Copy the lessons into a folder here").click()
@@ -95,7 +99,8 @@ def test_panel_copies_lessons_when_there_are_none(
             list(LESSONS.glob("*.ipynb"))
         )
     finally:
-        shutil.rmtree(jupyter.docs / "natslab-lessons", ignore_errors=True)
+        for folder in "natslab-lessons", book or "support":
+            shutil.rmtree(jupyter.docs / folder, ignore_errors=True)
         for path in lessons:
             shutil.move(tmp_path / path.name, path)
 
