@@ -1,5 +1,4 @@
 import itertools
-import uuid
 
 from natslab.course import crash_tests
 
