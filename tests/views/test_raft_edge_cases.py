@@ -4,6 +4,7 @@ import pytest
 
 from natslab.tape.event import Conn, End, Leader, Link, Pub, Quorum, Raft, Snap, Store
 from natslab.views import raft
+from natslab.views.raft.analysis import uncommitted_entries
 from natslab.views.raft.plan import choose_columns
 from natslab.views.raft.state import MAX_GROUPS, Log, open_election
 from tests.kit.wording import mentions
@@ -116,6 +117,15 @@ def test_reports_alone_give_members_leader_and_candidate():
     assert group.members["n3"].role == ""
     rig.tell(Snap(place="n3", what="group", data={"group": "_meta_", "gone": True}))
     assert "_meta_" not in rig.state.groups
+
+
+@pytest.mark.parametrize("order", [("n1", "n2"), ("n2", "n1")])
+def test_inferred_entries_are_committed_whichever_replica_reports_first(order):
+    rig = Rig().healthy()
+    rig.wait(6)
+    for name in order:
+        rig.report(name, pindex=10, last=10, committed=9)
+    assert [entry.index for entry in uncommitted_entries(rig.state, rig.group)] == [10]
 
 
 def test_a_reported_log_replaces_entries_that_were_never_committed():

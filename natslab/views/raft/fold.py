@@ -55,9 +55,9 @@ def _handle_raft(state: State, event: Raft) -> None:
 
 
 def _update_commit(group: Group, event: Event) -> None:
-    """If the group's commit index advanced, mark the entries committed and add a story line.
+    """Mark the entries up to the group's commit index as committed; if that advanced, add a story line.
 
-    This also clears `group.lost`. The first call only records the starting point, without a story line.
+    An advance also clears `group.lost`. The first call only records the starting point, without a story line.
     """
     commit = group.commit
     if group.told < 0:
@@ -66,14 +66,17 @@ def _update_commit(group: Group, event: Event) -> None:
             if entry.index <= commit:
                 entry.done = event.t
         return
-    if commit <= group.told:
+    # A follower's report of a commit can arrive before the entries themselves are known.
+    pending = [entry for entry in group.entries.values() if entry.done < 0 and entry.index <= commit]
+    if commit <= group.told and not pending:
         return
     member = max(group.members.values(), key=lambda m: m.commit)
-    first, group.told = group.told + 1, commit
-    story.note_commit(group, event, first, commit, member.log)
-    group.lost = False
-    for entry in group.entries.values():
-        if first <= entry.index <= commit and member.log.term(entry.index) == entry.term:
+    if commit > group.told:
+        first, group.told = group.told + 1, commit
+        story.note_commit(group, event, first, commit, member.log)
+        group.lost = False
+    for entry in pending:
+        if member.log.term(entry.index) == entry.term:
             entry.done = event.t
 
 
