@@ -127,3 +127,11 @@ def test_member_in_another_cluster_resets_expected_shares():
         story.tell(Conn(client=name, no=1, place=place))
         story.sub(name, "workers")
     assert story.group().apart and not any(lane.mean for lane in story.group().lanes.values())
+
+
+def test_headline_names_the_member_that_got_everything_without_a_rival():
+    story = members("w1")
+    for _ in range(5):
+        story.pub()
+    story.sub("w2", "workers")
+    assert mentions(story.words().partition(". ")[0], 5, "w1")

@@ -755,3 +755,16 @@ def test_legend_explains_the_consumer_caret_only_while_it_is_drawn() -> None:
     assert "triangle" not in [entry.glyph for entry in story.draw().legend]
     story.consumer("billing", delivered=1)
     assert "triangle" in [entry.glyph for entry in story.draw().legend]
+
+
+@pytest.mark.parametrize("reports_before", [0, 1, 2])
+def test_removal_names_the_lowered_limit_even_if_that_was_raised_again(reports_before):
+    story = Story()
+    orders = story.add_stream(max_msgs=5)
+    story.store(1, 2, 3, 4, 5)
+    for limit in (2, 5)[:reports_before]:
+        story.report("ORDERS", 2, 4, 5, max_msgs=limit)
+    story.tell(Drop(stream="ORDERS", why="new max_msgs", seq=1, last=3, count=3))
+    for limit in (2, 5, 5)[reports_before:]:
+        story.report("ORDERS", 2, 4, 5, max_msgs=limit)
+    assert {gone.limit for gone in orders.gone} == {2}

@@ -144,9 +144,9 @@ def _describe_group(group: Group) -> str:
             f"{'was sent' if group.losses else 'received'} "
             f"{'all ' * (group.total > 1 and group.total >= group.issued + group.missed)}{messages}."
         )
+    receivers = [lane.label for lane in lanes if lane.count]
     if group.total == 1:
-        receiver = next(lane.label for lane in lanes if lane.count)
-        return f"{name} received 1 message, which went to {short_name(receiver)}."
+        return f"{name} received 1 message, which went to {short_name(receivers[0])}."
     counts = join_names([format_int(lane.count) for lane in lanes])
     if group.mixed or group.apart:
         return first_short(
@@ -155,6 +155,8 @@ def _describe_group(group: Group) -> str:
             f"{len(lanes)} members shared {messages}.",
         )
     if not any(lane.var > 0 for lane in lanes):
+        if len(receivers) == 1:
+            return f"{name} handled {messages}, which all went to {short_name(receivers[0])}."
         lead = f"{name} handled {messages}, one member at a time"
         return first_short(f"{lead}: {counts}.", f"{lead}.")
     verdict = "Too few to assess."

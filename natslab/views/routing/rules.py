@@ -53,7 +53,7 @@ class Rule:
 
     def format_share(self, branch: Branch) -> str:
         """Return a branch's weight and observed share, e.g. "configured 80 %, observed 78 %"."""
-        seen = f"observed {round(100 * branch.seen / self.total)} %" if self.total else "none observed yet"
+        seen = f"observed {round(100 * branch.seen / self.total)} %" if self.total else "none traced yet"
         return f"configured {branch.weight} %, {seen}"
 
     @property

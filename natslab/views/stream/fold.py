@@ -472,10 +472,10 @@ def _on_stream_report(state: State, event: Snap, report: StreamReport) -> None:
     if not stream.exists or (stream.reported >= 0 and limits != stream.limits):
         record_change(state, "edited" if stream.exists else "created")
     stream.exists, stream.lost = True, False
+    stream.lowered |= _list_lowered(stream.limits, limits)
     stream.limits, stream.place = limits, event.place
-    for gone in reversed(stream.gone):
-        if gone.why.startswith("new ") and not gone.limit:
-            gone.limit = _lowered_limit(stream.limits, gone.why)
+    for gone in stream.gone:
+        gone.limit = gone.limit or stream.lowered.get(gone.why, 0)
     stream.by_events = report.kept == "events"
     stream.bytes, stream.told = counts.bytes, counts.messages
     stream.first_seq, last = counts.first_seq, counts.last_seq
@@ -510,11 +510,14 @@ def _on_stream_report(state: State, event: Snap, report: StreamReport) -> None:
     stream.last_seq = max(stream.last_seq, last)
 
 
-def _lowered_limit(limits: Limits, why: str) -> int:
-    """Return the value of the limit named by a removal reason such as "new max_msgs"."""
-    if why == "new max_msgs":
-        return limits.msgs
-    return limits.bytes if why == "new max_bytes" else limits.per_subject
+def _list_lowered(old: Limits, new: Limits) -> dict[str, int]:
+    """Return the limits that an edit has set or lowered, by a removal reason such as "new max_msgs"."""
+    changes = {
+        "new max_msgs": (old.msgs, new.msgs),
+        "new max_bytes": (old.bytes, new.bytes),
+        "new max_msgs_per_subject": (old.per_subject, new.per_subject),
+    }
+    return {why: after for why, (before, after) in changes.items() if after and not 0 < before <= after}
 
 
 def _end_stream(state: State, name: str, ended: float) -> None:

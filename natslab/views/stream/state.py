@@ -136,6 +136,7 @@ class Stream(msgspec.Struct, omit_defaults=True, dict=True):
     ended: float = 0.0  # when a stream of this name was deleted, until a report confirms it
     renewed: bool = False  # messages were stored after that deletion
     hint: str = ""  # the reason for removals whose sequences are unknown
+    lowered: dict[str, int] = {}  # the value to which a limit was last lowered, by the reason of its removals
     again: bool = False  # its only server restarted after the latest report
     restarted: float = 0.0  # tape seconds of that restart
 
