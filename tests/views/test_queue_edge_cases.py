@@ -135,3 +135,12 @@ def test_headline_names_the_member_that_got_everything_without_a_rival():
         story.pub()
     story.sub("w2", "workers")
     assert mentions(story.words().partition(". ")[0], 5, "w1")
+
+
+@pytest.mark.parametrize("names", [("w1", "w2"), ("w1", "w2", "w3")])
+def test_note_names_the_successor_only_if_there_is_just_one(names):
+    story = members(*names)
+    story.pub(3, to="w1")
+    story.close("w1")
+    story.pub(3)
+    assert ("w2" in queue.describe(story.state)[1]) == (len(names) == 2)

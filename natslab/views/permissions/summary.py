@@ -83,8 +83,8 @@ def _list_allowed(cells: list[Cell]) -> str:
     if not allowed:
         return "reply subjects" if any(cell.outcome == "answer" for cell in cells) else "none"
     if not denied:
-        return "all"
-    phrase = min(join_names(allowed), f"all but {join_names(denied)}", key=len)
+        return "all of them"
+    phrase = min(join_names(allowed), f"all of them but {join_names(denied)}", key=len)
     return phrase if len(phrase) <= 40 else "some"
 
 

@@ -177,8 +177,10 @@ def _describe_group(group: Group) -> str:
 
 def _describe_groups(state: State, groups: list[Group]) -> str:
     """Return the headline for several groups, which says whether messages were handled more than once."""
-    kind = "consumers" if all(group.consumer for group in groups) else "groups"
-    lead = f"{spell_number(len(groups)).capitalize()} {kind}"
+    kinds = dict.fromkeys("consumer" if group.consumer else "group" for group in groups)
+    lead = f"{spell_number(len(groups)).capitalize()} {' and '.join(f'{kind}s' for kind in kinds)}"
+    if len(groups) == len(kinds):
+        lead = " and ".join(f"a {kind}" for kind in kinds).capitalize()
     named = f"{lead}, {join_names([short_name(g.name, 14) for g in groups])}" if len(groups) < 4 else lead
     handled = [g for g in groups if g.issued]
     if not any(g.total for g in groups):
@@ -295,8 +297,10 @@ def _notes_on_departures(groups: list[Group], departed: list[tuple[Group, Lane]]
         yield "All members have left." if len(departed) > 1 else "Its only member has left."
     elif len(departed) == 1:
         group, lane = departed[0]
-        replaced = any(o.alive and o.opened <= lane.closed for o in group.lanes.values())
-        after = "; the others took over" if group.seen > lane.went and replaced else ""
+        others = [other for other in group.lanes.values() if other.alive]
+        heirs = short_name(others[0].label) if len(others) == 1 else "the others"
+        is_replaced = group.seen > lane.went and any(other.opened <= lane.closed for other in others)
+        after = f"; {heirs} took over" if is_replaced else ""
         yield f"{short_name(lane.label)} {departure_verb(lane)} after message {format_int(lane.went)}{after}."
     elif 1 < len(departed) < 5:
         yield f"{join_names([short_name(lane.label, 12) for _, lane in departed])} left."

@@ -351,8 +351,9 @@ def _describe_healthy(state: State, group: Group) -> Summary:
     leads = f"{leader.name} is the leader of {title} in term {leader.term}"
     if analysis.follower_lags(state, group) or not leader.log.last:
         return f"{leads}.", note
+    replicas = "both replicas" if total == 2 else f"all {total} replicas"
     return first_fitting(
-        f"{leads}; all {total} replicas have every entry up to {format_int(leader.log.last)}.", f"{leads}."
+        f"{leads}; {replicas} have every entry up to {format_int(leader.log.last)}.", f"{leads}."
     ), note
 
 

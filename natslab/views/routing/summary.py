@@ -406,7 +406,7 @@ def describe_route(state: State, shown: Shown, message: Message) -> str:
         # Other servers may have interest too if a queue member took it, or a link refused it.
         if missed or message.torn or any(h.queue or (h.error and h.via in LINKS) for h in message.hops):
             return f"{start} and stayed there{end}"
-        return f"{start} and stayed there, because it knew of no interest on other servers."
+        return f"{start} and stayed there, because that server knew of no interest elsewhere."
     parts: list[str] = []
     for place in dict.fromkeys(h.place for h in onward):
         legs = []

@@ -33,7 +33,7 @@ LONG_REASONS = {
     "max_msgs": "discarded by max_msgs",
     "max_bytes": "discarded by max_bytes",
     "max_msgs_per_subject": "discarded by the per-subject limit",
-    "ttl": "reached their TTL",
+    "ttl": "expired (TTL)",
     "rollup": "rolled up",
     "acked": "acked",
     "terminated": "terminated",

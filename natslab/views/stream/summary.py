@@ -593,7 +593,7 @@ def table_rows(stream: Stream, columns: list[Column], large: bool) -> Iterator[t
             yield f"shelf/{stream.name}/{subject}", [
                 name, "subject", sanitize_text(subject),
                 "unknown" if count is None else f"{format_int(count)}{limit}",
-                format_answer(answer) if answer else "",
+                f"last reply: {format_answer(answer)}" if answer else "",
             ]  # fmt: skip
         if rest:
             n = sum(stream.subjects.get(s, 0) for s in rest)

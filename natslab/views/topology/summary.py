@@ -307,7 +307,7 @@ def _describe_survivors(topo: Seen, group: Group) -> str:
         return ""
     alive = len(voters.running())
     return f"{alive} of {voters.size} {voters.noun}s {'is' if alive == 1 else 'are'} still running, " + (
-        "which is a majority, so JetStream keeps working."
+        "which is a majority, so JetStream can keep working."
         if voters.is_majority(alive)
         else "which is not a majority, so JetStream stalls."
     )
