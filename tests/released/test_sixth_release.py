@@ -7,7 +7,10 @@ import pytest
 
 import natslab
 from natslab.course.authoring.front_end import open_copy
+from natslab.course.lessons import editions, lessons
 from natslab.course.lessons.notebook_file import source_of
+from natslab.course.lessons.planning import check_cuts
+from natslab.course.lessons.sections import cut_sections, read_cuts
 from tests.kit.streams import go
 from tests.kit.waiting import TIMEOUT
 from tests.plugins.missing_programs import require
@@ -15,6 +18,8 @@ from tests.released.checks import RELEASED, incompatible_names, read_json, restr
 
 SAMPLES = RELEASED / "062f5b5"
 FACTS = read_json(SAMPLES / "facts.json")
+#: For each lesson, its sections' titles, and for each section the fewest that a plan had to skip with it.
+CUTS = read_json(SAMPLES / "plan-cuts.json")
 LESSON = "00-meet-the-lab.ipynb"
 
 
@@ -28,6 +33,15 @@ def assert_has_plan(folder):
     assert restricted_to(current["plan"], stored["plan"]) == stored["plan"]
     headings = [source_of(cell).partition("\n")[0] for cell in read_json(Path(folder, LESSON))["cells"]]
     assert "## Two subscribers" not in headings and any(text.startswith("## ") for text in headings)
+
+
+@pytest.mark.parametrize("name", CUTS)
+def test_a_plan_can_still_skip_every_section_that_it_could(name):
+    lesson = editions.learner_edition(read_json(lessons.shipped() / name))
+    titles = CUTS[name]["titles"]
+    for indexes in CUTS[name]["cuts"]:
+        check_cuts(name, lesson, [titles[i] for i in indexes])
+    assert len(read_cuts(cut_sections(lesson, titles))) == len(titles)
 
 
 def test_tape_keeps_its_counts_and_answers():

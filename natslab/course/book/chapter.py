@@ -91,7 +91,7 @@ class _Chapter:
 
     def _add_code(self, index: int, cell: dict[str, Any], role: str) -> None:
         code, borrowed, label = read_code(cell), [*self._selection.borrowed[index]], editions.label_of(cell)
-        outputs, introduction = _join_streams(cell["outputs"]), label and f"{prose.escape(label)}:"
+        outputs, introduction = _join_streams(cell["outputs"]), label and f"{prose.write_label(label, code)}:"
         if role == "proves":
             introduction, outputs = prose.write_claim(cell), _remove_claim(outputs)
         elif marks.is_solution(cell):
@@ -105,7 +105,7 @@ class _Chapter:
             link = f"[{moved.path}]({moved.path})"
             code, introduction = (
                 moved.code,
-                f"{prose.escape(label or 'Load some helpers')}. The code is in {link}.",
+                f"{introduction.removesuffix(':') or 'Load some helpers'}. The code is in {link}.",
             )
         if borrowed and code.startswith("%%"):  # a cell magic must be its cell's first line
             self._append(f"{cell['id']}-names", "\n".join(borrowed), [], [])

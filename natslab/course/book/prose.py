@@ -16,6 +16,10 @@ _MAX_EDIT = 110  # characters of a sentence that describes a change
 _MAX_OPTIONS = 70  # characters of a prediction's options on one line
 _KEPT = re.compile(r"(`[^`]+`|\*\*?\w[^*]*\*\*?)")  # the markup that a card shows too
 _SPECIAL = re.compile(r"[*<$\\]|(?<!\w)_|_(?!\w)")
+_FUNCTION = re.compile(r"^(?:async )?def (\w+)", re.MULTILINE)
+_WORD = re.compile(
+    r"(?<![\w./%$-])(?P<name>\w+)(?:\(\w*\))?(?![\w/-]|\.\w)"
+)  # not a part of a path or subject
 _BAND = re.compile(r"--band (\S+)")
 _EDITS = {
     "-": "Remove {0}.",
@@ -37,6 +41,18 @@ def escape(text: str) -> str:
 def _escape_sign(match: re.Match[str]) -> str:
     # Front ends disagree on the backslashes that keep a dollar sign from beginning a formula.
     return "<span>$</span>" if match[0] == "$" else f"\\{match[0]}"
+
+
+def write_label(label: str, code: str) -> str:
+    """Return a cell's label as Markdown, with the first mention of each function of its code in code font."""
+    functions = set(_FUNCTION.findall(code))
+
+    def mark(match: re.Match[str]) -> str:
+        is_name = match["name"] in functions or "_" in match["name"]
+        functions.discard(match["name"])
+        return f"`{match[0]}`" if is_name else match[0]
+
+    return escape(label if "`" in label else _WORD.sub(mark, label))
 
 
 def read_bet(cell: dict[str, Any]) -> bets.Bet:

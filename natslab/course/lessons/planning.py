@@ -97,15 +97,16 @@ def check_cuts(name: str, notebook: dict[str, Any], titles: list[str]) -> None:
     parts = sections(notebook)
     known = [part.title for part in parts[1:]]
     for title in titles:
-        if title not in known and parts and title == parts[0].title:
+        if any(part.is_among([title]) for part in parts[1:]):
+            continue
+        if parts and title == parts[0].title:
             raise CommandError(f"“{title}” begins {name}, so it cannot be skipped.", "Keep that section.")
-        if title not in known:
-            similar = closest(title, known)
-            hint = f"Did you mean “{similar}”?" if similar else available_hint(map("“{}”".format, known), 99)
-            raise CommandError(f"{name} has no section “{title}”.", hint)
+        similar = closest(title, known)
+        hint = f"Did you mean “{similar}”?" if similar else available_hint(map("“{}”".format, known), 99)
+        raise CommandError(f"{name} has no section “{title}”.", hint)
 
     def is_cut(part: Section) -> bool:
-        return part is not parts[0] and part.title in titles
+        return part is not parts[0] and part.is_among(titles)
 
     for needed, dependent in _find_dependencies(notebook, parts, is_cut):
         raise CommandError(

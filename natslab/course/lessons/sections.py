@@ -40,6 +40,11 @@ class Section:
     skippable: bool = False
     code: list[int] = field(default_factory=list)  # the indexes of its code cells
     seconds: float = 0
+    former_title: str = ""  # in an earlier edition, for which plans may have been written
+
+    def is_among(self, titles: Collection[str]) -> bool:
+        """Return whether one of these titles, such as those that a plan skips, names the section."""
+        return any(title in titles for title in (self.title, self.former_title) if title)
 
     @property
     def minutes(self) -> int:
@@ -68,9 +73,17 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
                     parts.append(Section())
                 offset = heading.end()
                 parts[-1].title, parts[-1].heading = heading["title"].strip(), (number, offset)
+            if offset and isinstance(former := _read_setting(cell, "formerly"), str):
+                parts[-1].former_title = former
             parts[-1].seconds += WORD_TIME * _count_words(text[offset:])
             parts[-1].skippable |= SKIPPABLE in tags_of(cell)
     return parts if parts[0].title else []
+
+
+def _read_setting(cell: dict[str, Any], name: str) -> object:
+    """Return a value of the cell's metadata `natslab`; None if there is none."""
+    metadata = cell["metadata"].get("natslab")
+    return metadata.get(name) if isinstance(metadata, dict) else None
 
 
 def read_cuts(notebook: dict[str, Any]) -> list[str] | None:
@@ -95,14 +108,14 @@ def cut_sections(notebook: dict[str, Any], titles: Collection[str]) -> dict[str,
         for part in headings:  # a cell may end one section and begin another
             start = text.rfind("\n", 0, part.heading[1]) + 1
             kept += "" if is_cut else text[offset:start]
-            offset, is_cut = start, part.title in titles
+            offset, is_cut = start, part.is_among(titles)
         kept += "".join(NEXT_LINK.findall(text[offset:])) if is_cut else text[offset:]
         if is_cut and SKIPPABLE in tags_of(cell):
             tags_of(cell).remove(SKIPPABLE)
         if kept.strip():
             cells.append({**cell, "source": kept if kept == text else kept.rstrip()})
     edition["cells"] = cells
-    cuts = [part.title for part in parts if part.title in titles]
+    cuts = [part.title for part in parts if part.is_among(titles)]
     edition.setdefault("metadata", {}).setdefault("natslab", {})[CUTS_KEY] = cuts
     return edition
 
@@ -117,8 +130,7 @@ def needed_cells(notebook: dict[str, Any], target: int) -> list[int]:
     if not (parts := [part for part in sections(notebook) if part.heading[0] <= target]):
         return [i for i in range(target) if cells[i]["cell_type"] == "code"]
     *earlier, section = parts
-    metadata = cells[section.heading[0]]["metadata"].get("natslab")
-    needs = metadata.get("needs") if isinstance(metadata, dict) else None
+    needs = _read_setting(cells[section.heading[0]], "needs")
     ids = [cell.get("id") for cell in cells]
     if isinstance(needs, list) and all(cell_id in ids for cell_id in needs):
         above = [i for part in earlier for i in part.code if ids[i] in needs]

@@ -98,6 +98,12 @@ def test_the_book_explains_a_solution_where_learners_get_a_hint():
     assert digest_edition(lesson) == digest_edition(write_lesson(stage))
 
 
+def test_a_label_has_its_functions_in_code_font():
+    label = "Save wait.py and max_age, then wait(seconds) or wait for stop"
+    lead_in, _ = build(code("async def wait(seconds):\n    def stop(): ...", label=label))
+    assert lead_in["source"].split("`")[1::2] == ["max_age", "wait(seconds)"]
+
+
 def test_an_answer_without_a_stored_result_is_refused():
     with pytest.raises(CommandError, match="80-2"):
         build(code("%%natslab predict n\nHow many?"), code("%%natslab answer n 1\nIt got {}."))

@@ -16,7 +16,7 @@ from tests.kit.wording import mentions
 from tests.manual import ROOT, blocks
 
 FIRST = Path("w/00-meet-the-lab.ipynb")
-CRASH = "Reconnecting after a server crash"
+CRASH = "When the server crashes"
 
 
 def write_plan(typed: Typed, text: str, code: int = 0, flags: str = "") -> str:
