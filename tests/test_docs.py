@@ -21,6 +21,7 @@ from natslab.cli import nats_command
 from natslab.commands import parse, reference
 from natslab.commands.run import Command, Script
 from natslab.course.lessons import reference as course_reference
+from natslab.course.lessons.editions import AUTHOR_TAGS
 from natslab.errors import CommandError
 from natslab.views import _contract as views
 from tests import manual
@@ -242,3 +243,8 @@ def test_documented_images_match_their_commands(tmp_path: Path) -> None:
     for path, svg in manual.stills(quick, tmp_path).items():
         view = path.stem.partition("-")[0]  # additional images of a view are VIEW-DETAIL.svg
         assert f'data-view="{view}"' in svg and f'data-view="{view}"' in text_of(path)
+
+
+def test_the_nbgrader_recipe_removes_every_cell_that_learners_do_not_get():
+    page = (ROOT / "docs/formats.md").read_text(encoding="utf-8")
+    assert set(re.findall(r'"(.+?)"', re.search(r"remove_cell_tags = .*", page)[0])) == AUTHOR_TAGS

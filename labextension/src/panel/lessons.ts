@@ -142,6 +142,7 @@ export class Lessons {
     const root = await this.contents.get('', { content: true }).catch(() => null);
     const files = (root?.content ?? []) as Contents.IModel[];
     const has = (wanted: string): boolean => files.some(({ name }) => name === wanted);
+    // Only with the book's folder beside it is the first lesson worth the request.
     if (has(COURSE_FILE) || (has(FIRST_LESSON) && !(has(BOOK_SUPPORT) && (await this.isChapter(FIRST_LESSON))))) {
       return '';
     }

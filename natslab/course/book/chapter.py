@@ -72,7 +72,7 @@ class _Chapter:
         if what_if.TAG in tags_of(cell):
             asked = (each for each in self._questions if each.index == index)
             self._add_text(cell["id"], *(prose.write_what_if(each, self._sources) for each in asked))
-        elif cell["cell_type"] == "markdown" or editions.BOOK_ONLY in tags_of(cell):
+        elif _is_text(cell):
             self._add_text(cell["id"], _HINT.sub("", source_of(cell)))
         elif role == "predict":
             self._bet = prose.read_bet(cell)
@@ -144,7 +144,7 @@ class _Chapter:
     def _precedes_proof(self, index: int) -> bool:
         """Return whether the next code that the chapter shows is a proof, with no heading or text between."""
         for i, cell in enumerate(self._lesson[index + 1 :], index + 1):
-            if i in self._selection.shown or cell["cell_type"] == "markdown":
+            if i in self._selection.shown or _is_text(cell):
                 return find_role(cell) == "proves"
         return False
 
@@ -153,6 +153,10 @@ class _Chapter:
         is_new = name not in self._introduced
         self._introduced.add(name)
         return is_new
+
+
+def _is_text(cell: dict[str, Any]) -> bool:
+    return cell["cell_type"] == "markdown" or editions.BOOK_ONLY in tags_of(cell)
 
 
 def _insert(lines: list[str], code: str) -> str:

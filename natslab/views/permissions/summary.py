@@ -83,9 +83,9 @@ def _list_allowed(cells: list[Cell]) -> str:
     if not allowed:
         return "reply subjects" if any(cell.outcome == "answer" for cell in cells) else "none"
     if not denied:
-        return "all of them"
-    phrase = min(join_names(allowed), f"all of them but {join_names(denied)}", key=len)
-    return phrase if len(phrase) <= 40 else "some"
+        return "all tested subjects"
+    phrase = min(join_names(allowed), f"all tested subjects but {join_names(denied)}", key=len)
+    return phrase if len(phrase) <= 56 else "some"
 
 
 def concerns(state: State, observation: Observation) -> bool:

@@ -37,7 +37,7 @@ def test_unpaired_solution_marker_is_refused(mark: str) -> None:
 
 def test_learners_edition_drops_author_cells_and_outputs() -> None:
     book = notebook(SOLVED)
-    for tag in ("wrong", "again"):
+    for tag in ("wrong", "again", "book-only"):
         book["cells"].append({"cell_type": "raw", "source": "%nats pub a", "metadata": {"tags": [tag]}})
     made = editions.learner_edition(book)
     assert len(made["cells"]) == 1 and made["cells"][0]["outputs"] == []
