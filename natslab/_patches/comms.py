@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import sys
 from typing import Any
 
 
@@ -25,3 +26,26 @@ def discard_comm(comm: Any) -> None:
     comm._closed = True  # otherwise its destructor sends comm_close
     with contextlib.suppress(Exception):  # it is unregistered already
         shell.kernel.comm_manager.unregister_comm(comm)  # older ipykernels do not use `comm`
+
+
+def keep_parent_current(kernel: Any) -> None:
+    """Patch a kernel so that a comm message between two cells that await cannot leave the second unfinished.
+
+    ipykernel 7.4 handles a comm message while a cell awaits, and then restores that cell as the parent of all
+    output. If the next cell has begun meanwhile, its outputs and its "idle" go to the wrong cell, and the
+    frontend waits for ever. Other kernels, and one that is patched already, are left alone.
+    """
+    if not hasattr(kernel, "_shell_parent_ident") or "set_parent" in vars(kernel):
+        return
+    if sys.modules["ipykernel"].version_info[:2] > (7, 4):
+        return
+    original = kernel.set_parent
+
+    def set_parent(ident: Any, parent: Any, channel: str = "shell") -> None:
+        if (
+            sys._getframe(1).f_code.co_name == "shell_main"
+        ):  # the message was handled in a copy of this context
+            ident, parent = kernel._shell_parent_ident.get(ident), kernel.get_parent("shell")
+        original(ident, parent, channel)
+
+    kernel.set_parent = set_parent

@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Any, Literal
 
 from IPython.core.magic import needs_local_scope, no_var_expand
 
+from natslab._patches.comms import keep_parent_current
 from natslab._util import cell_titles
 from natslab._util.js_commands import is_own_js_command
 from natslab._util.shadowing import reject_shadowing
@@ -243,6 +244,7 @@ class Loaded:
         tick in a kernel, and starts the supervisor process, ignoring its errors.
         """
         ip = self.ip
+        keep_parent_current(getattr(ip, "kernel", None))
         self._hints.wrap_clients(sys.modules.get)  # a cell that needs no import does not wait for the warm-up
         for name, run in (("nats", nats), ("js", js), ("natslab", natslab)):
             for kind in ("line", "cell"):
