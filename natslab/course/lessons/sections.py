@@ -82,7 +82,7 @@ def sections(notebook: dict[str, Any]) -> list[Section]:
 
 def _read_setting(cell: dict[str, Any], name: str) -> object:
     """Return a value of the cell's metadata `natslab`; None if there is none."""
-    metadata = cell["metadata"].get("natslab")
+    metadata = cell.get("metadata", {}).get("natslab")
     return metadata.get(name) if isinstance(metadata, dict) else None
 
 
