@@ -9,7 +9,7 @@ from natslab._util.text import format_int, pluralize
 from natslab.drawing.pen import Pen, label, path
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import short_name
+from natslab.drawing.text import short_name, text_width
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.views._consumer_rows import count_progress, draw_absence, draw_heading, draw_legend
 from natslab.views._dots import draw_timer
@@ -87,7 +87,10 @@ def _draw_texts(state: State, row: Row, entry: ConsumerRow) -> Mark:
         pen.label("name", left, box.y + 17, name, "t12 w6", max_width=room)
     else:
         name = f"Consumer {short_name(entry.names[0], 60)}"
-        draw_heading(pen, left, box.y + 17, "consumer", entry.names[0], room)
+        taken = text_width(entry.aside, "t11") + 8 if entry.aside else 0
+        draw_heading(pen, left, box.y + 17, "consumer", entry.names[0], room - taken)
+    if entry.aside:
+        pen.label("aside", left + room, box.y + 17, entry.aside, "t11 ink2 end")
     y = box.y + 17
     for i, line in enumerate(entry.remarks):
         pen.label(f"line/{i}", left, y := y + SMALL_LINE, line, "t11 ink2", max_width=room)

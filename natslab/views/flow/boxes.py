@@ -13,7 +13,7 @@ from natslab.drawing.text import fit, short_name, text_width
 from natslab.tape.work import MAX_HELD
 from natslab.views.flow.clients import find_queue
 from natslab.views.flow.dots import CORE_LEG_TIME, PITCH, STREAM_LEG_TIME, draw_dot, format_more, name_message
-from natslab.views.flow.layout import HEAD, LINE, SMALL_LINE, Box, Part, Plan
+from natslab.views.flow.layout import BUTTON_MARGIN, HEAD, LINE, SMALL_LINE, Box, Part, Plan
 from natslab.views.flow.names import fit_name
 from natslab.views.flow.plan import format_total
 from natslab.views.flow.state import Client, Item, Options, State
@@ -52,7 +52,7 @@ def fit_subject(text: str, room: float, font: str) -> str:
 
 def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
     """Yield the marks of all senders and receivers, and their slots."""
-    for (queue, _), members in groupby(plan.receivers, _find_outline):
+    for (queue, _), members in groupby(plan.receivers, lambda part: _find_outline(plan, part)):
         first, *_ = run = list(members)
         if queue and (len(run) > 1 or plan.options.height):
             box, height = first.box, run[-1].box.bottom - first.box.y + 8
@@ -75,13 +75,21 @@ def draw_clients(state: State, plan: Plan) -> Iterator[Mark]:
             yield rect(
                 f"slot/client/{part.name}", box.x + (box.w - width) / 2, box.y + HEAD, width, height, "none"
             )
+    for part in (*plan.senders, *plan.receivers):
+        if (part.footer or part.inset) and part.is_connected:
+            box, (width, height) = part.box, plan.options.button_slot
+            x = box.right - width - min(BUTTON_MARGIN, (box.w - width) / 2)
+            yield rect(f"slot/{part.key}", x, box.bottom - height - BUTTON_MARGIN, width, height, "none")
     if plan.add:
         yield rect("slot/add", plan.add.x, plan.add.y, plan.add.w, plan.add.h, "none")
 
 
-def _find_outline(part: Part) -> tuple[tuple[str, str] | None, list[str]]:
+def _find_outline(plan: Plan, part: Part) -> tuple[tuple[str, str] | None, list[str]]:
     """Return the queue group whose outline includes a part, if any, and the part's lanes."""
-    return None if part.is_group or part.is_compact else find_queue(part.clients[0]), list(part.ports)
+    queue = find_queue(client := part.clients[0])
+    if plan.options.is_live_system:  # a member that is away keeps its place in the group
+        queue = next(((name, pattern) for pattern, name in reversed(client._patterns.items()) if name), None)
+    return None if part.is_group or part.is_compact else queue, list(part.ports)
 
 
 def _describe_part(state: State, options: Options, part: Part, verb: str) -> str:
@@ -149,14 +157,15 @@ def _draw_sender(state: State, options: Options, part: Part) -> Iterator[Mark]:
     _draw_name(pen, state, part.name, box.x + (12 if box.w > 126 else 8), box.y + 25, box.w - 18)
     yield pen.group(title, opens=["sequence"])
     waiting = [] if part.is_group else sorted(client.retrying.items())[: int((box.w - 12) // PITCH)]
+    bottom = box.bottom - part.footer
     if 0 < len(waiting) < len(client.retrying):
         waiting.pop()
         more = format_more(len(client.retrying) - len(waiting))
         yield label(
-            f"msg/{part.key}/more", box.right - 10 - PITCH * len(waiting), box.bottom - 17, more, "t11 end"
+            f"msg/{part.key}/more", box.right - 10 - PITCH * len(waiting), bottom - 17, more, "t11 end"
         )
     for i, (number, message) in enumerate(waiting):
-        at = box.right - 22 - PITCH * i, box.bottom - 21
+        at = box.right - 22 - PITCH * i, bottom - 21
         title = f"{name_message(options, number)} is not confirmed, so it will be sent again."
         yield draw_dot(f"msg/{part.key}/{number}", at, number, "retry", title, message)
 
@@ -173,7 +182,7 @@ def _draw_receiver(state: State, options: Options, part: Part) -> Iterator[Mark]
     if part.status == "crashed" and item and not _is_left_behind(state, item):
         item = None
     trip, x = item.trip if item and not part.status else "", locate_dot(part)
-    pen, room = _start_box(part, HEAD + 10, trip), box.right - x - 26
+    pen, room = _start_box(part, HEAD + 10, trip), box.right - part.inset - x - 26
     is_worker = not part.is_group and (client.reports_work or bool(client.working))
     if options.client_slot[0] and not (is_worker or part.is_group):
         counts = {"received": client.received} | ({"missed": client.missed} if client.missed else {})
@@ -218,7 +227,7 @@ def _draw_contents(state: State, options: Options, part: Part, item: Item | None
     """Return a receiver's present or latest message, its progress and its buffer, relative to its box."""
     pen, x = Pen(f"msg/{part.key}"), locate_dot(part) - part.box.x
     if has_bar:
-        bar = f"M{px(x + 23)} 29H{px(part.box.w - 15)}"
+        bar = f"M{px(x + 23)} 29H{px(part.box.w - part.inset - 15)}"
         pen.path("track", bar, "edge odd round", 6)
         if item and item.state == "started":
             span = round(item.t, 3), round(item.t + item.seconds, 3)
@@ -236,7 +245,7 @@ def _draw_contents(state: State, options: Options, part: Part, item: Item | None
 
 def locate_dot(part: Part) -> float:
     """Return the x of the message that a receiver is working on, or has received last."""
-    return part.box.right - _NAME_WIDTH - 20 if part.shows_buffer else part.box.x + 21
+    return part.box.right - part.inset - _NAME_WIDTH - 20 if part.shows_buffer else part.box.x + 21
 
 
 def _describe_load(client: Client, shows_buffer: bool) -> str:

@@ -111,6 +111,7 @@ def on_subscription(state: State, event: Sub) -> None:
         earlier = client.interests.pop(f"{event.subject} {event.queue}", None)
         interest = Interest(event.subject, event.queue, True, earlier.count if earlier else 0, event.t)
         remember(client.interests, key, interest, MAX_INTERESTS)
+        client.record_reading(event.t)
         state.report(News("subscribed", event.t, client.name, subject=event.subject))
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import heapq
 from itertools import chain, islice, zip_longest
 
+from natslab._util.text import format_interval
 from natslab.tape.ledger.records import Consumer, Stream
 from natslab.views._consumer_rows import (
     COLOURS,
@@ -17,9 +18,10 @@ from natslab.views._consumer_rows import (
     wrap_legend,
 )
 from natslab.views.flow.layout import SMALL_LINE, Box, ConsumerRow, Row
-from natslab.views.flow.state import Channel, State
+from natslab.views.flow.state import Channel, Options, State
 
 _MAX_SCANNED = 300  # sequences that are searched for stored messages
+_MIN_SHARED_LINE = 220  # width in which a consumer's name and its ack wait fit side by side
 
 
 def find_consumers(state: State, channel: Channel) -> dict[str, Consumer | None]:
@@ -41,7 +43,7 @@ def find_drawn_status(state: State, consumer: Consumer, seq: int) -> Status:
     return find_status(state, consumer, seq, bool(last and holder and holder.left >= last.t))
 
 
-def add_consumers(state: State, row: Row, limit: int, spare_lines: int = 0) -> None:
+def add_consumers(state: State, row: Row, limit: int, options: Options, spare_lines: int = 0) -> None:
     """Choose a stream's dots, and extend its row by at most `limit` rows of consumers.
 
     The legend below a consumer's dots has room for `spare_lines` further lines, so that its height is steady.
@@ -59,6 +61,8 @@ def add_consumers(state: State, row: Row, limit: int, spare_lines: int = 0) -> N
         consumer = by_name[names[0]] if len(names) == 1 else None
         key = f"consumer/{name}/{names[0]}" if len(names) == 1 else f"consumers/{name}"
         entry = ConsumerRow(key, names, consumer, Box(row.box.x, row.box.bottom - 3, row.box.w, 0))
+        if options.shows_ack_wait and consumer and consumer.ack != "none" and consumer.reported_at >= 0:
+            entry.aside = f"ack wait {format_interval(consumer.ack_wait)}"
         _size_row(state, row, entry, [each for n in names if (each := by_name[n])], spare_lines)
         row.consumers.append(entry)
         row.box.h += entry.box.h
@@ -84,6 +88,8 @@ def _size_row(
     # A live row keeps the room for dots while its stream is empty, so that it does not jump.
     entry.has_dots = bool(consumer and row.has_belt and (row.sequences or state.mode == "live"))
     entry.remarks = _list_remarks(consumer) if consumer else ["deleted"] * (not consumers)
+    if entry.aside and width < _MIN_SHARED_LINE:
+        entry.remarks, entry.aside = [*entry.remarks, entry.aside], ""
     counts = count_progress(state, consumers) if consumers else {}
     if consumer and consumer.ack == "none":
         del counts["ack pending"]

@@ -9,7 +9,7 @@ from natslab.drawing.layout import Point
 from natslab.drawing.pen import Pen, label
 from natslab.drawing.scene import Mark
 from natslab.drawing.shapes import px
-from natslab.drawing.text import short_name, text_width
+from natslab.drawing.text import fit, short_name, text_width
 from natslab.views._consumer_rows import draw_heading
 from natslab.views._contract import describe_outage
 from natslab.views.flow.belt import draw_belt, draw_consumers, find_latest_trip
@@ -34,11 +34,14 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
     pen, hub, is_down = Pen("servers"), plan.hub, bool(describe_outage(state))
     draw_frame(pen, hub, "dead" if is_down else "flight", is_down)
     name = pluralize(len(state.servers), "server") if len(state.servers) > 1 else "nats-server"
-    pen.label("name", hub.x + 12, hub.y + 20, name, "t12 ink2")
+    if plan.names_servers:
+        names = (each if status == "up" else f"{each} ({status})" for each, status in state.servers.items())
+        name = f"servers {', '.join(names)}"
+    pen.label("name", hub.x + 12, hub.y + 20, fit(name, hub.w - 24, "t12"), "t12 ink2")
     if plan.omitted:
         text, title = f"{plan.omitted} older not shown", "To see a stream or subject: %natslab view flow NAME"
         pen.label("omitted", hub.x + 12, hub.y + 36, text, "t11 ink2", title=title)
-    for i, fault in enumerate(reversed(list_faults(state))):
+    for i, fault in enumerate(reversed(list_faults(state, only_links=plan.names_servers))):
         y = hub.bottom - 10 - LINE * i
         pen.circle(f"fault/{i}/sign", hub.x + 16, y - 4, 4, "fill dead")
         pen.label(f"fault/{i}", hub.x + 26, y, fault, "t11", max_width=hub.w - 30)
@@ -137,6 +140,9 @@ def _draw_stream(state: State, plan: Plan, row: Row) -> Iterator[Mark]:
         pen.label("count", box.right - 14, box.y + 20, text, "t11 ink2 num end")
         room -= text_width(text, "t11") + 5
     draw_heading(pen, left, box.y + 20, kind, channel.label, room)
+    taken = text_width(f"{kind} ", "t13") + text_width(channel.label, "t13 w6") + 10
+    if row.aside and room - taken > 40:
+        pen.label("aside", left + taken, box.y + 20, row.aside, "t11 ink2", max_width=room - taken)
     yield pen.group(f"The {kind} {short_name(channel.label, 80)}: {count}.", opens=[view, channel.label])
     if stream and row.has_belt:
         yield from draw_belt(state, plan.options, row, stream)

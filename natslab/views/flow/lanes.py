@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections import Counter
 from statistics import fmean
 
@@ -11,11 +12,24 @@ from natslab.views.flow.labels import (
     list_backlog,
     list_discarded,
     list_notes,
+    list_only_subject,
     list_retries,
     list_shares,
     list_subscriptions,
 )
-from natslab.views.flow.layout import GAP, HEAD, LINE, SMALL_LINE, TOP, Box, Column, Part, Plan, Row
+from natslab.views.flow.layout import (
+    BUTTON_MARGIN,
+    GAP,
+    HEAD,
+    LINE,
+    SMALL_LINE,
+    TOP,
+    Box,
+    Column,
+    Part,
+    Plan,
+    Row,
+)
 from natslab.views.flow.plan import (
     count_messages,
     format_total,
@@ -30,6 +44,10 @@ from natslab.views.flow.state import Channel, Client, Edge, Options, State
 
 COMPACT_HEAD = 26.0  # height of the name in a box without dots
 _WIDE = (16, 176), (286, 322), (690, 194)
+_LIVE = (12, 112), (166, 322), (562, 324)  # its receivers have room for a buffer and for buttons
+_LIVE_BOTTOM = 398  # of a hub with a stream and two consumers; smaller systems are centred above it
+_MIN_WORKER_WIDTH = 200  # beside its buttons
+_MAX_NAMED_SERVERS = 3  # in the heading of a live system's hub
 _NARROW = (4, 100), (138, 186), (358, 115)
 _MAX_CLIENTS, _MAX_CROWDED = 12, 5  # at one end of a row; and if there are more than two rows
 _MAX_SEATS = 5  # receivers that have room for their latest message
@@ -38,9 +56,10 @@ _MAX_SEATS = 5  # receivers that have room for their latest message
 def make_plan(state: State, options: Options) -> Plan:
     """Return the layout: in lanes, unless controls or replicas need fixed columns."""
     channels = select_channels(state)
-    if options != Options(options.noun) or shows_replicas(state, options, channels):
+    is_live = options.is_live_system
+    if options.needs_columns or (not is_live and shows_replicas(state, options, channels)):
         return plan_columns(state, options, channels)
-    left, middle, right = _WIDE if state.width == WIDTH else _NARROW
+    left, middle, right = _NARROW if state.width != WIDTH else _LIVE if is_live else _WIDE
     plan = Plan(options, False, Box(middle[0], TOP, middle[1], 0, 16), has_lanes=True)
     build_rows(state, plan, channels)
     _sort_rows(plan.rows)
@@ -48,6 +67,9 @@ def make_plan(state: State, options: Options) -> Plan:
         _Side(state, plan, left, True).build(),
         _Side(state, plan, right, False).build(),
     )
+    if is_live:
+        _place_live_system(state, plan)
+        return plan
     drops = {
         row.key: Part("", "", [], Box(right[0], 0, right[1], COMPACT_HEAD), ports={row.key: COMPACT_HEAD / 2})
         for row in plan.rows
@@ -62,6 +84,40 @@ def make_plan(state: State, options: Options) -> Plan:
     plan.receivers.sort(key=lambda part: part.box.y)
     plan.height = max(plan.hub.bottom, *bottoms) + GAP
     return plan
+
+
+def _place_live_system(state: State, plan: Plan) -> None:
+    """Place all parts so that only a change of the wiring moves one. The rows follow the receivers' order."""
+    families = [re.sub(r"\d+$", "", part.name) for part in plan.receivers]
+    ranks = {
+        part.key: (-families.count(family), families.index(family))
+        for part, family in zip(plan.receivers, families, strict=True)
+    }
+    plan.receivers.sort(key=lambda part: ranks[part.key])
+    y = TOP + 6
+    for part in plan.receivers:
+        part.box.y, y = y, y + part.box.h + GAP
+
+    def find_first_reader(*keys: str) -> float:
+        return next((part.box.y for part in plan.receivers if part.ports.keys() & keys), y)
+
+    plan.rows.sort(key=lambda row: find_first_reader(*row.list_boxes()))
+    for row in (each for each in plan.rows if each.consumers):
+        top = row.consumers[0].box.y
+        row.consumers.sort(key=lambda entry: (len(entry.names) > 1, find_first_reader(entry.key)))
+        for entry in row.consumers:
+            entry.box.y, top = top, top + entry.box.h
+    plan.names_servers = 1 < len(state.servers) <= _MAX_NAMED_SERVERS and plan.hub.w > 200
+    _place_rows(state, plan, ([], []))
+    spare = max(0, min(y - GAP, _LIVE_BOTTOM) - plan.hub.bottom) // 2
+    plan.hub.y += spare
+    for row in plan.rows:
+        row.move_to(row.box.y + spare)
+        if row.channel.dropped:
+            row.drop_y, y = y + COMPACT_HEAD / 2 + 2, y + COMPACT_HEAD + GAP
+    ends = {key: box.y + box.port for row in plan.rows for key, box in row.list_boxes().items()}
+    bottom = _place_parts(plan.senders, ends, plan.hub.bottom)
+    plan.height = max(_LIVE_BOTTOM, plan.hub.bottom, bottom, y - GAP) + GAP
 
 
 def is_subscribed(state: State, client: Client, channel: Channel) -> bool:
@@ -102,7 +158,7 @@ def _place_rows(state: State, plan: Plan, sides: tuple[list[Part], list[Part]]) 
         above = max(0, spare / 2 - 28) if i == 0 else spare / 2  # boxes may begin beside the hub's name
         row.move_to(round(y + above))
         y = row.box.bottom + spare / 2
-    plan.hub.h = max(round(y) + 4 - TOP, 72) + LINE * len(list_faults(state))
+    plan.hub.h = max(round(y) + 4 - TOP, 72) + LINE * len(list_faults(state, only_links=plan.names_servers))
 
 
 def _place_parts(parts: list[Part], ends: dict[str, float], low: float) -> float:
@@ -147,6 +203,7 @@ class _Side:
 
     def __init__(self, state: State, plan: Plan, column: Column, is_sender: bool) -> None:
         self.state, self.plan, self.column, self.is_sender = state, plan, column, is_sender
+        self.is_live = plan.options.is_live_system
         self.prefix = "sender" if is_sender else "client"
         self.rows = {key: row for row in plan.rows for key in row.list_boxes()}
         self.limit = 6 if len(plan.rows) < 3 else 4 if state.detail else 3
@@ -162,12 +219,17 @@ class _Side:
         for client in clients:
             for key in self.ends[client.name] or ["servers"]:
                 members.setdefault(key, []).append(client)
-        room = _MAX_CLIENTS if self.state.detail and len(self.plan.rows) < 3 else _MAX_CROWDED
+        is_roomy = self.is_live or (self.state.detail and len(self.plan.rows) < 3)
+        room = _MAX_CLIENTS if is_roomy else _MAX_CROWDED
         most = _MAX_CLIENTS * (2 if self.state.detail else 1)
         while len(named := _choose_named(members, room)) > most and room > 1:
             room -= 1
         has_seats = len(named) <= _MAX_SEATS or self.state.detail
-        parts = [self._build_client(client, has_seats) for client in clients if client.name in named]
+        parts = [
+            self._build_live_client(client) if self.is_live else self._build_client(client, has_seats)
+            for client in clients
+            if client.name in named
+        ]
         for key, group in members.items():
             if rest := [client for client in group if client.name not in named]:
                 parts.append(self._build_group(key, rest))
@@ -233,6 +295,26 @@ class _Side:
             first, pitch = HEAD + (-1 if self.is_sender else 6), LINE
             part.shows_buffer = has_buffer(client, part.box.w)
         part.ports = {key: first + pitch * starts[key] if len(ends) > 1 else part.box.port for key in ends}
+        part.add_footer(self.plan.options)
+        return part
+
+    def _build_live_client(self, client: Client) -> Part:
+        """Return a client's box without counts, whose size does not depend on the traffic that it gets."""
+        options, rows = self.plan.options, [self.rows[key] for key in self.ends[client.name]]
+        part = self._make_part(f"{self.prefix}/{client.name}", client.name, [client], rows)
+        box, (width, height) = part.box, options.button_slot
+        part.is_compact, box.h = False, HEAD
+        if self.is_sender:
+            part.lines = list_only_subject(client, [row.channel for row in rows]) + list_retries(client)
+            box.h += LINE * len(part.lines) + 32 * bool(client.retrying)
+            if width and part.takes_buttons and not part.is_connected:
+                part.lines.append((client.status, "w6", ""))  # in the place of its buttons
+        elif width and part.takes_buttons and box.w - width - BUTTON_MARGIN >= _MIN_WORKER_WIDTH:
+            part.inset, box.h = width + BUTTON_MARGIN, max(HEAD, height + 2 * BUTTON_MARGIN)
+        if not part.inset:
+            part.add_footer(options)
+        part.shows_buffer = bool(client._patterns) and has_buffer(client, box.w - part.inset)
+        part.ports = dict.fromkeys(self.ends[client.name], box.port)
         return part
 
     def _list_sent(self, part: Part, client: Client) -> dict[str, int]:

@@ -14,6 +14,7 @@ LINE = 16.0  # of each further line
 SMALL_LINE = 14.0  # of a line in a row, or in a client's box without dots
 GAP = 8.0
 SLOT = 33.0  # width of one message in a row
+BUTTON_MARGIN = 6.0  # between a client's slot for buttons and the edge of its box
 
 Column = tuple[float, float]  # x and width
 
@@ -52,6 +53,25 @@ class Part(msgspec.Struct):
     ports: dict[str, float] = {}  # in lanes: the key of a line's other end -> its distance from the box's top
     count: int = 0  # of its messages on the rows that it is connected to
     is_partial: bool = False  # that count is a lower bound
+    footer: float = 0  # the height at the bottom of its box that is kept free for buttons
+    inset: float = 0  # the width at the right that is kept free instead
+
+    @property
+    def takes_buttons(self) -> bool:
+        """Whether it is a single client that can be stopped; all commands share the client "you"."""
+        return not self.is_group and self.name != "you"
+
+    @property
+    def is_connected(self) -> bool:
+        """Whether its client has neither left nor crashed."""
+        return self.status in ("", "frozen")
+
+    def add_footer(self, options: Options) -> None:
+        """Extend its box by the room for buttons. That room stays after a crash, so that nothing moves."""
+        is_kept = self.is_connected or self.status == "crashed" or options.is_live_system
+        if options.button_slot[0] and self.takes_buttons and is_kept:
+            self.footer = options.button_slot[1] + BUTTON_MARGIN
+            self.box.h += self.footer
 
     @property
     def status(self) -> str:
@@ -68,6 +88,7 @@ class ConsumerRow(msgspec.Struct):
     box: Box
     has_dots: bool = False
     remarks: list[str] = []  # the lines below its name
+    aside: str = ""  # at the right end of its name's line
     legend: list[list[tuple[str, str]]] = []  # the lines below its dots, as pairs of a colour and its words
 
 
@@ -79,6 +100,7 @@ class Row(msgspec.Struct):
     box: Box
     has_belt: bool = False  # it shows its messages as dots
     remarks: list[str] = []  # the lines below its name
+    aside: str = ""  # after a stream's name
     drop_y: float = 0  # in lanes: where its dropped messages end
     indent: float = 6  # of its outline, from the left edge
     consumers: list[ConsumerRow] = []
@@ -138,6 +160,7 @@ class Plan(msgspec.Struct):
     hub: Box  # around the servers
     rows: list[Row] = []
     has_lanes: bool = False  # each client is beside the rows that it uses
+    names_servers: bool = False  # the hub shows each server's name and state, so its faults are only links
     omitted: int = 0  # channels without a row
     replicas: dict[str, Box] = {}  # by server, if each has a box of its own
     card: Row | None = None  # beside replicas: the consumer, in a box that includes its workers

@@ -81,6 +81,8 @@ def _find_lines(state: State, plan: Plan, part: Part, is_sender: bool) -> dict[s
             if plan.options.client_slot[0]:  # a picture with controls shows the present wiring
                 style = "" if style == "past" else "active" if style == "subscribed" else style
                 style = "" if client.status == "disconnected" else style
+            elif plan.options.is_live_system and style == "past":
+                style = ""
             edge = (row.channel.senders if is_sender else row.channel.receivers).get(client.name)
             counts = row.count_by_end(client.name, is_sender) if edge else {row.key: 0}
             for end, count in counts.items() if style else ():

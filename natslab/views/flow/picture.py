@@ -9,6 +9,7 @@ from natslab.views.flow.cluster import draw_cluster, draw_raft_flights
 from natslab.views.flow.hub import draw_hub
 from natslab.views.flow.lanes import make_plan
 from natslab.views.flow.lines import draw_flights, draw_lines
+from natslab.views.flow.present import select_present
 from natslab.views.flow.state import DEFAULTS, Options, State
 from natslab.views.flow.summary import describe, find_featured
 
@@ -23,6 +24,7 @@ def draw(state: State, options: Options = DEFAULTS) -> Scene:
     scene.width = state.width
     if state.foreign:
         return scene
+    state = select_present(state) if options.is_live_system else state
     plan = make_plan(state, options)
     servers = draw_cluster(state, plan) if plan.replicas else draw_hub(state, plan)
     featured = find_featured(state) if state.mode == "paused" and len(plan.rows) > 2 else []

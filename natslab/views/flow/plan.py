@@ -124,16 +124,17 @@ def _add_card(state: State, plan: Plan, column: Column, y: float) -> float:
     """Put the consumer of a replicated stream at `y`, above its workers; return the y below it."""
     if stream := next((row for row in plan.rows if row.has_belt), None):
         card = Row(stream.key, stream.channel, Box(column[0] - 11, y, column[1] + 22, 3), True)
-        add_consumers(state, card, 1)
+        add_consumers(state, card, 1, plan.options)
         if card.consumers:
             plan.card = card
             return max(card.box.bottom, y + _CARD_HEIGHT * bool(plan.options.height))
     return y
 
 
-def list_faults(state: State) -> list[str]:
+def list_faults(state: State, *, only_links: bool = False) -> list[str]:
     """Return at most four lines about the servers and links that do not work normally."""
-    faults = [f"{name} is {status}" for name, status in state.servers.items() if status != "up"]
+    servers = {} if only_links else state.servers
+    faults = [f"{name} is {status}" for name, status in servers.items() if status != "up"]
     wires = [wire for wire in state.raft.wires.values() if wire.state != "open"]
     for status in dict.fromkeys(wire.state for wire in wires):
         links = [f"link {wire.a}–{wire.b} is {status}" for wire in wires if wire.state == status]
@@ -180,7 +181,7 @@ def _build_parts(
                     + list_discarded(client)
                 )
                 box.h += LINE * len(lines) + 4
-            if client.earlier_server and options == Options(options.noun):  # its arrow shows only the latest
+            if client.earlier_server and not options.needs_columns:  # its arrow shows only the latest
                 lines.append((f"earlier on {client.earlier_server}", "", ""))
                 box.h += LINE
             box.port = 28 if side == "sender" and options.height and lines else box.port
@@ -205,6 +206,8 @@ def _build_parts(
                 text = format_total(state, part.count, part.is_partial)
                 part.lines.insert(0, ("sent" if side == "sender" else "received", "", text))
                 part.box.h += LINE
+            if side == "sender" or not options.client_slot[0]:
+                part.add_footer(options)
         sides.append(parts)
     return sides[0], sides[1]
 

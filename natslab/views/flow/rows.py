@@ -36,7 +36,7 @@ def select_channels(state: State) -> dict[str, Channel]:
 
 def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
     """Give the most recently active channels a row each, without its y."""
-    live = state._ledger.streams
+    live, is_live = state._ledger.streams, plan.options.is_live_system
     ranked = sorted(channels, key=lambda key: channels[key].era)[::-1]
     del ranked[MAX_ROWS if state.detail else MAX_SIMPLE_ROWS :]
     streams = {key: c for key in ranked if (c := channels[key]).kind == "stream" and not c.is_bucket}
@@ -51,7 +51,7 @@ def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
         if key not in ranked:
             continue
         remarks = _list_remarks(state, plan, channel, key in belts)
-        remarks += list_gaps(state, channel, key in belts) if plan.has_lanes else []
+        remarks += list_gaps(state, channel, key in belts) if plan.has_lanes and not is_live else []
         lines = SMALL_LINE * len(remarks)
         if key in belts:
             height, port = 66 + lines, 43 + lines
@@ -63,17 +63,26 @@ def build_rows(state: State, plan: Plan, channels: dict[str, Channel]) -> None:
         plan.rows.append(row := Row(key, channel, box, key in belts, remarks, indent=indent))
         if key in streams:
             is_roomy = row.has_belt and len(streams) <= 2
-            add_consumers(state, row, limit if is_roomy else MAX_CROWDED_CONSUMERS, bool(plan.options.height))
+            spare_lines = bool(plan.options.height or is_live)
+            add_consumers(state, row, limit if is_roomy else MAX_CROWDED_CONSUMERS, plan.options, spare_lines)
+            row.aside = _join_subjects(state, channel) if is_live else ""
+
+
+def _join_subjects(state: State, channel: Channel) -> str:
+    """Return the subjects to which a stream listens."""
+    return ", ".join(state.consumers.subjects.get(channel.name, [])[:9])
 
 
 def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) -> list[str]:
     """Return the lines below a channel's name."""
-    stream = state._ledger.streams.get(channel.name)
+    stream, is_live = state._ledger.streams.get(channel.name), plan.options.is_live_system
     if channel.kind == "subject":
         replies = sum(edge.replies for edge in channel.senders.values())
         lines = [
             f"in {channel.account}" if channel.account not in ("", state.default_account) else "",
-            f"{format_int(channel.shared)} also to {channel.stream}" if channel.shared else "",
+            f"{format_int(channel.shared)} also to {channel.stream}"
+            if channel.shared and not is_live
+            else "",
             "at least " * (channel.is_sampled or channel.is_partial or state.is_partial)
             + pluralize(replies, "reply", "replies")
             if replies or channel.requests
@@ -91,7 +100,7 @@ def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) ->
         settings = [_RETENTIONS.get(stream.retention, ""), f"{replicas} replicas" * (replicas > 1)]
         lines = [
             channel.origin,
-            "" if plan.options.height else ", ".join(state.consumers.subjects.get(stream.name, [])[:9]),
+            "" if plan.options.height or is_live else _join_subjects(state, channel),
             ", ".join(filter(None, settings)),
             describe_numbers(plan, channel) if has_belt else f"{format_int(stream.messages)} stored",
         ]
@@ -101,7 +110,7 @@ def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) ->
 def describe_numbers(plan: Plan, channel: Channel) -> str:
     """Return what the numbers on a stream's dots are, if they are not its sequences; else ""."""
     differs = any(seq != number for seq, number in channel.numbers.items())
-    return f"dots show {plan.options.noun} numbers" if differs else ""
+    return f"dots show {plan.options.noun} numbers" if differs and not plan.options.is_live_system else ""
 
 
 def _list_keys(channel: Channel, stream: Stream) -> list[str]:

@@ -51,6 +51,11 @@ class Options(msgspec.Struct, frozen=True):
     server_slot: the same in each of up to three servers, as `slot/server/NAME`.
     add_slot: whether to keep a row below the receivers, as `slot/add`, if it fits.
     merge_receivers: whether all receivers share one box.
+    button_slot: the width and height to keep free at the bottom right of each connected client that has a
+        box of its own, except "you", as the rect `slot/client/NAME` or `slot/sender/NAME`.
+    shows_ack_wait: whether each consumer that expects acks shows its ack wait.
+    is_live_system: whether to draw only the present wiring, always in lanes, and without the clients' counts.
+        Its parts keep their places while messages flow and clients or servers fail.
     """
 
     noun: str = "message"
@@ -59,6 +64,15 @@ class Options(msgspec.Struct, frozen=True):
     server_slot: tuple[float, float] = (0, 0)
     add_slot: bool = False
     merge_receivers: bool = False
+    button_slot: tuple[float, float] = (0, 0)
+    shows_ack_wait: bool = False
+    is_live_system: bool = False
+
+    @property
+    def needs_columns(self) -> bool:
+        """Whether one of the options works only in the layout in fixed columns."""
+        has_slots = any((*self.client_slot, *self.server_slot, self.add_slot))
+        return bool(self.height or has_slots or self.merge_receivers)
 
 
 DEFAULTS = Options()
@@ -253,6 +267,17 @@ class Client(Worker[Item]):
     receiver_rank: int = 0
     era: int = 0  # of its latest activity
     arrival: str = ""  # the latest trip to it
+    _patterns: dict[str, str] = {}  # to which it subscribes, or did last -> the queue group
+    _consumers: dict[str, float] = {}  # "STREAM/CONSUMER" that it reads, or did last -> when, in tape seconds
+
+    def record_reading(self, t: float, consumer: str = "") -> None:
+        """Record that it reads its open subscriptions and "STREAM/CONSUMER", and forget earlier sources."""
+        if self.status:
+            return  # a late report from a connection that has ended
+        self._patterns = {each.text: each.queue for each in self.interests.values() if each.is_open}
+        self._consumers = {name: used for name, used in self._consumers.items() if used > self.left}
+        if consumer:
+            remember(self._consumers, consumer, t, MAX_INTERESTS)
 
     def list_unused(self) -> list[Interest]:
         """Return its subscriptions that have received nothing: the open ones, or all of an ended program."""

@@ -24,6 +24,7 @@ from natslab.views.flow.plan import (
     list_faults,
     name_clients,
 )
+from natslab.views.flow.present import select_present
 from natslab.views.flow.rows import select_channels
 from natslab.views.flow.state import DEFAULTS, FAILURES, READING_TIME, Channel, Client, News, Options, State
 from natslab.views.raft import state as raft
@@ -170,6 +171,7 @@ def _is_shown(state: State, news: News) -> bool:
 
 def describe(state: State, options: Options = DEFAULTS) -> tuple[str, str]:
     """Return the headline and the note: an outage, else a recent notable event, else who sends to whom."""
+    state = select_present(state) if options.is_live_system else state
     headline, note = (
         f"Y{text[1:]}" if text.startswith("you ") else text for text in _choose_text(state, options)
     )
@@ -307,8 +309,8 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
     headline, details = describe_exchange(options, exchange)
-    if options.height:
-        if away := _name_all([c for c in state.clients.values() if c.status and c.missed]):
+    if options.height or options.is_live_system:
+        if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
     details = details or _describe_rest(options, channels, exchange)

@@ -493,6 +493,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         _count_interest(state, client.name, "", f"{channel.name} {text}", "", receipt.messages)
     edge = _ensure_edge(state, channel, channel.receivers, client.name)
     _count_consumer(channel, edge, consumer.name, receipt.messages)
+    client.record_reading(event.t, f"{consumer.stream}/{consumer.name}")
     if receipt.messages:
         edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
@@ -515,6 +516,7 @@ def on_first_pull(state: State, event: Snap) -> None:
     if (channel := state.channels.get(f"stream/{stream}")) and not channel.is_bucket:
         client = state.ensure_receiver(str(event.data.get("client")))
         _count_consumer(channel, _ensure_edge(state, channel, channel.receivers, client.name), name, 0)
+        client.record_reading(event.t, f"{stream}/{name}")
 
 
 def retire_consumer(state: State, stream: str, name: str) -> None:
