@@ -185,12 +185,17 @@ def find_queue(client: Client) -> tuple[str, str] | None:
     return (newest.queue, newest.text) if newest and newest.queue else None
 
 
+def find_idle_member(state: State, client: Client) -> str:
+    """Return the name of a member of a client's queue group that has no work; "" if there is none."""
+    queue = find_queue(client)
+    idle = (c for c in _iter_peers(state, client) if c.reports_work and not (c.working or c.buffer))
+    return next((c.name for c in idle if queue and find_queue(c) == queue), "")
+
+
 def _report_pile(state: State, client: Client, t: float) -> None:
     """Report that messages pile up at a client, and whether another member of its queue group is idle."""
     if len(client.buffer) >= PILE and client.working:
-        queue = find_queue(client)
-        idle = (c for c in _iter_peers(state, client) if c.reports_work and not (c.working or c.buffer))
-        other = next((c.name for c in idle if queue and find_queue(c) == queue), "")
+        other = find_idle_member(state, client)
         if other or all(c.status or len(c.buffer) <= len(client.buffer) for c in state.clients.values()):
             state.report(News("uneven" if other else "piling", t, client.name, other=other))
 

@@ -16,7 +16,7 @@ from natslab.views.flow.belt import draw_belt, draw_consumers, find_latest_trip
 from natslab.views.flow.boxes import draw_frame, fit_subject
 from natslab.views.flow.channels import OTHERS, format_sent
 from natslab.views.flow.dots import draw_dot, name_message
-from natslab.views.flow.layout import LINE, SMALL_LINE, Plan, Row
+from natslab.views.flow.layout import LINE, SMALL_LINE, Box, Plan, Row
 from natslab.views.flow.plan import format_total, list_faults
 from natslab.views.flow.rows import MAX_TRUNKS, TRUNK_PITCH
 from natslab.views.flow.state import Message, Options, State
@@ -34,10 +34,12 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
     pen, hub, is_down = Pen("servers"), plan.hub, bool(describe_outage(state))
     draw_frame(pen, hub, "dead" if is_down else "flight", is_down)
     name = pluralize(len(state.servers), "server") if len(state.servers) > 1 else "nats-server"
-    if plan.names_servers:
+    if plan.names_servers and not plan.server_cards:
         names = (each if status == "up" else f"{each} ({status})" for each, status in state.servers.items())
         name = f"servers {', '.join(names)}"
     pen.label("name", hub.x + 12, hub.y + 20, fit(name, hub.w - 24, "t12"), "t12 ink2")
+    for server, box in plan.server_cards.items():
+        _draw_card(pen, server, state.servers[server], box)
     if plan.omitted:
         text, title = f"{plan.omitted} older not shown", "To see a stream or subject: %natslab view flow NAME"
         pen.label("omitted", hub.x + 12, hub.y + 36, text, "t11 ink2", title=title)
@@ -67,6 +69,15 @@ def draw_hub(state: State, plan: Plan) -> Iterator[Mark]:
             "dropped", x - 22, y + 4, f"{total} dropped, last:", "t12 end", after=f"drop/{message.id}"
         )
         yield _draw_dropped(plan, "msg/dropped", row, message)
+
+
+def _draw_card(pen: Pen, name: str, status: str, box: Box) -> None:
+    """Draw a server's name and state in a card, which is dashed unless the server is up."""
+    colour = "line" if status == "up" else "retry dash" if status == "starting" else "dead dash"
+    x, room = box.x + box.w / 2, box.w - 6
+    pen.rect(f"{name}/card", box.x, box.y, box.w, box.h, f"edge {colour} base-ground", 10, width=1.5)
+    pen.label(f"{name}/name", x, box.y + 21, fit(name, room, "t14 w6", 2), "t14 w6 middle")
+    pen.label(f"{name}/status", x, box.y + 37, status, "t11 ink2 middle", max_width=room)
 
 
 def _draw_copies(plan: Plan) -> Iterator[Mark]:

@@ -48,6 +48,7 @@ _LIVE = (12, 112), (166, 322), (562, 324)  # its receivers have room for a buffe
 _LIVE_BOTTOM = 398  # of a hub with a stream and two consumers; smaller systems are centred above it
 _MIN_WORKER_WIDTH = 200  # beside its buttons
 _MAX_NAMED_SERVERS = 3  # in the heading of a live system's hub
+_MAX_CARDS, _CARD_HEIGHT = 12, 48  # of the servers in a hub without rows
 _NARROW = (4, 100), (138, 186), (358, 115)
 _MAX_CLIENTS, _MAX_CROWDED = 12, 5  # at one end of a row; and if there are more than two rows
 _MAX_SEATS = 5  # receivers that have room for their latest message
@@ -111,6 +112,8 @@ def _place_live_system(state: State, plan: Plan) -> None:
     _place_rows(state, plan, ([], []))
     spare = max(0, min(y - GAP, _LIVE_BOTTOM) - plan.hub.bottom) // 2
     plan.hub.y += spare
+    for card in plan.server_cards.values():
+        card.y += spare
     for row in plan.rows:
         row.move_to(row.box.y + spare)
         if row.channel.dropped:
@@ -158,7 +161,23 @@ def _place_rows(state: State, plan: Plan, sides: tuple[list[Part], list[Part]]) 
         above = max(0, spare / 2 - 28) if i == 0 else spare / 2  # boxes may begin beside the hub's name
         row.move_to(round(y + above))
         y = row.box.bottom + spare / 2
+    if not plan.rows:
+        y += _place_servers(state, plan, y)
     plan.hub.h = max(round(y) + 4 - TOP, 72) + LINE * len(list_faults(state, only_links=plan.names_servers))
+
+
+def _place_servers(state: State, plan: Plan, top: float) -> float:
+    """Fill a hub that has no rows with a card for each server, and return the height of those cards."""
+    count, hub = len(state.servers), plan.hub
+    if not 0 < count <= _MAX_CARDS or (count == 1 and plan.receivers):
+        return 0
+    per_line = min(count, 3)
+    pitch = (hub.w - 16) / per_line
+    for i, name in enumerate(state.servers):
+        x, y = hub.x + 12 + pitch * (i % per_line), top + 2 + (_CARD_HEIGHT + GAP) * (i // per_line)
+        plan.server_cards[name] = Box(x, y, pitch - GAP, _CARD_HEIGHT)
+    plan.names_servers = True
+    return plan.server_cards[name].bottom + GAP - top
 
 
 def _place_parts(parts: list[Part], ends: dict[str, float], low: float) -> float:
@@ -307,7 +326,7 @@ class _Side:
         if self.is_sender:
             part.lines = list_only_subject(client, [row.channel for row in rows]) + list_retries(client)
             box.h += LINE * len(part.lines) + 32 * bool(client.retrying)
-            if width and part.takes_buttons and not part.is_connected:
+            if width and part.takes_buttons and not (part.is_connected or client.retrying):
                 part.lines.append((client.status, "w6", ""))  # in the place of its buttons
         elif width and part.takes_buttons and box.w - width - BUTTON_MARGIN >= _MIN_WORKER_WIDTH:
             part.inset, box.h = width + BUTTON_MARGIN, max(HEAD, height + 2 * BUTTON_MARGIN)

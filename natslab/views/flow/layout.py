@@ -163,6 +163,7 @@ class Plan(msgspec.Struct):
     names_servers: bool = False  # the hub shows each server's name and state, so its faults are only links
     omitted: int = 0  # channels without a row
     replicas: dict[str, Box] = {}  # by server, if each has a box of its own
+    server_cards: dict[str, Box] = {}  # by server, within a hub that has no rows
     card: Row | None = None  # beside replicas: the consumer, in a box that includes its workers
     senders: list[Part] = []
     receivers: list[Part] = []

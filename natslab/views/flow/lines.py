@@ -172,7 +172,9 @@ def draw_flights(state: State, plan: Plan) -> Iterator[Flight]:
         for client in part.clients
     }
     for key, trip in state.trips.items():
-        if state.now - trip.t > RECENTLY:
+        # A core message is under way for two legs, during which a crash must still be able to hide it.
+        is_second_leg = trip.kind == "deliver" and trip.channel.startswith("subject/")
+        if state.now - trip.t > (max(RECENTLY, 2 * CORE_LEG_TIME) if is_second_leg else RECENTLY):
             continue
         is_sender = trip.kind in _SENDER_LEGS
         if (is_sender, trip.client, trip.channel) not in ends:
@@ -182,7 +184,11 @@ def draw_flights(state: State, plan: Plan) -> Iterator[Flight]:
         target = plan.replicas.get(state.clients[trip.client].server) if plan.replicas else box
         if target is not None and (end in part.ports or not plan.has_lanes):
             line = _route(plan, part, end, target, is_sender)
-            yield _draw_flight(state, plan, key, trip, *_route_trip(state, plan, trip, part, row, line))
+            flight = _draw_flight(state, plan, key, trip, *_route_trip(state, plan, trip, part, row, line))
+            if trip.kind in ("deliver", "answer") and state.clients[trip.client].status == "crashed":
+                # It arrived before the crash. If it were left out, the renderer would finish its travel.
+                flight.r, flight.sign, flight.label, flight.title = 0, "", "", ""
+            yield flight
 
 
 def _route_trip(

@@ -10,6 +10,7 @@ from natslab.drawing.text import short_name, shorten
 from natslab.views._consumer_rows import count_progress, list_consumers
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
+from natslab.views.flow.clients import PILE, find_idle_member
 from natslab.views.flow.cluster import find_group
 from natslab.views.flow.consumers import choose_consumer
 from natslab.views.flow.dots import name_message
@@ -190,8 +191,8 @@ def _choose_text(state: State, options: Options) -> tuple[str, str]:
             return _describe_blocked(state, options, group)
         if group and (stranded := _describe_stranded(state, channel, group)):
             return stranded, "A client stays with its server for as long as that connection works."
-    if _is_current(state, state.notice) and _is_shown(state, state.notice):
-        _, headline, note = _format_news(state.notice, options)
+    if notice := _find_notice(state, options):
+        _, headline, note = _format_news(notice, options)
         return headline, _describe_stalled(state) or note
     headline, note = _describe_traffic(state, options, channels)
     if faults := list_faults(state):
@@ -202,20 +203,39 @@ def _choose_text(state: State, options: Options) -> tuple[str, str]:
 def find_featured(state: State) -> list[Channel]:
     """Return the channels of the headline, if the latest change, which a replay describes, is among them."""
     channels = list(select_channels(state).values())
-    if _is_current(state, state.notice) and _is_shown(state, state.notice):
-        if state.notice.kind in FAILURES:
+    if notice := _find_notice(state, DEFAULTS):
+        if notice.kind in FAILURES:
             return []  # the arrows count the messages that have succeeded too
-        channels = [channel for channel in channels if channel.name == state.notice.subject]
+        channels = [channel for channel in channels if channel.name == notice.subject]
     featured = choose_exchange(channels)
     return featured if any(channel.name == state.latest.subject for channel in featured) else []
 
 
+def _find_notice(state: State, options: Options) -> News | None:
+    """Return the notable news for the headline; None if there is none that is recent and still true."""
+    notice: News | None = state.notice
+    if state.notice.kind in ("piling", "uneven"):
+        notice = _find_longest_queue(state, state.notice, 2)
+    elif state.notice.kind == "outsider" and options.is_live_system:
+        # It is part of such a system's design, and would be the headline for as long as messages flow.
+        notice = _find_longest_queue(state, state.notice, PILE)
+    return notice if notice and _is_current(state, notice) and _is_shown(state, notice) else None
+
+
+def _find_longest_queue(state: State, notice: News, minimum: int) -> News | None:
+    """Return a notice about the connected client with the most buffered messages, if it has `minimum`."""
+    clients = (c for c in state.clients.values() if not c.status and len(c.buffer) >= minimum)
+    client = max(clients, key=lambda c: (len(c.buffer), c.name == notice.client), default=None)
+    if client is None:
+        return None
+    if client.name == notice.client and notice.kind != "outsider":
+        return notice
+    other = find_idle_member(state, client)
+    return replace(notice, kind="uneven" if other else "piling", client=client.name, other=other)
+
+
 def _is_current(state: State, notice: News) -> bool:
     """Return whether a notice is recent and, if it is about a backlog, still true."""
-    if notice.kind == "piling" and not (
-        notice.client in state.clients and state.clients[notice.client].buffer[1:]
-    ):
-        return False
     if notice.kind == "backlog":
         consumer = choose_consumer(state, notice.subject)
         if consumer is None or consumer.name != notice.other or not state._ledger.count_undelivered(consumer):
@@ -276,7 +296,7 @@ def _describe_blocked(state: State, options: Options, group: raft.Group) -> tupl
         cause = f"The leader {group.leader} is {state.servers[group.leader]}."
     elif group.leader and len(raft.reachable_peers(state.raft, group, group.leader)) < group.quorum:
         cause = f"The leader {group.leader} is cut off."
-    note = f"After {raft.TIMEOUT_MIN:g} to {raft.TIMEOUT_MAX:g} s of silence, a server asks for votes."
+    note = "The servers usually elect a new leader in 3 to 11 s."  # as `%natslab kill` prints it
     if election := raft.open_election(group):
         note = f"{election.who} has asked for votes. {name} needs {needed} servers to agree."
     return f"{cause} No {options.noun} is stored until there is a new leader.", note
