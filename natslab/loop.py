@@ -28,6 +28,39 @@ T = TypeVar("T")
 INHERITED_VARIABLES: list[contextvars.ContextVar[Any]] = [notices.COLLECTED]
 
 
+class Interrupter:
+    """Lets any thread interrupt the calls of `run` in a `with` block of another, as Ctrl-C does in a cell."""
+
+    def __init__(self) -> None:
+        self.is_interrupted = False
+        self._future: concurrent.futures.Future[Any] | None = None
+
+    def __enter__(self) -> None:
+        self._token = _interrupter.set(self)
+
+    def __exit__(self, *_: object) -> None:
+        _interrupter.reset(self._token)
+
+    def interrupt(self) -> None:
+        """Make the block's present call of `run`, or else its next one, raise Cancelled."""
+        self.is_interrupted = True
+        if self._future is not None:
+            self._future.cancel()
+
+    def wait(self, future: concurrent.futures.Future[T], timeout: float | None) -> T:
+        """Return the future's result. Raises Cancelled after `interrupt`."""
+        self._future = future
+        if self.is_interrupted:
+            future.cancel()
+        try:
+            return future.result(timeout)
+        except concurrent.futures.CancelledError:
+            raise Cancelled() from None
+
+
+_interrupter: contextvars.ContextVar[Interrupter | None] = contextvars.ContextVar("interrupter", default=None)
+
+
 class Loop:
     """An asyncio loop in a daemon thread, started on first use."""
 
@@ -86,6 +119,8 @@ class Loop:
             # Not interruptible: half submitted, the work could neither be awaited nor cancelled.
             future = self.submit(coro)
             try:
+                if interrupter := _interrupter.get():
+                    return interrupter.wait(future, timeout)
                 if interrupts is None:
                     return future.result(timeout)
                 interrupts.arm()

@@ -74,7 +74,7 @@ def interruptible_children() -> None:
 def patient_completion() -> Iterator[None]:
     """Raise the completion time limit: its default of 0.1 s is too short on a busy machine."""
     with pytest.MonkeyPatch.context() as patch:
-        patch.setattr("natslab.magics.editor.complete._BUDGET", 30)
+        patch.setattr("natslab.commands.completion._BUDGET", 30)
         yield
 
 

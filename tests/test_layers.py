@@ -83,7 +83,6 @@ CEILINGS = {
     "course.challenges": "tools.explorer",
     "course.classroom": "tools.explorer",
     "course.crash_tests": "tools.explorer",
-    "course.playground": "tools.explorer",
     "course.practice_systems": "tools.explorer",
 }
 # Every import that points upwards, by the importing module.
@@ -109,6 +108,7 @@ EXCEPTIONS = {
     "course.commands.own_run": {"__init__"},
     # Learners read this code, so it uses the public names.
     "course.playground.apps": {"__init__"},
+    "course.playground.sale.apps": {"__init__"},
     # The check of a what-if question may use the name `natslab`.
     "course.rewind.guide": {"__init__"},
     # `Lab.run` runs a command.

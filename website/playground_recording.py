@@ -111,7 +111,7 @@ class _Run:
 
     def __init__(self, lab: Lab) -> None:
         self._lab = lab
-        self._book = OrderBook()
+        self._book = OrderBook(STREAM, GROUP)
         self._position = 0
 
     def play(self) -> list[Step]:

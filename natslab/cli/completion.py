@@ -15,8 +15,8 @@ from natslab.cli.nats_command import default_flags
 from natslab.commands import parse
 from natslab.commands.common.flags import ENVIRONMENT
 from natslab.commands.common.registry import NATS
+from natslab.commands.completion import complete
 from natslab.errors import NatslabError
-from natslab.magics.editor.complete import complete
 
 _WORD_BREAKS = (":", "=", "@")  # where bash begins a new word
 _TIMEOUT_FLAG = "--timeout=500ms"  # unless NATS_TIMEOUT or the command has another

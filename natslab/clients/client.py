@@ -345,6 +345,8 @@ class Client(LabConnection):
                 # A mapping that splits a multi-byte character produces invalid UTF-8, which would end
                 # nats-py's read loop (measured).
                 subject = text.encode()
+            if not (message_id or reply) and len(data) <= MAX_REPORTED_PAYLOAD and self.hub.numbered:
+                message_id = self.hub.numbered.get((text, bytes(data))) or ""
             # A message with an ID is always reported individually: its trace names its receivers too, and
             # could not be matched to a message that was only counted.
             if self._recv_meter.should_report(now) or message_id:
@@ -561,6 +563,11 @@ class Client(LabConnection):
         if sender is self:
             data = {"state": "sending", "id": report.id, "number": number}
             self.hub.add_report(records.Note(at=now, client=self.label, kind="work", data=data))
+        if not (traced or reply) and size <= MAX_REPORTED_PAYLOAD and (sender is self or self.hub.numbered):
+            key = subject, bytes(payload)
+            is_repeat = self.hub.numbered.get(key) is not None
+            if is_repeat or sender is self:
+                self.hub.numbered.remember(key, "" if is_repeat else report.id)
         if request is not None:
             request.reported, request.report, request.at = True, report, now
         self.hub.add_report(report)

@@ -90,6 +90,9 @@ class ClientRegistry:
         self.flush: Callable[[], None] = lambda: None
         #: Traced messages whose trace has not arrived yet: ID -> publish time (time.time()).
         self.pending_traces: dict[str, float] = {}
+        #: Core messages from `natslab.sending` that have no trace header to carry their ID:
+        #: (subject, payload) -> ID, or "" if several recent messages look the same.
+        self.numbered: RecentDict[tuple[str, bytes], str] = RecentDict(MAX_ACKERS, ACKERS_FOR)
         #: The client that last acknowledged a delivery: ack subject ($JS.ACK...) -> label.
         self.ackers: RecentDict[str, str] = RecentDict(MAX_ACKERS, ACKERS_FOR)
         #: When that acknowledgement left the client's buffer: ack subject -> time.time().

@@ -34,12 +34,12 @@ def report_ready(client: NatsClient) -> None:
 
 
 @contextlib.contextmanager
-def working(message: Msg, seconds: float = 0.0) -> Iterator[None]:
+def working(message: Msg, seconds: float = 0.0, *, number: int = 0) -> Iterator[None]:
     """Report that the receiver of `message` works on it during a `with` block, for about `seconds` if known.
 
     The work has failed if the block raises an exception or is cancelled. Nothing is reported for a message
-    that the lab cannot identify, such as one of a burst that is only counted. Raises CommandError for
-    invalid `seconds`.
+    that the lab cannot identify, such as one of a burst that is only counted. `number` is the one
+    that its publisher gave to `sending`, if you know it. Raises CommandError for invalid arguments.
 
     >>> async def pack(message):
     ...     with natslab.working(message, seconds=0.5):
@@ -49,18 +49,25 @@ def working(message: Msg, seconds: float = 0.0) -> Iterator[None]:
         raise CommandError(
             f"{seconds!r:.40} is not a number of seconds.", "Pass one such as 0.5, or leave it out."
         )
+    numbered = {"number": _check_number(number)} if number else {}
     client, message_id = message._client, getattr(message, MESSAGE_ID, "")
     if not isinstance(client, Client) or not (message_id or _is_reported_delivery(client, message)):
         yield
         return
     report_ready(client)
-    client._report_work("started", id=message_id, reply=message.reply, seconds=float(seconds))
+    client._report_work("started", id=message_id, reply=message.reply, seconds=float(seconds), **numbered)
     state = "failed"
     try:
         yield
         state = "finished"
     finally:
-        client._report_work(state, id=message_id, reply=message.reply)
+        client._report_work(state, id=message_id, reply=message.reply, **numbered)
+
+
+def _check_number(number: int) -> int:
+    if not (isinstance(number, int | Integral) and 1 <= int(number) <= _MAX_NUMBER):
+        raise CommandError(f"{number!r:.40} cannot be a message's number.", "Count your messages from 1.")
+    return int(number)
 
 
 def _is_reported_delivery(client: Client, message: Msg) -> bool:
@@ -80,12 +87,11 @@ def sending(client: NatsClient, number: int) -> Iterator[Callable[[], None]]:
     >>> with natslab.sending(shop, 41) as report_retry:
     ...     await shop.publish("orders.new", b"41")
     """
-    if not (isinstance(number, int | Integral) and 1 <= int(number) <= _MAX_NUMBER):
-        raise CommandError(f"{number!r:.40} cannot be a message's number.", "Count your messages from 1.")
+    number = _check_number(number)
     if not isinstance(client, Client) or client._pub_meter.counting:
         yield lambda: None
         return
-    number, state = int(number), "abandoned"
+    state = "abandoned"
     token = current_sending.set((client, number))
     try:
         yield lambda: client._report_work("retrying", number=number)

@@ -37,8 +37,10 @@ class Command:
     Attributes
     ----------
     line: the command as typed in a terminal, with `{=expr}` filled in and credentials masked.
+    raw_line: the command exactly as it was given.
     verb: the command's full name without aliases, such as "publish" or "server list".
     values: the values of its arguments and its own flags by name, including defaults.
+    client_name: the name that --as or --connection-name gives its connection; else "".
     is_offline: whether it is a nats command that has no use for connection flags.
     is_read_only: whether it leaves its target unchanged, and so is not recorded on the tape.
     warnings: after `run`, the warnings about its input, such as flags without effect.
@@ -61,7 +63,8 @@ class Command:
         self.is_offline = parsed.is_offline
         self.is_read_only = parsed.verb is None or not parsed.verb.records
         self.warnings: list[str] = []
-        self._raw_text = line
+        self.raw_line = line
+        self.client_name = str(parsed.common.get("as_name") or parsed.common.get("connection_name") or "")
         self._parsed = parsed
         self._body = body
         self._variables = names
@@ -102,7 +105,7 @@ class Command:
                 help.warn("the cell body was not used, because the first line asks for help.")
             return help
         context = Context(self.line, parsed.path, dict(parsed.common), self._body)
-        context.raw_text = self._raw_text
+        context.raw_text = self.raw_line
         if self._variables is not None:
             context.variables = self._variables
         context.values = self.values

@@ -12,6 +12,7 @@ from pathlib import Path
 import pytest
 
 from natslab.clients.jsapi import JetStreamError
+from natslab.commands.completion import complete
 from natslab.commands.jetstream.leadership import Led
 from natslab.errors import (
     ClientError,
@@ -23,7 +24,6 @@ from natslab.errors import (
     Timeout,
 )
 from natslab.loop import run
-from natslab.magics.editor.complete import complete
 from natslab.runtime.lab import Lab
 from natslab.tape.event import Snap, Store
 from tests.kit.lost_quorum import lose_quorum

@@ -7,8 +7,8 @@ from collections.abc import Callable
 
 import pytest
 
+from natslab.commands.completion import complete
 from natslab.errors import ClientError, CommandError
-from natslab.magics.editor.complete import complete
 from natslab.tape.event import Ack, Deliver, Mark
 from tests.kit.refusals import assert_message, raises
 from tests.kit.streams import Bench

@@ -9,9 +9,9 @@ import pytest
 
 import natslab
 from natslab import frontend
+from natslab.commands.completion import complete
 from natslab.course.authoring.masks import open_masks
 from natslab.errors import NatslabError, Timeout
-from natslab.magics.editor.complete import complete
 from natslab.runtime.lab import Lab
 from natslab.runtime.session import current_session
 from natslab.tape import event

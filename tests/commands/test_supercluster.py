@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterator
 import pytest
 
 from natslab.clients.jsapi import JetStreamError
+from natslab.commands.completion import complete
 from natslab.errors import ClientError, LabError, NatslabError
 from natslab.loop import run
-from natslab.magics.editor.complete import complete
 from natslab.runtime.lab import Lab
 from tests.kit.refusals import all_refused, refused
 from tests.kit.streams import go, refusal

@@ -9,8 +9,8 @@ import pytest
 import natslab
 from natslab import extend
 from natslab.commands import parse
+from natslab.commands.completion import complete
 from natslab.magics.editor import lines
-from natslab.magics.editor.complete import complete
 from tests.extend.examples import COMMAND, SETUP, define
 
 pytestmark = pytest.mark.lab(fresh=True)

@@ -10,9 +10,9 @@ import pytest
 import natslab
 from natslab import extend
 from natslab._util import plugins
+from natslab.commands.completion import complete
 from natslab.drawing.scene import NARROW, walk
 from natslab.drawing.svg import to_svg, unknown_classes
-from natslab.magics.editor.complete import complete
 from natslab.magics.panel import snapshot
 from natslab.playback import player as player_module
 from natslab.playback.player import Player

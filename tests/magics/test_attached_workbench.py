@@ -7,10 +7,10 @@ import pytest
 
 import natslab
 from natslab import Lab
+from natslab.commands.completion import complete
 from natslab.drawing.scene import NARROW, WIDTH, walk
 from natslab.drawing.svg import to_svg
 from natslab.loop import run
-from natslab.magics.editor.complete import complete
 from natslab.playback.player import Player
 from natslab.tape.tape import Tape
 from natslab.views import _contract as views

@@ -9,8 +9,9 @@ import pytest
 from IPython.core.interactiveshell import InteractiveShell
 
 from natslab.commands import parse
+from natslab.commands.completion import complete, split_last_word
 from natslab.magics import register
-from natslab.magics.editor.complete import complete, split_last_word, split_magic
+from natslab.magics.editor.complete import split_magic
 from natslab.runtime.lab import Lab
 from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
@@ -91,7 +92,7 @@ def test_completion_is_limited_in_size_and_time(lab: Lab, monkeypatch) -> None:
     parse("pub 'many.{{Count}}' x --count 1500").run()
     lab.settle()
     assert len(names("nats", "pub many.")) == 200
-    monkeypatch.setattr("natslab.magics.editor.complete._BUDGET", -1)
+    monkeypatch.setattr("natslab.commands.completion._BUDGET", -1)
     assert names("nats", "pub many.") == []
 
 

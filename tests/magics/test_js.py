@@ -13,10 +13,10 @@ from IPython.utils.capture import capture_output
 from natslab._util.js_commands import JS_COMMANDS
 from natslab.clients.jsapi import JetStreamError
 from natslab.commands.common.registry import JS
+from natslab.commands.completion import complete
 from natslab.commands.jetstream.info import StreamInfo
 from natslab.errors import CommandError
 from natslab.magics import register
-from natslab.magics.editor.complete import complete
 from tests.kit.shell import ipython
 from tests.manual import ROOT
 

@@ -22,10 +22,10 @@ const RECONNECT_MS = 2000;
 const HANDSHAKE_MS = 15_000;
 
 /** Return the code that starts the playground. No file in Jupyter's root folder may shadow a module. */
-const buildStartCode = (level: number): string => `import sys
+const buildStartCode = (level: string): string => `import sys
 sys.path[:] = filter(None, sys.path)
 from natslab.magics.panel import playground_tab
-playground_tab.start(get_ipython().kernel, ${level})`;
+playground_tab.start(get_ipython().kernel, ${JSON.stringify(level)})`;
 
 /** What has happened to the kernel. After `back`, which may be a new process, the page needs a new comm. */
 export type KernelChange = 'offline' | 'crashed' | 'back' | 'stopped';
@@ -90,8 +90,11 @@ export class PlaygroundConnection {
     private name: string
   ) {}
 
-  /** Connect to the playground, which starts at `level` unless it is running. Rejects with the reason if it cannot start. */
-  async open(level: number, signal: AbortSignal): Promise<PageParts> {
+  /**
+   * Connect to the playground, which starts at `level` unless it is running; '' is the first unfinished one. Rejects
+   * with the reason if it cannot start.
+   */
+  async open(level: string, signal: AbortSignal): Promise<PageParts> {
     const { kernel } = await (this.session ??= this.startSession());
     signal.throwIfAborted();
     if (!kernel) {

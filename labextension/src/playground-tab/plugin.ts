@@ -18,9 +18,12 @@ const STORAGE_KEY = 'natslab:playground-tab';
 
 /** The tab as it was when this browser tab's previous page was left. */
 interface SavedTab {
-  level: number;
+  level: string;
   isVisible: boolean;
 }
+
+/** Return a level's number or `sandbox`; '' for anything else, which leaves the choice to the kernel. */
+const parseLevel = (level: unknown): string => /^([1-5]|sandbox)$/.exec(String(level))?.[0] ?? '';
 
 /** Return the tab that was open before a reload, and save the one that `find` returns for the next. */
 function keepAcrossReloads(find: () => PlaygroundTab | null): SavedTab | null {
@@ -80,7 +83,7 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
     const ensureTab = (level: unknown): PlaygroundTab => {
       if (!tab) {
         const openCourse = (): void => runInBackground(commands.execute(COMMANDS.lessons));
-        tab = new PlaygroundTab(connection, trans, /^[1-4]$/.test(String(level)) ? Number(level) : 1, openCourse);
+        tab = new PlaygroundTab(connection, trans, parseLevel(level), openCourse);
         tab.disposed.connect(() => (tab = null));
         runInBackground(lessons.refresh());
       }
@@ -111,7 +114,7 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
       caption: trans.__('A running shop on real NATS servers, for you to break'),
       icon: playgroundIcon,
       describedBy: {
-        args: { type: 'object', properties: { level: { type: 'number' }, restore: { type: 'boolean' } } }
+        args: { type: 'object', properties: { level: { type: ['number', 'string'] }, restore: { type: 'boolean' } } }
       },
       execute: ({ level, restore }) => {
         if (restore) {
@@ -123,7 +126,7 @@ export const playgroundPlugin: JupyterFrontEndPlugin<void> = {
         }
         // Notebook 7 shows one thing in each browser tab, and its editor's page is empty without a file.
         window.open(
-          `${URLExt.join(PageConfig.getBaseUrl(), 'edit')}?${PARAMETER}=${Number(level ?? 1)}`,
+          `${URLExt.join(PageConfig.getBaseUrl(), 'edit')}?${PARAMETER}=${parseLevel(level)}`,
           '_blank',
           'noopener'
         );

@@ -44,7 +44,7 @@ export function handleRequests(app: JupyterFrontEnd, { trans, lessons }: IWorkbe
         break;
       case 'notebook':
         openWithNotice(trans.__('Creating a notebook'), () =>
-          createNotebook(app, lessons, request.notebook as INotebookContent, { stem: 'shop' })
+          createNotebook(app, lessons, request.notebook as INotebookContent, { stem: request.stem ?? 'shop' })
         );
         break;
       default:

@@ -27,7 +27,7 @@ export class PlaygroundTab extends Widget {
   constructor(
     private connection: PlaygroundConnection,
     private trans: TranslationBundle,
-    private lastLevel: number,
+    private lastLevel: string,
     private openCourse: () => void
   ) {
     super();
@@ -44,8 +44,8 @@ export class PlaygroundTab extends Widget {
   }
 
   /** The level that the page shows, or showed last. */
-  get level(): number {
-    return Number(this.host.querySelector<HTMLElement>('.nl-playground')?.dataset.level) || this.lastLevel;
+  get level(): string {
+    return this.host.querySelector<HTMLElement>('.nl-playground')?.dataset.level ?? this.lastLevel;
   }
 
   /** Show a line above the page with the playground's place in a workshop's plan, and a button that leads on. */

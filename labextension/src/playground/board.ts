@@ -1,25 +1,29 @@
 // The playground's picture and timeline, which are an ordinary stage, with the controls on top.
 
-import { h } from '../stage/dom';
+import { h, setText } from '../stage/dom';
 import { Stage } from '../stage/stage';
 import type { FromKernel, Mark, Model } from '../stage/wire';
+import { Chart } from './chart';
 import { Controls, type Slot } from './controls';
 import { createButton } from './elements';
 import type { Use } from './inputs';
-import type { Update } from './wire';
+import type { LevelKey, Update } from './wire';
 
 const SLOT = 'slot/';
 
 export class Board {
   readonly el = h('div', { class: 'pg-board', tabindex: -1 });
 
-  private controls: Controls;
+  readonly controls: Controls;
+
+  private chart = new Chart();
+  private pastText = h('span');
   private past: HTMLElement;
   private back: HTMLElement;
   private stage: Stage | null = null;
   private lifetime = new AbortController(); // of the stage
   private picture = 0;
-  private level = 0;
+  private level: LevelKey = 0;
   private isPart = false;
   private slots = new Map<string, Slot>();
   private placement = 0; // the requested animation frame
@@ -41,16 +45,11 @@ export class Board {
       model.send({ op: 'mode', mode: 'replay' });
     };
     const replays = [createButton('Replay', 'pg-button', replay(1)), createButton('Slowly', 'pg-button', replay(0.2))];
-    this.past = h(
-      'p',
-      { class: 'pg-past', hidden: true },
-      'This is the past. Meanwhile, the shop takes no new orders.',
-      ...replays,
-      resume
-    );
-    this.back = createButton('← Back to the shop', 'pg-button pg-strong pg-back', () => showPart([]));
+    this.past = h('p', { class: 'pg-past', hidden: true }, this.pastText, ...replays, resume);
+    this.back = createButton('', 'pg-button pg-strong pg-back', () => showPart([]));
     this.back.hidden = true;
-    this.el.append(this.controls.overlay, this.controls.row, this.past, this.back);
+    const below = h('div', { class: 'pg-below' }, this.chart.el, this.controls.row, this.past);
+    this.el.append(this.controls.overlay, below, this.back);
     this.el.addEventListener('natslab:dock', event => {
       event.stopPropagation(); // the workbench would show the notebook's lab
       event.preventDefault();
@@ -89,7 +88,14 @@ export class Board {
       this.level = panel.level;
       this.controls.show([]); // another level may use a key for other options
     }
+    const isShop = panel.level !== 'sandbox';
+    const isSelling = typeof panel.sale?.now === 'number';
+    const pauses = isShop && !isSelling;
+    setText(this.pastText, `This is the past.${pauses ? ' Meanwhile, the shop takes no new orders.' : ''}`);
+    setText(this.back, `← Back to the ${isShop ? 'shop' : 'sandbox'}`);
     this.controls.show(panel.controls);
+    this.controls.setLocked(isSelling);
+    this.chart.show(panel.sale);
     if (picture !== this.picture) {
       this.startStage(part.length > 0);
       this.picture = picture;

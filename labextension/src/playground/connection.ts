@@ -1,7 +1,7 @@
 // The page's side of the protocol: renews its lease, matches replies to requests, and notices a silent kernel.
 
 import { uniqueId } from '../stage/dom';
-import type { FromPlayground, PlaygroundModel, Reply, Request, ToPlayground, Update } from './wire';
+import type { ConsoleUpdate, FromPlayground, PlaygroundModel, Reply, Request, ToPlayground, Update } from './wire';
 
 const RENEWAL_MS = 5000;
 const REPLY_TIMEOUT_MS = 60_000;
@@ -11,6 +11,7 @@ export type Interruption = 'unattended' | 'silent' | 'stopped';
 
 export class Connection {
   onUpdate: (update: Update) => void = () => undefined;
+  onConsole: (update: ConsoleUpdate) => void = () => undefined;
   /** Called when the updates end; the next update ends the interruption. */
   onInterruption: (reason: Interruption) => void = () => undefined;
 
@@ -94,6 +95,8 @@ export class Connection {
       this.pending.get(message.id)?.(message);
     } else if (message.op === 'panel' && this.timer) {
       this.onUpdate(message);
+    } else if (message.op === 'lines' || message.op === 'history') {
+      this.onConsole(message);
     } else if (message.op === 'stopped') {
       this.isStopped = true;
       clearInterval(this.timer);

@@ -1,4 +1,4 @@
-// Lays a level's controls out: in the slots that the picture keeps free, or in a row below it.
+// Lays a level's controls out: in the slots that the picture keeps free, or in rows below it.
 
 import { h, setAttr } from '../stage/dom';
 import { setChildren } from './elements';
@@ -12,6 +12,11 @@ export class Controls {
   readonly row = h('fieldset', { class: 'pg-row' });
   readonly overlay = h('fieldset', { class: 'pg-overlay' });
 
+  /** The place of the sale's button, which is not on the board. */
+  readonly sale = h('fieldset', { class: 'pg-run' });
+
+  private isLocked = false;
+  private rows = new Map<string, HTMLElement>(); // by slot
   private inputs = new Map<string, Input>();
   private boxes = new Map<string, HTMLElement>(); // by slot
 
@@ -21,22 +26,32 @@ export class Controls {
   show(controls: Control[]): void {
     const inputs = new Map<string, Input>();
     const boxes = new Map<string, HTMLElement>();
-    for (const slot of new Set(['', ...controls.map(control => control.slot)])) {
+    const rows = new Map<string, HTMLElement>();
+    let loose: HTMLElement[] = [];
+    for (const slot of new Set(['sale', ...controls.map(control => control.slot)])) {
       const members = controls.filter(control => control.slot === slot);
       const elements = members.map((control, i) => {
         // Restart takes over the element of Kill, and with it the keyboard's focus.
         const place = slot.startsWith('server/') ? i : members.length - i; // from the top, or from the right
-        const id = control.kind === 'button' ? [slot, place].join(' ') : control.key;
+        const id = ['button', 'fill'].includes(control.kind) ? [slot, place].join(' ') : control.key;
         const input = this.inputs.get(id) ?? new INPUTS[control.kind](control, this.use);
         inputs.set(id, input);
         input.update(control);
         return input.el;
       });
-      if (slot) {
+      if (!slot) {
+        loose = elements;
+        continue;
+      }
+      if (slot.startsWith('row/')) {
+        rows.set(slot, this.rows.get(slot) ?? h('div', { class: 'pg-group', 'data-slot': slot }));
+      } else if (slot !== 'sale') {
         boxes.set(slot, this.boxes.get(slot) ?? h('div', { class: 'pg-slot', 'data-slot': slot, hidden: true }));
       }
-      setChildren(boxes.get(slot) ?? this.row, elements);
+      setChildren(boxes.get(slot) ?? rows.get(slot) ?? this.sale, elements);
     }
+    setChildren(this.row, [...rows.values(), ...loose]);
+    this.rows = rows;
     setChildren(this.overlay, [...boxes.values()]);
     this.inputs = inputs;
     this.boxes = boxes;
@@ -55,6 +70,13 @@ export class Controls {
   }
 
   setEnabled(isEnabled: boolean): void {
-    this.row.disabled = this.overlay.disabled = !isEnabled;
+    this.overlay.disabled = this.sale.disabled = !isEnabled;
+    this.setLocked(this.isLocked);
+  }
+
+  /** Disable the rows, or enable them again, as at the start and end of a sale. */
+  setLocked(isLocked: boolean): void {
+    this.isLocked = isLocked;
+    this.row.disabled = isLocked || this.overlay.disabled;
   }
 }

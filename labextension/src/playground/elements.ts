@@ -24,3 +24,6 @@ export function setChildren(parent: Element, children: Element[]): void {
     }
   });
 }
+
+/** Return a text that cannot break between a number and its seconds. */
+export const keepUnits = (text: string): string => text.replace(/(\d) s\b/g, '$1\u00a0s');

@@ -1,13 +1,13 @@
 // A level's goals and counts, each with a note: a hint or why a goal was met, and what became of an order.
 
 import { h, setAttr, setText } from '../stage/dom';
-import { createButton, setChildren } from './elements';
-import type { Count, Goal, Panel } from './wire';
+import { createButton, keepUnits, setChildren } from './elements';
+import type { Count, Goal, LevelKey, Panel } from './wire';
 
 /** Put `text` into a note, with the colour of a message's `state`. */
-function showNote(note: HTMLElement, text: string, state: string): void {
+export function showNote(note: HTMLElement, text: string, state: string): void {
   note.style.setProperty('--c', `var(--${state})`);
-  note.replaceChildren(h('p', {}, text));
+  note.replaceChildren(h('p', {}, keepUnits(text)));
 }
 
 export class Goals {
@@ -23,24 +23,13 @@ export class Goals {
   private rows: HTMLElement[] = [];
   private countRows: ((count: Count) => HTMLElement)[] = [];
   private goals: Goal[] = [];
-  private level = 0;
+  private level: LevelKey = 0;
 
   /** `onNext` is called when the user leaves a completed level. */
-  constructor(onReset: () => unknown, onNext: () => unknown) {
+  constructor(onNext: () => unknown) {
     this.next = createButton('', 'pg-button pg-strong pg-next', onNext);
     this.next.hidden = true;
-    const reset = createButton('Reset', 'pg-link', onReset);
-    reset.title = 'Start this level again, with no goal met';
-    this.el = h(
-      'aside',
-      { class: 'pg-side' },
-      h('header', {}, h('h2', {}, 'Goals'), reset),
-      this.list,
-      this.note,
-      this.next,
-      this.answer,
-      this.table
-    );
+    this.el = h('div', { class: 'pg-section' }, this.list, this.note, this.next, this.answer, this.table);
   }
 
   show({ level, levels, goals, counts }: Panel): void {
@@ -64,9 +53,8 @@ export class Goals {
       this.rows[justMet].classList.add('pg-just-met');
       this.explain(justMet);
     }
-    const isLast = level === levels.length;
-    this.next.hidden = current >= 0 || (isLast && !this.openLesson);
-    setText(this.next, isLast ? 'On to the lessons →' : `Next: ${levels[level][0]} →`);
+    this.next.hidden = current >= 0;
+    setText(this.next, `Next: ${levels[Number(level)][1]} →`);
     setChildren(
       this.table,
       counts.map((count, i) => (this.countRows[i] ??= this.createCountRow())(count))
@@ -106,7 +94,7 @@ export class Goals {
     let shown: Count;
     const [label, value] = [h('span'), h('b')];
     const why = createButton('Why?', 'pg-link', () => {
-      if (this.answer.textContent === shown.answer) {
+      if (this.answer.textContent === keepUnits(shown.answer)) {
         this.answer.replaceChildren();
       } else {
         this.clearNotes(); // two notes would push the counts out of sight

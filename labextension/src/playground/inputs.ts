@@ -1,11 +1,11 @@
-// The four kinds of control. Each shows the user's input at once, and the kernel's value after its command has ended.
+// The kinds of control. Each shows the user's input at once, and the kernel's value after its command has ended.
 
 import { h, setAttr, setText, uniqueId } from '../stage/dom';
 import { createButton } from './elements';
 import type { Control } from './wire';
 
-/** Runs a control's command, and resolves to whether it succeeded. */
-export type Use = (key: string, value: string) => Promise<boolean>;
+/** Runs or fills in a control's command, and resolves to whether it succeeded. */
+export type Use = (control: Control, value: string) => Promise<boolean>;
 
 export abstract class Input {
   abstract readonly el: HTMLElement;
@@ -35,7 +35,7 @@ export abstract class Input {
     this.pending++;
     this.show({ ...this.control, value });
     setAttr(this.el, 'aria-busy', 'true');
-    void this.use(this.control.key, value).then(succeeded => {
+    void this.use(this.control, value).then(succeeded => {
       setAttr(this.el, 'aria-busy', --this.pending ? 'true' : '');
       if (!succeeded) {
         onFailure?.();
@@ -125,6 +125,30 @@ class Choice extends Input {
   protected show({ value }: Control): void {
     for (const button of this.buttons) {
       setAttr(button, 'aria-pressed', String(button.textContent === value));
+    }
+  }
+}
+
+class Menu extends Input {
+  private label = h('span', { class: 'pg-label' });
+  private select = h('select');
+  readonly el = h('label', { class: 'pg-menu' }, this.label, this.select);
+
+  constructor(control: Control, use: Use) {
+    super(control, use);
+    this.select.addEventListener('change', () => {
+      this.submit(this.select.value);
+    });
+  }
+
+  protected show({ label, title, value, options }: Control): void {
+    setText(this.label, label);
+    setAttr(this.select, 'aria-label', title);
+    if ([...this.select.options].map(option => option.value).join('\n') !== options.join('\n')) {
+      this.select.replaceChildren(...options.map(option => h('option', { value: option }, option)));
+    }
+    if (this.select.value !== value) {
+      this.select.value = value;
     }
   }
 }
@@ -230,4 +254,4 @@ class Field extends Input {
   }
 }
 
-export const INPUTS = { button: Button, slider: Slider, choice: Choice, text: Field };
+export const INPUTS = { button: Button, fill: Button, slider: Slider, choice: Choice, menu: Menu, text: Field };

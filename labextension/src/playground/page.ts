@@ -1,15 +1,18 @@
-// Assembles the playground: its levels, the board, the goals, and the commands that the controls have run.
+// Assembles the playground: its levels, the board, the panel beside it, and the command line.
 
-import { h, printable, setAttr, setText } from '../stage/dom';
+import { h, setAttr, setText } from '../stage/dom';
 import { Preferences } from '../stage/preferences';
 import { followTheme } from '../stage/theme';
 import type { TextRun } from '../stage/wire';
 import { followAttention } from './attention';
 import { Board } from './board';
+import { CommandLine } from './command-line';
 import { Connection, type Interruption } from './connection';
 import { createButton } from './elements';
-import { Goals } from './goals';
-import type { HostRequest, Panel, PlaygroundModel, Reply, Request, Update } from './wire';
+import { Ending } from './ending';
+import { Results } from './results';
+import { Side } from './side';
+import type { Control, HostRequest, LevelKey, Panel, PlaygroundModel, Reply, Request, Update } from './wire';
 
 const INTERRUPTIONS: Record<Interruption, string> = {
   unattended: 'Paused while you were away. Move the pointer or press a key.',
@@ -17,28 +20,23 @@ const INTERRUPTIONS: Record<Interruption, string> = {
   stopped: 'This playground has stopped.'
 };
 
-/** Show a command so that no line ends within a flag. */
-function showCommand(code: HTMLElement, command: string): void {
-  if (code.textContent !== command) {
-    code.replaceChildren(...command.split(/(--\S+)/).map((part, i) => (i % 2 ? h('span', {}, part) : part)));
-  }
-}
-
 export class Page {
   readonly el: HTMLElement;
 
   private connection: Connection;
   private board: Board;
-  private goals: Goals;
+  private side: Side;
+  private commandLine: CommandLine;
+  private results: Results;
+  private ending: Ending;
+  private title = h('h1', {}, 'Break a shop on real NATS');
   private levels = h('nav', { class: 'pg-levels', 'aria-label': 'Levels' });
   private links = h('div', { class: 'pg-links', hidden: true });
-  private commands = [h('code'), h('code')];
-  private error = h('p', { class: 'pg-error', role: 'alert' });
   private veil = h('p', { class: 'pg-veil', role: 'status' }, 'Starting…');
   private code = h('pre', { class: 'pg-code', tabindex: 0, 'aria-label': 'The code of the clients', hidden: true });
   private codeButton = createButton('Code', 'pg-button', () => this.showCode(this.code.hidden !== false));
-  private level = 0;
-  private opening: number[] = []; // the levels that were requested and have not started yet
+  private level: LevelKey = 0;
+  private opening: LevelKey[] = []; // the levels that were requested and have not started yet
   private latest: Update | null = null;
   private preferences: Preferences;
   private scored: Panel | null = null; // the panel whose goals and counts are shown; null while a level opens
@@ -48,50 +46,66 @@ export class Page {
     const isTab = model.get('tab') === true;
     this.preferences = new Preferences(() => undefined, signal);
     this.connection = new Connection(model, signal);
+    const request = (each: Request): Promise<Reply> => this.request(each);
+    this.results = new Results(line => request({ action: 'stop', line }));
+    this.commandLine = new CommandLine(request, () => this.results.stopLatest());
     this.board = new Board(
       model,
-      async (key, value) => !(await this.request({ action: 'use', key, value })).error,
-      view => this.request({ action: 'part', view }),
+      (control, value) => this.use(control, value),
+      view => request({ action: 'part', view }),
       signal
     );
-    this.goals = new Goals(
-      () => this.openLevel(this.level),
-      () =>
-        this.level < this.levels.children.length ? this.openLevel(this.level + 1) : this.askHost({ action: 'course' })
+    this.side = new Side({
+      runButton: this.board.controls.sale,
+      reset: () => this.openLevel(this.level),
+      next: () => this.openLevel(Number(this.level) + 1),
+      finish: () => this.showEnding(true),
+      fill: command => this.commandLine.fill(command),
+      runExample: index => request({ action: 'example', index })
+    });
+    this.ending = new Ending(
+      () => this.askHost({ action: 'course' }),
+      () => this.showEnding(false)
     );
     this.links.append(createButton('Lessons', 'pg-link', () => this.askHost({ action: 'course' })));
     const footer = h(
       'footer',
       { class: 'pg-footer' },
-      h('div', { class: 'pg-commands', role: 'log', 'aria-label': 'The commands of your clicks' }, ...this.commands),
+      this.results.strip,
+      this.commandLine.el,
       this.codeButton,
-      createButton('Open as a notebook', 'pg-button', () => this.openNotebook())
+      createButton('Open as a notebook', 'pg-button', () => this.openNotebook()),
+      this.results.panel
     );
-    const heading = h(
-      'header',
-      { class: 'pg-heading' },
-      h('h1', {}, 'Break a shop on real NATS'),
-      this.levels,
-      this.links
-    );
-    const main = h('div', { class: 'pg-main' }, this.board.el, this.code, this.error, this.veil);
+    const heading = h('header', { class: 'pg-heading' }, this.title, this.levels, this.links);
+    const main = h('div', { class: 'pg-main' }, this.board.el, this.code, this.ending.el, this.veil);
     this.el = h(
       'div',
       { class: `natslab nl-playground${isTab ? ' pg-tab' : ''}`, 'data-lm-suppress-shortcuts': 'true' },
-      h('div', { class: 'pg-layout' }, heading, main, this.goals.el, footer)
+      h('div', { class: 'pg-layout' }, heading, main, this.side.el, footer)
     );
     host.append(this.el);
     followTheme(this.el, signal);
     this.el.addEventListener('keydown', event => {
       if (event.key === 'Escape') {
-        setText(this.error, '');
-        this.goals.clearNotes();
+        this.results.dismiss();
+        this.side.goals.clearNotes();
+        this.showEnding(false);
         void this.showCode(false);
       }
     });
-    this.el.addEventListener('pointerdown', () => {
-      setText(this.error, '');
+    this.el.addEventListener('pointerdown', event => {
+      if (!footer.contains(event.target as Node)) {
+        this.results.dismiss();
+      }
     });
+    this.connection.onConsole = update => {
+      if (update.op === 'lines') {
+        this.results.show(update.lines);
+      } else {
+        this.commandLine.setHistory(update.history);
+      }
+    };
     this.connection.onUpdate = update => {
       this.show(update);
     };
@@ -106,7 +120,7 @@ export class Page {
       isAttended => {
         if (isAttended && this.askHost({ action: 'probe' })) {
           this.links.hidden = false;
-          this.goals.openLesson = lesson => this.askHost({ action: 'lesson', lesson });
+          this.side.goals.openLesson = lesson => this.askHost({ action: 'lesson', lesson });
         }
         this.connection.attend(isAttended);
       },
@@ -129,13 +143,14 @@ export class Page {
     }
     this.level = panel.level;
     setAttr(this.el, 'data-level', String(panel.level));
+    const isSandbox = panel.level === 'sandbox';
+    setText(
+      this.title,
+      isSandbox ? 'Try anything on real NATS' : `${panel.sale ? 'Build' : 'Break'} a shop on real NATS`
+    );
+    this.codeButton.hidden = isSandbox;
     this.board.show(update);
     this.showScore(update);
-    ['Each click runs a command.', ...(panel.commands.length ? panel.commands : [''])]
-      .slice(-2)
-      .forEach((command, i) => {
-        showCommand(this.commands[i], printable(command));
-      });
   }
 
   /** Show the goals and counts when the dots have caught up with them; those of a new level, at once. */
@@ -143,9 +158,9 @@ export class Page {
     const show = (): void => {
       this.scored = panel;
       this.showLevels(panel);
-      this.goals.show(panel);
+      this.side.show(panel);
     };
-    if (panel.level !== this.scored?.level || this.preferences.reducedMotion) {
+    if (panel.level !== this.scored?.level || !travel || this.preferences.reducedMotion) {
       this.scoreTimers.forEach(timer => clearTimeout(timer));
       this.scoreTimers.clear();
       show();
@@ -162,31 +177,50 @@ export class Page {
 
   private showLevels({ level, levels }: Panel): void {
     const chosen = this.opening.at(-1) ?? level;
-    levels.forEach(([title, isComplete], i) => {
+    levels.forEach(([key, title, isComplete], i) => {
       const button: Element =
         this.levels.children.item(i) ??
         this.levels.appendChild(
-          createButton('', 'pg-button', () => button.hasAttribute('aria-current') || this.openLevel(i + 1))
+          createButton('', 'pg-button', () => button.hasAttribute('aria-current') || this.openLevel(key))
         );
-      setText(button, `${isComplete ? '✓' : i + 1} ${title}`);
-      setAttr(button, 'aria-current', i + 1 === chosen ? 'page' : '');
+      setText(button, key === 'sandbox' ? title : `${isComplete ? '✓' : key} ${title}`);
+      setAttr(button, 'aria-current', key === chosen ? 'page' : '');
     });
+  }
+
+  private async use({ key, kind, value: command }: Control, value: string): Promise<boolean> {
+    if (kind === 'fill') {
+      this.commandLine.fill(command);
+      return true;
+    }
+    return !(await this.request({ action: 'use', key, value })).error;
+  }
+
+  private showEnding(isShown: boolean): void {
+    const hadFocus = this.ending.el.matches(':focus-within');
+    this.ending.show(isShown, !this.links.hidden);
+    this.board.el.inert = isShown || !this.code.hidden;
+    if (hadFocus && !isShown) {
+      this.board.el.focus({ preventScroll: true });
+    }
   }
 
   /** Send a request, and show its error if it fails. */
   private async request(request: Request): Promise<Reply> {
-    setText(this.error, '');
     const reply = await this.connection.request(request);
-    if (reply.error) {
-      setText(this.error, printable(reply.error));
+    if (reply.error || request.action !== 'complete') {
+      this.results.showError(reply.error ?? '');
+    } else {
+      this.results.dismiss(); // the completions open in its place
     }
     return reply;
   }
 
-  private async openLevel(level: number): Promise<void> {
+  private async openLevel(level: LevelKey): Promise<void> {
     this.opening.push(level);
     this.show(this.latest);
-    this.goals.clearNotes();
+    this.side.goals.clearNotes();
+    this.showEnding(false);
     this.levels.querySelector<HTMLElement>('[aria-current]')?.focus({ preventScroll: true }); // Next is about to vanish
     await this.showCode(false);
     await this.request({ action: 'level', level });
@@ -196,7 +230,7 @@ export class Page {
 
   private async showCode(isShown: boolean): Promise<void> {
     this.code.hidden = !isShown;
-    this.board.el.inert = isShown;
+    this.showEnding(false);
     setText(this.codeButton, isShown ? 'Hide the code' : 'Code');
     setText(this.code, '');
     if (isShown) {
@@ -209,9 +243,10 @@ export class Page {
   /** Have the workbench open a notebook of the present set-up, or else download it. */
   private async openNotebook(): Promise<void> {
     const { result: notebook } = await this.request({ action: 'notebook' });
-    if (notebook && !this.askHost({ action: 'notebook', notebook })) {
+    const stem = this.level === 'sandbox' ? 'sandbox' : 'shop';
+    if (notebook && !this.askHost({ action: 'notebook', notebook, stem })) {
       const href = `data:application/x-ipynb+json,${encodeURIComponent(JSON.stringify(notebook, null, 1))}`;
-      h('a', { href, download: 'shop.ipynb' }).click();
+      h('a', { href, download: `${stem}.ipynb` }).click();
     }
   }
 

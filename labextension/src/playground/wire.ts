@@ -2,9 +2,11 @@
 
 import type { Model, ToKernel } from '../stage/wire';
 
+export type LevelKey = number | 'sandbox';
+
 export interface Control {
   key: string;
-  kind: 'button' | 'slider' | 'choice' | 'text';
+  kind: 'button' | 'fill' | 'slider' | 'choice' | 'menu' | 'text';
   label: string;
   title: string;
   slot: string;
@@ -29,13 +31,54 @@ export interface Count {
   answer: string;
 }
 
+export type Bar = [at: number, wait: number, state: 'waiting' | 'done' | 'late' | 'twice' | 'lost', reason: string];
+
+export interface Run {
+  design: string;
+  state: 'running' | 'passed' | 'failed' | 'unscored';
+  lost: number;
+  twice: number;
+  wait: number;
+  is_waiting: boolean;
+  verdict: string;
+  hints: string[];
+}
+
+export interface Sale {
+  runs: Run[];
+  first: number;
+  bars: Bar[];
+  now: number | null;
+  length: number;
+  limit: number;
+  troubles: [start: number, end: number, name: string][];
+  best: string;
+}
+
+export interface Example {
+  title: string;
+  text: string;
+  commands: string[];
+}
+
+export interface Line {
+  id: number;
+  text: string;
+  state: 'running' | 'done' | 'failed' | 'stopped';
+  output: string;
+  is_answer: boolean;
+}
+
 export interface Panel {
-  level: number;
-  levels: [title: string, isComplete: boolean][];
+  level: LevelKey;
+  levels: [key: LevelKey, title: string, isComplete: boolean][];
+  intro: string;
   controls: Control[];
   goals: Goal[];
   counts: Count[];
-  commands: string[];
+  sale: Sale | null;
+  examples: Example[];
+  warning: string;
 }
 
 export interface Update {
@@ -56,11 +99,17 @@ export interface Reply {
 
 export type Request =
   | { action: 'use'; key: string; value: string }
-  | { action: 'level'; level: number }
+  | { action: 'level'; level: LevelKey }
+  | { action: 'command' | 'complete'; line: string }
+  | { action: 'stop'; line: number }
+  | { action: 'example'; index: number }
   | { action: 'part'; view: string[] }
   | { action: 'code' | 'notebook' };
 
-export type FromPlayground = Update | { op: 'stopped' } | ({ op: 'reply'; id: string } & Reply);
+/** The running commands and the latest one, or the lines that were typed. */
+export type ConsoleUpdate = { op: 'lines'; lines: Line[] } | { op: 'history'; history: string[] };
+
+export type FromPlayground = Update | ConsoleUpdate | { op: 'stopped' } | ({ op: 'reply'; id: string } & Reply);
 export type ToPlayground = { op: 'attend' | 'leave'; page: string } | ({ op: 'request'; id: string } & Request);
 
 export interface PlaygroundModel extends Model {
@@ -69,4 +118,6 @@ export interface PlaygroundModel extends Model {
 
 /** The detail of a `natslab:playground` event. The workbench cancels those that it handles. */
 export type HostRequest =
-  { action: 'probe' | 'course' } | { action: 'lesson'; lesson: string } | { action: 'notebook'; notebook: unknown };
+  | { action: 'probe' | 'course' }
+  | { action: 'lesson'; lesson: string }
+  | { action: 'notebook'; notebook: unknown; stem?: string };

@@ -8,13 +8,16 @@ from typing import TYPE_CHECKING
 import click
 
 from natslab._util.text import available_hint
+from natslab.clients.jsapi import Api
 from natslab.clients.subject import check_subject
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import DURATION, NUMBER, flag
+from natslab.commands.common.flags import DURATION, Number, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
+from natslab.commands.jetstream.consumer_lookup import fetch_consumer_info
+from natslab.commands.jetstream.names import check_name
 from natslab.course.playground.crew import Crew, find_crew
-from natslab.course.playground.levels import get_level
+from natslab.course.playground.levels import BILLING, PACKERS, check_level
 from natslab.course.playground.orders import GROUP
 from natslab.errors import CommandError, LabError
 
@@ -39,21 +42,22 @@ class _Playing:
 
 
 @NATSLAB.verb("play", example="%natslab play 3", records="")
-@click.argument("level", type=NUMBER, default=1)
-def play(context: Context, level: int) -> Playground:
+@click.argument("level", default="1")
+def play(context: Context, level: str) -> Playground:
     """Open the playground: a running shop that you can break, with goals.
 
-    The levels are 1 (subjects), 2 (queue groups), 3 (acks) and 4 (RAFT). It has a lab of its own, and
-    replaces the previous playground. The result has `.lab`, `.goals` and `.stop()`.
+    The levels are 1 (subjects), 2 (queue groups), 3 (acks), 4 (RAFT) and 5 (your own design for a sale).
+    `sandbox` is an empty lab with a command line. The playground has a lab of its own, and replaces the
+    previous playground. The result has `.lab`, `.goals` and `.stop()`.
     """
     from natslab.course.playground.playground import Playground
 
-    get_level(level)  # a mistake must not end the previous one
+    key = check_level(level)  # a mistake must not end the previous one
     playing = context.session.state(_Playing)
     with playing.lock:
         if playing.playground is not None:
             playing.playground.stop()
-        playing.playground = Playground(level)
+        playing.playground = Playground(key)
         return playing.playground
 
 
@@ -115,6 +119,61 @@ def edit(context: Context, name: str, subject: str | None, time: float | None, g
     return Text(" ".join(changes), client=name)
 
 
+@SHOP.verb("team", example="%natslab shop team packers --read ORDERS/packers --ack after")
+@click.argument("name", type=click.Choice([GROUP, BILLING]))
+@flag("--read", help="where its orders come from: a consumer, as STREAM/CONSUMER, or the subject orders.new")
+@flag(
+    "--ack",
+    type=click.Choice(["before", "after", "progress"]),
+    help="ack before or after the work; with progress, after it, and report progress meanwhile",
+)
+@flag("--size", type=Number(1, len(PACKERS)), help="the number of packers")
+def team(context: Context, name: str, read: str | None, ack: str | None, size: int | None) -> Text:
+    """Choose how the packers, or billing, get their orders in level 5."""
+    crew = _require_crew(context)
+    if crew.level.kind != "sale":
+        raise CommandError("This command works only in level 5.", "Use: %natslab shop edit NAME")
+    if (read, ack, size) == (None, None, None):
+        raise CommandError("No setting was given.", "Use --read, --ack or --size.")
+    if size and name == BILLING:
+        raise CommandError("Billing is always one client.", "Leave --size out.")
+    members = PACKERS if name == GROUP else (BILLING,)
+    source = _parse_source(crew, read) if read is not None else None
+    for worker in (crew.settings[member] for member in members):
+        worker.ack = ack or worker.ack
+        worker.stream, worker.consumer = source or (worker.stream, worker.consumer)
+    running = [member for member in members if member in crew.receivers]
+    wanted = members[:size] if size else running
+    for member in members:
+        if member in running and (source or member not in wanted):
+            crew.lab.do(crew.remove(member))
+        if member in wanted and member not in crew.receivers:
+            crew.lab.do(crew.start(member))
+    worker = crew.settings[members[0]]
+    origin = f"the consumer {worker.consumer}, with --ack {worker.ack}" if worker.consumer else "orders.new"
+    return Text(f"{', '.join(wanted)} now read{'s' * (len(wanted) == 1)} from {origin}.")
+
+
+def _parse_source(crew: Crew, text: str) -> tuple[str, str]:
+    """Return the stream and name of an existing consumer, or two empty names for the shop's subject."""
+    stream, _, consumer = text.partition("/")
+    if text == crew.shop.subjects[0]:
+        return "", ""
+    if not (stream and consumer):
+        raise CommandError(
+            f"{text[:60]!r} is neither a consumer nor the shop's subject.",
+            "Use ORDERS/packers, or orders.new",
+        )
+
+    async def check_consumer() -> None:
+        await fetch_consumer_info(Api(await crew.lab.client("you")), stream, consumer)
+
+    check_name(stream, "stream")
+    check_name(consumer, "consumer")
+    crew.lab.do(check_consumer())
+    return stream, consumer
+
+
 @SHOP.verb("disconnect", example="%natslab shop disconnect billing", records="fault")
 @click.argument("name")
 def disconnect(context: Context, name: str) -> Text:
@@ -152,6 +211,8 @@ def _require_crew(context: Context, receiver: str | None = None) -> Crew:
 def _check_flags(crew: Crew, **values: object) -> None:
     """Raise CommandError unless a flag is given, and all that are given apply to the crew's level."""
     hint = f"Use {' or '.join(f'--{name}' for name in values if name in crew.level.flags)}."
+    if crew.level.kind == "sale":
+        raise CommandError("This command does not apply to level 5.", "Use: %natslab shop team --help")
     given = [name for name, value in values.items() if value is not None]
     if not given:
         raise CommandError("No setting was given.", hint)

@@ -30,6 +30,7 @@ from natslab.errors import CommandError
 
 FILE = "natslab-progress.jsonl"
 FORMAT = 1
+PLAYGROUND = "playground"  # in place of a lesson's number, for the playground's goals
 MAX_SIZE = 4 * MB
 
 _HEADER = json.dumps({"kind": "progress", "format": FORMAT})
@@ -45,7 +46,7 @@ class Record:
     `said` is the learner's guess, and `t` the Unix time. The field names are the file's keys.
     """
 
-    lesson: str  # the lesson's two-digit number
+    lesson: str  # the lesson's two-digit number, or PLAYGROUND
     kind: Literal["bet", "task"]
     id: str
     right: bool
@@ -107,6 +108,11 @@ def merge_records(records: list[Record], others: list[Record]) -> list[Record]:
 
 
 def read_records(folder: Path, problems: list[str] | None = None) -> list[Record]:
+    """Return those of `read_all_records` that belong to lessons and challenges."""
+    return [record for record in read_all_records(folder, problems) if record.lesson != PLAYGROUND]
+
+
+def read_all_records(folder: Path, problems: list[str] | None = None) -> list[Record]:
     """Return the records in a folder's progress file, oldest first; [] if there is no file.
 
     Damaged lines are skipped and described in `problems`. Raises CommandError if the file cannot be read, or
@@ -129,7 +135,7 @@ def read_records(folder: Path, problems: list[str] | None = None) -> list[Record
 
 
 def parse_records(content: bytes, label: str, problems: list[str] | None = None) -> list[Record]:
-    """Return the records in a progress file's content, like `read_records`. Messages call it `label`."""
+    """Return the records in a progress file's content, like `read_all_records`; messages call it `label`."""
     if len(content) > MAX_SIZE:
         raise CommandError(f"{label} is larger than {MAX_SIZE // MB} MB.", "Remove the file.")
     records = []

@@ -177,7 +177,7 @@ def _read_work(
             content = files[progress.FILE].content if progress.FILE in files else b""
             records = progress.parse_records(content, str(home / progress.FILE), damage)
         (partly_read if records else unread).extend(damage)
-        for record in records:
+        for record in (each for each in records if each.lesson != progress.PLAYGROUND):
             work = works.setdefault(record.lesson, Work())
             work.records.append(record)
             work.exercises[record.kind, record.id] = None

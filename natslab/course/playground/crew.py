@@ -6,7 +6,7 @@ import asyncio
 import contextlib
 import itertools
 import time
-from collections.abc import AsyncIterator, Callable, Coroutine
+from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import TYPE_CHECKING, Any
@@ -17,8 +17,8 @@ from nats.aio.subscription import Subscription
 from natslab.clients.client import Client
 from natslab.clients.work import report_ready
 from natslab.course.playground.orders import SHOP
-from natslab.errors import CommandError
-from natslab.loop import loop
+from natslab.errors import CommandError, LabError
+from natslab.loop import loop, run
 from natslab.runtime.client_starters import ClientStarters
 
 if TYPE_CHECKING:
@@ -78,6 +78,7 @@ class Crew:
         self.lab, self.level = lab, level
         self.shop = replace(level.shop)
         self.settings: dict[str, Any] = {name: replace(each) for name, each in level.receivers.items()}
+        self.is_closed = False
         self._is_open = is_open
         self._processes: dict[str, _Process] = {}
         self._numbers = itertools.count(1)
@@ -103,20 +104,36 @@ class Crew:
         """Take the next order without waiting for its turn."""
         self._ordered_at = float("-inf")
 
-    async def open(self) -> None:
-        """Start the level's first receivers, and then the shop."""
-        for name in (*list(self.settings)[: self.level.initial], SHOP):
+    async def open(self, receivers: Sequence[str] = ()) -> None:
+        """Start these receivers, by default the level's first ones, and then the shop."""
+        for name in (*(receivers or list(self.settings)[: self.level.initial]), SHOP):
             await self.start(name)
 
     async def close(self) -> None:
         """Close all clients, the shop first."""
+        self.is_closed = True
         async with self._changing:
             for name in sorted(self._processes, key=lambda name: name != SHOP):
                 await self._processes[name].end(gracefully=True)
 
+    def stop_lab(self) -> None:
+        """Close all clients and stop the lab, unless that has stopped. Call this outside of the loop."""
+        if self.lab.running:
+            try:
+                run(self.close())
+            finally:
+                self.lab.down()
+
+    def check_name(self, name: str) -> None:
+        """Raise CommandError if another client is about to take a name that the level uses."""
+        if name == SHOP or name in self.settings:
+            raise CommandError(f"{name} is one of the playground's own clients.", "Choose another name.")
+
     async def start(self, name: str) -> None:
         """Start the shop or a receiver, after killing it if it is running."""
         async with self._changing:
+            if self.is_closed:
+                raise LabError("This level has ended.")
             if name in self._processes:
                 await self._processes[name].end()
             if name in self.lab.hub.clients:
@@ -130,7 +147,7 @@ class Crew:
             if self.level.has_packers:
                 report_ready(process.client)
             receiving = self.level.receive(process.client, self.settings[name])
-            if self.level.has_stream:
+            if self.level.kind in ("stream", "sale"):
                 process.spawn(receiving)
             else:
                 process.subscription = await receiving
@@ -140,6 +157,25 @@ class Crew:
         """Close the connection of the shop or a receiver, which ends its work."""
         async with self._between_orders():
             await self._processes[name].end(gracefully=True)
+
+    async def kill(self, name: str) -> None:
+        """Drop the connection of the shop or a receiver, as in a crash."""
+        await self._processes[name].end()
+
+    async def remove(self, name: str) -> None:
+        """Close a receiver's connection, and forget that it was added."""
+        await self.disconnect(name)
+        self._processes.pop(name, None)
+        self.lab.session.state(ClientStarters).pop(name, None)
+
+    def send_order(self) -> None:
+        """Let the shop send the next order now, whether or not it is open. Call this on the loop."""
+        shop = self._processes[SHOP]
+        shop.spawn(self.level.send(shop.client, self.shop, next(self._numbers)))
+
+    async def ping(self) -> None:
+        """Wait for a round trip from the shop to its server."""
+        await self._processes[SHOP].client.flush()
 
     async def resubscribe(self, name: str) -> None:
         """Apply a receiver's new subject or queue group. It still handles the orders in its buffer."""
@@ -166,11 +202,14 @@ class Crew:
             async with self._changing:
                 wait = self._ordered_at + 1 / self.shop.rate - time.monotonic()
                 has_room = len(shop.tasks) <= MAX_UNCONFIRMED  # this task is one of them
-                can_send = has_room and (self.level.has_stream or shop.client.is_connected)
-                if wait <= 0 and can_send and self._is_open():
+                can_send = has_room and (self.level.kind == "stream" or shop.client.is_connected)
+                if wait <= 0 and self._is_open():
                     # A timer that is slightly late must not lower the rate.
                     self._ordered_at = time.monotonic() + max(wait, -0.05)
-                    shop.spawn(self.level.send(shop.client, self.shop, next(self._numbers)))
+                    if can_send:
+                        self.send_order()
+                    else:
+                        shop.client._report_work("abandoned")  # this customer is turned away
                     continue
             await asyncio.sleep(wait if 0 < wait < _RECHECK else _RECHECK)
 

@@ -1,4 +1,4 @@
-"""The goals of the four levels. A check returns why a step of an order meets its goal, or else ""."""
+"""The goals of the levels. A check returns why a step of an order meets its goal, or else ""."""
 
 from __future__ import annotations
 
@@ -7,10 +7,11 @@ from typing import NamedTuple
 
 from natslab._util.subjects import matches
 from natslab._util.text import pluralize
-from natslab.course.playground.orders import GROUP, SHOP, STREAM, Change, Order, OrderBook
+from natslab.course.playground.orders import SHOP, Change, Order, OrderBook
 
 RUSH_RATE = 3  # orders a second
 RUSH_ORDERS = 12  # in a row
+SHORT_QUEUE, SHRINKING_QUEUE = 3, 8  # orders that may wait at one packer; its buffer has room for 20
 USUAL_PACKING = 0.9  # seconds, at the start of level 2
 BACKLOG = 8  # orders; more than the shop can send at once after a stall
 UNNOTICED_ORDERS = 3
@@ -19,6 +20,7 @@ UNNOTICED_ORDERS = 3
 class Rule(NamedTuple):
     """A goal, whose `check` runs at each change of the kind `on`."""
 
+    key: str  # in learners' progress files
     text: str
     hint: str
     lesson: str
@@ -69,9 +71,12 @@ def _check_absence(_: OrderBook, change: Change) -> str:
 
 
 def _check_rush(book: OrderBook, change: Change) -> str:
-    """Check that the packers match the rush, even if orders from before it are still waiting."""
+    """Check that the packers match the rush, and that their backlog is small or shrinking."""
     run = _list_run(book, change.order, RUSH_ORDERS)
     if not run or any("lost" in order.totals or len(order.targets) > 1 for order in run):
+        return ""
+    longest, is_shrinking = max(book.list_backlogs()), run[-1].backlog <= run[0].backlog - 3
+    if longest > (SHRINKING_QUEUE if is_shrinking else SHORT_QUEUE):
         return ""
     interval = (run[-1].t - run[0].t) / (len(run) - 1)
     packed = [p for order in book.orders.values() for p in order.packings[:1] if p.job.t > run[0].t]
@@ -114,11 +119,11 @@ def _check_early_ack(book: OrderBook, change: Change) -> str:
 
 
 def _check_backlog(book: OrderBook, change: Change) -> str:
-    consumer = book.ledger.find(STREAM, GROUP)
+    consumer = book.ledger.find(book.stream, book.consumer)
     if consumer is None:
         return ""
     # The stream's later messages may have reached the tape before their deliveries.
-    ahead = book.ledger.streams[STREAM].within(
+    ahead = book.ledger.streams[book.stream].within(
         consumer.delivered + 1, max(map(int, change.order.keys), default=0) - 1
     )
     if ahead + 1 < BACKLOG:
@@ -176,14 +181,23 @@ _IDS = "17#Deduplication with `Nats-Msg-Id`"
 
 DELIVER = (
     Rule(
+        "billing",
         "Get every order to billing",
         "Set billing's subject to orders.*",
         "02#The two wildcards",
         "received",
         _check_billing,
     ),
-    Rule("Give one order to two subscribers", "Add a subscriber.", "01#Fan-out", "received", _check_fan_out),
     Rule(
+        "fan-out",
+        "Give one order to two subscribers",
+        "Add a subscriber.",
+        "01#Fan-out",
+        "received",
+        _check_fan_out,
+    ),
+    Rule(
+        "absence",
         "Let an offline subscriber miss an order",
         "Disconnect billing.",
         "01#Late subscribers",
@@ -193,13 +207,15 @@ DELIVER = (
 )
 SHARE = (
     Rule(
+        "rush",
         f"Keep up with the rush: {RUSH_RATE} orders a second",
-        f"Add three packers, raise the orders to {RUSH_RATE} a second, and give it a few seconds.",
+        f"Add three packers, raise the orders to {RUSH_RATE} a second, and wait until no queue is long.",
         "04#Sharing the work",
         "sent",
         _check_rush,
     ),
     Rule(
+        "idle-packer",
         "Slow a packer down until orders wait while another is idle",
         "With four packers and 3 orders a second, let one take 6 s.",
         "04#Sharing the work",
@@ -207,6 +223,7 @@ SHARE = (
         _check_idle_packer,
     ),
     Rule(
+        "crash",
         "Lose an order in a crash",
         "Kill a packer while it is busy.",
         "04#When a member fails",
@@ -216,6 +233,7 @@ SHARE = (
 )
 ACKNOWLEDGE = (
     Rule(
+        "backlog",
         "Build up a backlog",
         "Raise the orders to 5 a second for a moment.",
         "15-ack#Pending, ack pending and the ack floor",
@@ -223,6 +241,7 @@ ACKNOWLEDGE = (
         _check_backlog,
     ),
     Rule(
+        "early-ack",
         "See an early ack lose an order",
         "Let packers ack on receipt, and kill a busy one.",
         "17#At-least-once and at-most-once processing",
@@ -230,6 +249,7 @@ ACKNOWLEDGE = (
         _check_early_ack,
     ),
     Rule(
+        "rescue",
         "Kill a packer without losing its order",
         "With two packers running, ack after the work. Kill one when it has taken its next order.",
         _ACK_WAIT,
@@ -237,6 +257,7 @@ ACKNOWLEDGE = (
         _check_rescue,
     ),
     Rule(
+        "packed-twice",
         "Get an order packed twice",
         "With two packers running, ack after the work, and set the ack wait to 0.5 s.",
         _ACK_WAIT,
@@ -246,6 +267,7 @@ ACKNOWLEDGE = (
 )
 REPLICATE = (
     Rule(
+        "follower",
         "Lose a server unnoticed",
         "While all three servers are up, kill a follower.",
         "24#Replicas, leader and followers",
@@ -253,13 +275,15 @@ REPLICATE = (
         _check_unnoticed,
     ),
     Rule(
+        "election",
         "Force an election, and get a winner",
-        "Bring all three servers up, then kill the leader. The vote takes up to 10 s.",
+        "Bring all three servers up, then kill the leader. The election takes 3 to 11 s.",
         "24#Failover after a crash",
         "elected",
         _explain_election,
     ),
     Rule(
+        "majority",
         "Stop the shop: leave it no majority",
         "Leave only one server running.",
         "24#Losing the quorum",
@@ -267,6 +291,7 @@ REPLICATE = (
         _check_stop,
     ),
     Rule(
+        "stored-twice",
         "Store an order twice",
         "With message ids off, kill both followers. When the shop retries, restart one.",
         "24#Losing the quorum",
@@ -274,10 +299,19 @@ REPLICATE = (
         _get_reason,
     ),
     Rule(
+        "message-ids",
         "Prevent the second copy",
         "Turn message ids on, then kill both followers. When the shop retries, restart one.",
         _IDS,
         "deduplicated",
         _explain_deduplication,
     ),
+)
+SURVIVE = Rule(
+    "sale",
+    "Survive the sale",
+    "Give the packers and billing a consumer each, and let the packers ack after the work, within 2 or 3 s.",
+    _ACK_WAIT,
+    "verdict",  # of sale/judge.py, which is no step of an order
+    _get_reason,
 )

@@ -2,14 +2,23 @@
 
 from __future__ import annotations
 
-import dataclasses
-import inspect
 import re
 from typing import Any
 
 from natslab.course.playground import apps
+from natslab.course.playground.cells import (
+    assemble_notebook,
+    format_magic,
+    format_settings,
+    read_source,
+    select_imports,
+    split_command,
+)
+from natslab.course.playground.console import Entry
 from natslab.course.playground.crew import Crew
 from natslab.course.playground.levels import Level
+
+_DEFINITION = re.compile(r"(stream|consumer|kv) (add|edit|copy|rm)")
 
 _START_SUBSCRIBING = """\
 for name, {noun} in {noun}s.items():
@@ -40,7 +49,7 @@ for _ in range(8):
 def read_code(level: Level) -> str:
     """Return the source of a level's receivers and shop, the most telling part first."""
     settings, *receiver = _list_receiver_code(level)
-    return _read_source(*receiver, level.send, settings, apps.Shop) + "\n"
+    return read_source(*receiver, level.send, settings, apps.Shop) + "\n"
 
 
 def _list_receiver_code(level: Level) -> list[Any]:
@@ -49,27 +58,13 @@ def _list_receiver_code(level: Level) -> list[Any]:
     return [settings, level.receive, handler]
 
 
-def _read_source(*definitions: Any) -> str:
-    return "\n\n".join(map(inspect.getsource, definitions)).strip()
-
-
-def _select_imports(code: str) -> str:
-    """Return those imports of the apps' module that `code` uses."""
-    lines = []
-    for start, names, gap in re.findall(
-        r"^((?:from \S+ )?import) (.+)(\n\n)?", inspect.getsource(apps), re.M
-    ):
-        if used := [name for name in names.split(", ") if re.search(rf"\b{re.escape(name)}\b", code)]:
-            lines.append(f"{start} {', '.join(used)}")
-        lines += [""] * bool(gap)
-    return "\n".join(lines).strip()
-
-
-def build_notebook(crew: Crew, ack_wait: float) -> dict[str, Any]:
+def build_notebook(crew: Crew, ack_wait: float, entries: list[Entry]) -> dict[str, Any]:
     """Return a notebook, in nbformat 4.5 and without outputs, that rebuilds what a crew is running."""
     level = crew.level
-    shop, receiver = _read_source(apps.Shop, level.send), _read_source(*_list_receiver_code(level))
-    imports = _select_imports(shop + receiver + _SEND_ORDERS).replace("\nfrom", "\nimport itertools\nfrom", 1)
+    shop, receiver = read_source(apps.Shop, level.send), read_source(*_list_receiver_code(level))
+    imports = select_imports(apps, shop + receiver + _SEND_ORDERS).replace(
+        "\nfrom", "\nimport itertools\nfrom", 1
+    )
     noun = "packers" if level.has_packers else "subscribers"
     sections = [
         (
@@ -83,11 +78,12 @@ def build_notebook(crew: Crew, ack_wait: float) -> dict[str, Any]:
             "and again if no ack arrives within the ack wait.",
             "\n".join(f"%{line} --quiet" for line in level.list_setup(ack_wait)),
         ),
+        ("## Your definitions", "\n".join(_list_definitions(entries))),
         (
             "## The shop\n\n`lab.connect` returns a nats-py client that appears in the picture. In your own "
             "program, use `nats.connect`.",
             shop,
-            f'shop = {_format_settings(crew.shop)}\nnc = await lab.connect("shop")\n'
+            f'shop = {format_settings(crew.shop)}\nnc = await lab.connect("shop")\n'
             "numbers = itertools.count(1)",
         ),
         (
@@ -106,26 +102,18 @@ def build_notebook(crew: Crew, ack_wait: float) -> dict[str, Any]:
             _SEND_ORDERS.format(send=level.send.__name__),
         ),
     ]
-    cells: list[dict[str, Any]] = []
-    for text, *sources in sections:
-        if all(sources):
-            cells.append({"cell_type": "markdown", "source": text})
-            cells += [
-                {"cell_type": "code", "source": s, "execution_count": None, "outputs": []} for s in sources
-            ]
-    return {
-        "cells": [{"id": f"cell-{n}", "metadata": {}, **cell} for n, cell in enumerate(cells, 1)],
-        "metadata": {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}},
-        "nbformat": 4,
-        "nbformat_minor": 5,
-    }
+    return assemble_notebook(sections)
 
 
-def _format_settings(settings: Any) -> str:
-    """Return the call that creates a dataclass of settings, without those that are off."""
-    values = {each.name: getattr(settings, each.name) for each in dataclasses.fields(settings) if each.init}
-    arguments = ", ".join(f"{name}={value!r}" for name, value in values.items() if value)
-    return f"{type(settings).__name__}({arguments})"
+def _list_definitions(entries: list[Entry]) -> list[str]:
+    """Return the commands that have created, changed or removed a stream, consumer or bucket.
+
+    Those of the controls count only beside a typed one, because the level's set-up has their values.
+    """
+    done = [(e, e.command) for e in entries if e.command and e.state == "done"]
+    chosen = [(entry, command) for entry, command in done if _DEFINITION.fullmatch(command.verb)]
+    is_needed = any(entry.is_typed for entry, _ in chosen)
+    return [format_magic(split_command(command.raw_line)) for _, command in chosen if is_needed]
 
 
 def _format_receivers(crew: Crew) -> str:
@@ -133,9 +121,9 @@ def _format_receivers(crew: Crew) -> str:
     noun = "packer" if crew.level.has_packers else "subscriber"
     lines = [f"{noun}s = {{"]
     for name in crew.receivers:
-        entry = f"{name!r}: {_format_settings(crew.settings[name])},"
+        entry = f"{name!r}: {format_settings(crew.settings[name])},"
         lines.append(f"    {entry}" if crew.is_alive(name) else f"    # {entry}  (not running)")
-    start = _START_PULLING if crew.level.has_stream else _START_SUBSCRIBING
+    start = _START_PULLING if crew.level.kind == "stream" else _START_SUBSCRIBING
     return "\n".join([*lines, "}", start.format(noun=noun, receive=crew.level.receive.__name__)])
 
 

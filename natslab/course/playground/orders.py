@@ -5,21 +5,27 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field
+from itertools import islice
 from typing import Literal, NamedTuple, TypeAlias
 
+from natslab._util.subjects import matches
 from natslab.course.playground.outages import Outages
 from natslab.tape.client_reports import WorkReport, decode_work
-from natslab.tape.event import Ack, Conn, Drop, End, Event, Hop, Pub, Recv, Snap, Store, Sub
+from natslab.tape.event import Ack, Conn, Drop, End, Event, Hop, Many, Pub, Recv, Snap, Store, Sub
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger
 from natslab.tape.work import Job, Worker, find_client, fold_work
 
 SHOP, STREAM, GROUP = "shop", "ORDERS", "packers"  # GROUP names both the queue group and the consumer
+SUBJECTS = "orders.>"
 MAX_ORDERS = 500  # remembered singly; more than the stream holds
+_NEIGHBOURS = 20  # recent orders with which one is compared; the shop retries fewer at a time
 REMOVAL_LAG = 2.0  # seconds by which a message's last delivery may reach the tape after its removal
 
 Key: TypeAlias = str | int  # a core message's id, or a stream sequence
-Total: TypeAlias = Literal["done", "lost", "packed twice", "stored twice"]
+Total: TypeAlias = Literal[
+    "done", "lost", "packed twice", "stored twice", "out of order", "turned away", "not from the shop"
+]
 
 
 class Delivery(NamedTuple):
@@ -62,6 +68,8 @@ class Order:
     t: float
     subject: str = ""
     keys: set[Key] = field(default_factory=set)  # its one core message, or its copies in the stream
+    backlog: int = 0  # the orders that waited in the receivers' buffers then
+    attempts: int = 0  # to send it
     is_sent: bool = False
     is_routed: bool = False  # its trace is complete
     absent: list[Receiver] = field(default_factory=list)  # when it was published
@@ -87,14 +95,17 @@ class Change(NamedTuple):
 class OrderBook:
     """The recent orders, their receivers, and the totals of all orders.
 
-    An order is done when it is packed; without `needs_packing`, when it is received.
+    An order is a message that the shop has reported sending. It is done when it is packed; without
+    `needs_packing`, when it is received. Of JetStream, the book follows only `stream` and its `consumer`.
+    What other clients publish on the shop's subjects is counted only as "not from the shop".
     """
 
-    def __init__(self, *, needs_packing: bool = True) -> None:
+    def __init__(self, stream: str = "", consumer: str = "", *, needs_packing: bool = True) -> None:
+        self.stream, self.consumer = stream, consumer
         self.orders: dict[int, Order] = {}
         self.receivers: dict[str, Receiver] = {}
-        self.ledger = Ledger(of=(STREAM,))
-        self.outages = Outages(STREAM)
+        self.ledger = Ledger(of=(stream,))
+        self.outages = Outages(stream)
         self.totals: Counter[Total] = Counter()
         self.latest: dict[Total, Order] = {}
         self.now = 0.0  # tape seconds, like the next
@@ -131,11 +142,14 @@ class OrderBook:
                 receiver.subject, receiver.queue = event.subject, event.queue
             case Pub(reply="") if self._sending and self._sending[0] == event.id:
                 self._on_publish(self._sending[1], event)
+            case Pub(dry=False) | Many(way="pub") if event.client != SHOP:
+                if matches(SUBJECTS, event.subject):
+                    self.totals["not from the shop"] += event.count if isinstance(event, Many) else 1
             case Hop() | End(of="trace") | Recv() if order := self._messages.get(event.id):
                 yield from self._on_routing(order, event)
-            case Store() | Ack() | Drop() if event.stream == STREAM:
+            case Store() | Ack() | Drop() if event.stream == self.stream:
                 yield from self._on_stream(event)
-            case Snap(what="stream", data={"name": name, "gone": True}) if name == STREAM:
+            case Snap(what="stream", data={"name": name, "gone": True}) if name == self.stream:
                 for order in self.orders.values():
                     order.mishap = f"The stream was deleted before anyone had packed order {order.number}."
                     order.removed |= order.keys
@@ -156,11 +170,15 @@ class OrderBook:
                     yield from self._check_loss(order)
 
     def _on_sending(self, report: WorkReport, t: float) -> Iterator[Change]:
+        if not report.number:
+            self.totals["turned away"] += report.state == "abandoned"
+            return
         order = self.orders.setdefault(report.number, Order(report.number, t))
         if len(self.orders) > MAX_ORDERS:
             self._forget_oldest()
         if report.state == "sending":
             self._sending = report.id, order
+            order.attempts += 1
         elif report.state == "retrying":
             self.retried_at = t
             yield Change("retrying", order)
@@ -176,7 +194,8 @@ class OrderBook:
         for order in self.orders.values():
             if order.is_sent and held.isdisjoint(order.keys):
                 for key in self.orders.pop(order.number).keys:
-                    self._messages.pop(key, None)
+                    if self._messages.get(key) is order:  # a new stream reuses the sequences
+                        del self._messages[key]
                 return
 
     def _find_held(self) -> set[Key]:
@@ -186,6 +205,11 @@ class OrderBook:
         order.subject, self._messages[event.id] = event.subject, order
         order.keys.add(event.id)
         order.absent = [each for each in self.receivers.values() if not each.is_alive]
+        order.backlog = sum(self.list_backlogs())
+
+    def list_backlogs(self) -> list[int]:
+        """Return how many messages wait in the buffer of each running receiver."""
+        return [len(each.work.buffer) for each in self.receivers.values() if each.is_alive]
 
     def _on_routing(self, order: Order, event: Hop | End | Recv) -> Iterator[Change]:
         receiver = self.receivers.get(event.client)
@@ -206,6 +230,8 @@ class OrderBook:
                 order.targets.append(receiver)
         elif receiver:
             order.receipts[receiver] = event.pattern
+            if event.queue == GROUP and not receiver.work.reports_work:
+                order.mishap = f"Order {order.number} went to {receiver.name}, which is no packer."
             yield Change("received", order, receiver.name)
             yield from self._check_loss(order) if self._needs_packing else self._count(order, "done")
 
@@ -215,15 +241,26 @@ class OrderBook:
         elif isinstance(event, Drop):
             for seq in range(event.seq, min(max(event.seq, event.last), event.seq + MAX_ORDERS) + 1):
                 self._removals[seq] = event
-        elif (event.consumer, event.verb, event.how) == (GROUP, "ack", "observed") and (
-            order := self._messages.get(event.seq)
-        ):
-            order.acked.add(Delivery(event.seq, event.attempt))
+        elif event.consumer == self.consumer and (order := self._messages.get(event.seq)):
+            self._on_ack(order, event)
             yield from self._check_loss(order)
+
+    def _on_ack(self, order: Order, event: Ack) -> None:
+        sender = self.receivers.get(event.client)
+        if event.verb == "exhausted":
+            order.mishap = f"Order {order.number} reached the consumer's max_deliver before it was packed."
+            order.removed.add(event.seq)
+        elif event.verb in ("ack", "term") and sender and not sender.work.reports_work:
+            order.mishap = f"A client that is no packer took order {order.number}, and sent its {event.verb}."
+            order.removed.add(event.seq)
+        elif (event.verb, event.how) == ("ack", "observed"):
+            order.acked.add(Delivery(event.seq, event.attempt))
 
     def _on_store(self, event: Store) -> Iterator[Change]:
         order = self.orders.get(int(event.payload)) if event.payload.isdigit() else None
-        if order is None or not event.seq or event.client not in ("", SHOP):
+        if order is None or not event.seq or not self._is_from_shop(order, event):
+            if (earlier := self._messages.get(event.seq)) and event.seq in earlier.removed:
+                del self._messages[event.seq]  # a new stream has reused its sequence
             return
         self._messages[event.seq] = order
         order.keys.add(event.seq)
@@ -235,6 +272,25 @@ class OrderBook:
             yield from self._count(order, "stored twice", reason)
         elif event.duplicate:
             yield Change("deduplicated", order)
+        yield from self._check_order(order)
+
+    def _is_from_shop(self, order: Order, event: Store) -> bool:
+        """Return whether a stored message that has an order's number is that order, and not a typed one."""
+        if event.client:
+            return event.client == SHOP
+        return event.seq in order.keys or len(order.keys) < order.attempts
+
+    def _check_order(self, order: Order) -> Iterator[Change]:
+        """Count the recent orders whose first copy is stored behind that of a later order."""
+        for other in islice(reversed(self.orders.values()), _NEIGHBOURS):
+            early, late = (other, order) if other.number < order.number else (order, other)
+            are_stored = early.keys and late.keys and not early.removed | late.removed
+            if are_stored and min(map(int, early.keys)) > min(map(int, late.keys)):
+                reason = (
+                    f"Order {early.number} was held up, and order {late.number} got through first. A stream "
+                    "stores messages as they arrive, so retries can change their order."
+                )
+                yield from self._count(early, "out of order", reason)
 
     def _follow_work(self, event: Event) -> Iterator[Change]:
         """Apply an event to its client's work, and count the orders whose packing it ends."""
@@ -258,6 +314,7 @@ class OrderBook:
         order.failures[Delivery(_get_key(job), job.attempt)] = packer.name
         order.is_abandoned |= job.state != "dropped"
         if not job.seq:
+            order.is_routed = True  # no trace reports that if a stream stores the order too
             others = f"{packer.died_with} orders, among them " * (packer.died_with > 1)
             cause = f"died while it held {others}order {order.number}"
             if job.state == "dropped":
@@ -268,7 +325,7 @@ class OrderBook:
     def _confirm_removals(self) -> Iterator[Change]:
         for seq in [seq for seq, drop in self._removals.items() if self.now - drop.t > REMOVAL_LAG]:
             drop, order = self._removals.pop(seq), self._messages.get(seq)
-            if order and not self.ledger.ensure_stream(STREAM).holds(seq):
+            if order and not self.ledger.ensure_stream(self.stream).holds(seq):
                 cause = "was full, and discarded" if drop.why == "max_msgs" else "removed"
                 order.mishap = f"The stream {cause} order {order.number} before anyone had packed it."
                 order.removed.add(seq)
@@ -324,4 +381,6 @@ def _explain_repeat(order: Order) -> str:
         return f"{who}, because a subscriber outside the queue group gets its own copy."
     if first.job.seq != second.job.seq:
         return f"{who}, because the stream had stored it more than once."
+    if second.job.attempt == first.job.attempt:
+        return f"{who}, because the consumer was reset or replaced, and began with old messages."
     return f"{who}, because the server had no ack when the ack wait ended, and delivered it again."

@@ -7,6 +7,7 @@ Jupyter can cull the kernel. Messages that are not the playground's own belong t
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import time
 from collections.abc import Callable
 from functools import cache
@@ -14,7 +15,10 @@ from typing import TYPE_CHECKING, Any
 
 import msgspec
 
-from natslab.course.playground.view import create_player, find_travel_time
+from natslab.course.playground.console import format_error
+from natslab.course.playground.sandbox import EXAMPLES
+from natslab.course.playground.saved_goals import find_progress_folder
+from natslab.course.playground.view import create_flow_player
 from natslab.drawing.svg import STATIC
 from natslab.errors import NatslabError
 from natslab.loop import loop
@@ -27,6 +31,7 @@ if TYPE_CHECKING:
 
 LEASE = 20.0  # seconds; a page renews it every five
 PANEL_PERIOD = 0.1  # seconds between two checks of the controls, goals and counts
+QUICK_COMMAND = 0.2  # seconds for which the reply to a typed command waits for its result
 _CODE_HEADING = "# The nats-py code that this level's clients are running.\n\n"
 
 
@@ -66,7 +71,7 @@ class Page:
         self._picture = 0  # counts the frame senders; a renderer starts a new stage for each
         self._part: tuple[str, ...] = ()  # the name and filters of a view that is shown in place of the shop
         self._is_level_shown = False
-        self._sent: dict[str, Any] = {}
+        self._sent: dict[str, dict[str, Any]] = {}  # the latest message of each kind
 
     def receive(self, message: dict[str, Any]) -> None:
         """Queue a renderer's message for handling on natslab's loop."""
@@ -82,6 +87,7 @@ class Page:
         if op == "attend":
             if renderer not in self._leases:
                 self._close_picture()  # forgets the stage of a page that has vanished
+            self._playground.saved.attach(find_progress_folder)
             self._leases[renderer] = time.monotonic() + LEASE
             self._sent = {}  # the reply also shows that the kernel is alive
             self._update()
@@ -122,11 +128,12 @@ class Page:
     async def _reply(self, request: dict[str, Any]) -> None:
         """Carry out a request, then send the panel that shows its effect, and its result or error."""
         reply = {"op": "reply", "id": request.get("id")}
-        async with self._turn:
+        is_urgent = request.get("action") in ("stop", "complete")
+        async with contextlib.nullcontext() if is_urgent else self._turn:
             try:
                 reply["result"] = await self._carry_out(request)
             except NatslabError as error:
-                reply["error"] = f"{error.message} {error.hint}".strip()
+                reply["error"] = format_error(error)
             except Exception as error:  # a bug in natslab must not leave the control waiting
                 reply["error"] = f"That failed with {type(error).__name__}. Reset the level."
                 raise
@@ -139,10 +146,20 @@ class Page:
         match request:
             case {"action": "use", "key": str(key), "value": str(value)}:
                 await asyncio.to_thread(playground.use, key, value)
-            case {"action": "level", "level": int(level)}:
+            case {"action": "level", "level": level}:
                 await asyncio.to_thread(playground.open_level, level)
+            case {"action": "command", "line": str(line)} if line.strip():
+                await asyncio.to_thread(lambda: playground.type([line]).returned.wait(QUICK_COMMAND))
+            case {"action": "example", "index": int(index)} if 0 <= index < len(EXAMPLES):
+                await asyncio.to_thread(playground.type, EXAMPLES[index].commands)
+            case {"action": "stop", "line": int(line_id)}:
+                playground.console.stop(line_id)
+            case {"action": "complete", "line": str(line)}:
+                return await asyncio.to_thread(playground.complete, line)
             case {"action": "code"}:
-                return await asyncio.to_thread(lambda: _highlight(_CODE_HEADING + playground.read_code()))
+                return await asyncio.to_thread(
+                    lambda: _highlight(_CODE_HEADING + playground.game.read_code())
+                )
             case {"action": "notebook"}:
                 return await asyncio.to_thread(playground.build_notebook)
             case {"action": "part", "view": list(view)}:
@@ -155,26 +172,33 @@ class Page:
         return None
 
     def _update(self) -> None:
-        """Make the picture show the playground's current lab, and send the panel if it has changed."""
+        """Make the picture show the playground's current lab, and send whatever else has changed."""
         if not self._is_attended:
             return
-        message: dict[str, Any] = {"op": "stopped"}
-        if self._playground.is_stopped:
+        playground = self._playground
+        if playground.is_stopped:
             self._close_picture()
-        else:
-            self._open_picture()
-            panel = msgspec.to_builtins(self._playground.build_panel())
-            message = {"op": "panel", "panel": panel, "picture": self._picture, "part": self._part}
-            message["travel"] = find_travel_time(panel["level"])
-        if message != self._sent:
-            self._sent = message
+            self._send_change({"op": "stopped"})
+            return
+        self._open_picture()
+        panel, travel = msgspec.to_builtins(playground.build_panel()), playground.game.travel_time
+        self._send_change(
+            {"op": "panel", "panel": panel, "picture": self._picture, "part": self._part, "travel": travel}
+        )
+        self._send_change({"op": "lines", "lines": msgspec.to_builtins(playground.console.list_lines())})
+        self._send_change({"op": "history", "history": list(playground.console.history)})
+
+    def _send_change(self, message: dict[str, Any]) -> None:
+        if message != self._sent.get(message["op"]):
+            self._sent[message["op"]] = message
             self._send(message)
 
     def _open_picture(self) -> None:
-        lab = self._playground.lab
+        game = self._playground.game
+        lab = game.lab
         if self._player is None or self._player.tape is not lab.tape:
             self._close_picture()
-            self._player, self._part = create_player(lab.tape, is_cluster=len(lab.servers) > 1), ()
+            self._player, self._part = create_flow_player(lab.tape, game.picture), ()
             self._is_level_shown = False
         if self._frames is None:
             player = self._player
@@ -186,12 +210,12 @@ class Page:
 
     def _send_frame(self, frame: dict[str, Any]) -> None:
         if frame["op"] == "track":
-            own = [sign._asdict() for sign in self._playground.list_signs() if sign.n > frame["n0"]]
+            own = [sign._asdict() for sign in self._playground.game.list_signs() if sign.n > frame["n0"]]
             frame["signs"] = sorted([*frame["signs"], *own], key=lambda sign: round(sign["t"], 2))
         self._send(frame)
         if frame["op"] == "scene" and not self._is_level_shown:
             self._is_level_shown = True
-            self._playground.hurry()  # nothing moves in a first scene
+            self._playground.game.hurry()  # nothing moves in a first scene
 
     def _close_picture(self) -> None:
         if self._frames is not None:

@@ -1,40 +1,42 @@
-"""A level's goals, counts, latest commands and timeline signs: a pure fold of the tape."""
+"""A level's goals, counts and timeline signs: a pure fold of the tape."""
 
 from __future__ import annotations
 
 import re
 from collections import deque
-from typing import NamedTuple
+from collections.abc import Callable
 
+from natslab.course.playground.goals import Rule
 from natslab.course.playground.levels import ACK_WAIT, Level
 from natslab.course.playground.orders import GROUP, STREAM, Change, Order, OrderBook, Total
-from natslab.course.playground.panel import Count, Goal
+from natslab.course.playground.panel import Count, CountState, Sign
 from natslab.tape.event import Event, Mark
 
-MAX_COMMANDS = 5
 MAX_SIGNS = 40
 LOSS_GAP = 3.0  # seconds without a loss, after which the next one gets a sign
 _SETTING = re.compile(r"^(natslab shop (set |edit )?|nats consumer edit .*?(?=--))")  # what a sign leaves out
-
-
-class Sign(NamedTuple):
-    """A sign on the timeline at the event `n` and the tape time `t`, with a label and a tooltip."""
-
-    n: int
-    t: float
-    glyph: str
-    name: str
-    text: str
+_EXPLANATIONS: dict[Total, tuple[CountState, str, str]] = {
+    "turned away": (
+        "dead",
+        "Why were orders turned away?",
+        "While its messages do not get through, the shop cannot take new orders. Those customers have left.",
+    ),
+    "not from the shop": (
+        "retry",
+        "What is not from the shop?",
+        "Another client has published these messages. The other counts cover only the shop's own orders.",
+    ),
+}
 
 
 class Score:
-    """A level's progress. `reasons` has the goals that are met, by their text."""
+    """A level's progress. It calls `on_met` with each goal, and the reason, when that is first met."""
 
-    def __init__(self, level: Level, reasons: dict[str, str] | None = None) -> None:
+    def __init__(self, level: Level, on_met: Callable[[Rule, str], None]) -> None:
         self.level = level
-        self.book = OrderBook(needs_packing=level.has_packers)
-        self.reasons = dict(reasons or {})
-        self.commands: deque[str] = deque(maxlen=MAX_COMMANDS)
+        followed = (STREAM, GROUP) if level.kind == "stream" else ()
+        self.book = OrderBook(*followed, needs_packing=level.has_packers)
+        self._on_met, self._unmet = on_met, list(level.rules)
         self.signs: deque[Sign] = deque(maxlen=MAX_SIGNS)  # settings and losses; any timeline has the faults
         self._position = 0
         self._lost_at = -LOSS_GAP
@@ -51,18 +53,13 @@ class Score:
         self._on_changes(self.book.advance(now))
 
     def _on_command(self, event: Mark) -> None:
-        """Record a command, or withdraw it: one that fails is marked a second time."""
-        command = f"%{event.text}"
+        """Give a setting a sign, or withdraw it: a command that fails is marked a second time."""
         if not event.ok:
-            if self.commands and self.commands[-1] == command:
-                self.commands.pop()
-            if self.signs and self.signs[-1].text == command:
+            if self.signs and self.signs[-1].text == event.text:
                 self.signs.pop()
-            return
-        self.commands.append(command)
-        if _SETTING.match(event.text):
+        elif _SETTING.match(event.text):
             name = _SETTING.sub("", event.text).replace("--", "")
-            self.signs.append(Sign(event.n, event.t, "•", name, command))
+            self.signs.append(Sign(event.n, event.t, "•", name, event.text))
 
     def _on_loss(self, order: Order) -> None:
         if self.book.now - self._lost_at >= LOSS_GAP:
@@ -74,10 +71,10 @@ class Score:
         for change in changes:
             if change.kind == "lost" and self.level.has_packers:
                 self._on_loss(change.order)
-            for rule in self.level.rules:
-                is_due = rule.on == change.kind and rule.text not in self.reasons
-                if is_due and (reason := rule.check(self.book, change)):
-                    self.reasons[rule.text] = reason
+            for rule in [rule for rule in self._unmet if rule.on == change.kind]:
+                if reason := rule.check(self.book, change):
+                    self._unmet.remove(rule)
+                    self._on_met(rule, reason)
 
     @property
     def ack_wait(self) -> float:
@@ -85,31 +82,22 @@ class Score:
         consumer = self.book.ledger.find(STREAM, GROUP)
         return consumer.ack_wait if consumer and consumer.reported else ACK_WAIT
 
-    def list_goals(self) -> list[Goal]:
-        """Return the level's goals."""
-        reasons = dict(self.reasons)
-        return [
-            Goal(
-                text=r.text,
-                met=r.text in reasons,
-                hint=r.hint,
-                reason=reasons.get(r.text, ""),
-                lesson=r.lesson,
-            )
-            for r in self.level.rules
-        ]
-
     def list_counts(self) -> list[Count]:
         """Return the level's counts, each with the explanation of its latest order."""
-        return [self._build_count(total) for total in self.level.totals]
+        rare: list[Total] = ["turned away", "out of order", "not from the shop"]
+        totals = [*self.level.totals, *(total for total in rare if self.book.totals[total])]
+        return [self._build_count(total) for total in totals]
 
     def _build_count(self, total: Total) -> Count:
         value, order = self.book.totals[total], self.book.latest.get(total)
         if total == "done":
             return Count(label="packed" if self.level.has_packers else "delivered", value=value, state="done")
+        if total in _EXPLANATIONS:
+            state, question, answer = _EXPLANATIONS[total]
+            return Count(label=total, value=value, state=state, question=question, answer=answer)
         answer = order.totals.get(total, "") if order else ""
         question = f"Why was order {order.number} {total}?" if order and answer else ""
-        if answer and total != "lost":
+        if answer and total.endswith("twice"):
             answer += " An order counts once here, however often it is repeated."
         return Count(
             label=total,

@@ -18,8 +18,8 @@ from natslab.commands.catalogue import load_all
 from natslab.commands.common import registry
 from natslab.commands.common.registry import Group, Verb
 from natslab.commands.common.shell_words import proves_claim
+from natslab.commands.completion import complete as candidates
 from natslab.errors import CommandError, NatslabError
-from natslab.magics.editor.complete import complete as candidates
 from natslab.magics.editor.complete import split_magic
 
 MAX_LINES = 200  # lines of one cell that are checked

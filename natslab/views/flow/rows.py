@@ -110,7 +110,7 @@ def _list_remarks(state: State, plan: Plan, channel: Channel, has_belt: bool) ->
 def describe_numbers(plan: Plan, channel: Channel) -> str:
     """Return what the numbers on a stream's dots are, if they are not its sequences; else ""."""
     differs = any(seq != number for seq, number in channel.numbers.items())
-    return f"dots show {plan.options.noun} numbers" if differs and not plan.options.is_live_system else ""
+    return f"dots show {plan.options.noun} numbers" if differs else ""
 
 
 def _list_keys(channel: Channel, stream: Stream) -> list[str]:

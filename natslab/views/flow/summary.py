@@ -306,6 +306,9 @@ def _name_all(clients: list[Client]) -> str:
     """Return the clients' names or, if that is too long, their number."""
     names = [client.name for client in clients]
     text = join_names(map(short_name, names[:9]))
+    numbered = [name for name in names if name[-1:].isdigit()]
+    if len(text) > 26 and 1 < len(numbered) == len(names) - 1:  # such as 4 packers and billing
+        return join_names([name_clients(numbered), *(short_name(n) for n in names if n not in numbered)])
     return text if len(text) <= 26 else name_clients(names)
 
 

@@ -1,8 +1,13 @@
 """Play the playground as a page does, beside a witness that does not use the tape."""
 
 import contextlib
+import json
+import subprocess
+import sys
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
+
+import nbformat
 
 import natslab
 from natslab.course.playground import apps
@@ -28,7 +33,7 @@ def get_controls(playground):
 
 def list_counts(playground):
     """Return the counts, also in level 1, whose panel leaves them to the picture."""
-    return playground.build_panel().counts or playground._game.score.list_counts()
+    return playground.build_panel().counts or playground.game.score.list_counts()
 
 
 def get_counts(playground):
@@ -42,11 +47,28 @@ def use(playground, *steps):
         playground.use(key, value)
 
 
+def type_in(playground, line):
+    """Type a line, wait until its command has returned, and return its entry."""
+    entry = playground.type([line])
+    assert entry.returned.wait(RECOVERY), line
+    return entry
+
+
 def wait(playground, condition):
     """Wait for a condition while attending the playground, and return its value."""
     return wait_until(
-        lambda: playground.goals and condition(), RECOVERY, 0.02, lambda: str(list_counts(playground))
+        lambda: playground.game and condition(), RECOVERY, 0.02, lambda: str(playground.build_panel())
     )
+
+
+def run_under_nbval(notebook, check, folder):
+    """Assert that a notebook is valid, and passes with the cell `check` at its end."""
+    nbformat.validate(notebook)
+    notebook["cells"].append(nbformat.v4.new_code_cell(check))
+    (folder / "shop.ipynb").write_text(json.dumps(notebook), encoding="utf-8")
+    command = [sys.executable, "-m", "pytest", "--nbval", "--nbval-current-env", "shop.ipynb"]
+    result = subprocess.run(command, cwd=folder, capture_output=True, text=True, check=False)
+    assert result.returncode == 0, result.stdout
 
 
 def run_together(function, arguments):

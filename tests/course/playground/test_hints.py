@@ -115,6 +115,6 @@ def test_every_goal_is_reached_by_its_hint(monkeypatch):
             script = (play_deliver, play_share, play_acknowledge, play_replicate)[level - 1]
             script(playground, find_witness(playground))
             assert all(re.search(r"[Oo]rders? \d|elected n\d", goal.reason) for goal in playground.goals)
-            assert [done for _, done in playground.build_panel().levels] == [n == level for n in (1, 2, 3, 4)]
+            assert [key for key, _, is_done in playground.build_panel().levels if is_done] == [level]
 
     run_together(play, (1, 2, 3, 4))

@@ -10,8 +10,8 @@ from collections import Counter
 import pytest
 
 from natslab.course.playground import page
+from natslab.course.playground.game import TAPE_SIZE
 from natslab.course.playground.levels import MAX_STORED
-from natslab.course.playground.playground import TAPE_SIZE
 from tests.course.playground.playing import get_counts, playing, use, wait
 from tests.kit.waiting import wait_until
 
@@ -42,6 +42,7 @@ def attend(playground, stack):
 
 def test_an_hour(tmp_path, monkeypatch):
     monkeypatch.setattr(page, "LEASE", 4000)
+    monkeypatch.setattr(page, "find_progress_folder", lambda: tmp_path)
     with contextlib.ExitStack() as stack:
         games = [stack.enter_context(playing(level)) for level in (1, 2, 3, 4, 2, 3, 4)]
         *untouched, overrun, unmanned, stopped = games

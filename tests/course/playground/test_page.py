@@ -7,6 +7,7 @@ import pytest
 
 from natslab.course.playground import page
 from natslab.course.playground.playground import Playground
+from natslab.course.playground.shop_game import ShopGame
 from natslab.loop import run
 from tests.kit.waiting import wait_until
 
@@ -40,7 +41,8 @@ class Browser:
 
 
 @pytest.fixture
-def browser(monkeypatch):
+def browser(monkeypatch, tmp_path):
+    monkeypatch.setattr(page, "find_progress_folder", lambda: tmp_path)
     monkeypatch.setattr(page, "LEASE", 600)
     browser = Browser(Playground())
     browser.send("attend", page="a")
@@ -57,7 +59,7 @@ def test_panel_shows_a_controls_effect_before_its_reply(browser):
 
 def test_only_a_levels_first_scene_hurries_an_order(browser, monkeypatch):
     calls = []
-    monkeypatch.setattr(browser.playground, "hurry", lambda: calls.append(browser.playground.level))
+    monkeypatch.setattr(ShopGame, "hurry", lambda game: calls.append(game.key))
     for level in (1, 2):
         browser.request("level", level=level)
         browser.fetch_scene()

@@ -1,19 +1,16 @@
 """The playground's handle, commands and notebook."""
 
-import json
-import subprocess
-import sys
 from concurrent.futures import ThreadPoolExecutor
 
-import nbformat
 import pytest
 
 from natslab import CommandError, Lab, LabError
+from natslab.course.playground import game
 from natslab.course.playground import playground as engine
-from natslab.course.playground.view import create_player
+from natslab.course.playground.view import create_flow_player
 from natslab.tape.event import Pub
 from natslab.why.history import History
-from tests.course.playground.playing import get_controls, get_counts, playing, use, wait
+from tests.course.playground.playing import get_controls, get_counts, playing, run_under_nbval, use, wait
 from tests.kit.waiting import wait_until
 
 pytestmark = pytest.mark.slow
@@ -28,7 +25,7 @@ def test_play_has_its_own_lab_and_replaces_the_previous_playground():
         first, second = lab.run("natslab play"), lab.run("natslab play 2")
         try:
             with pytest.raises(CommandError):
-                lab.run("natslab play 5")
+                lab.run("natslab play 6")
             with pytest.raises(LabError):
                 lab.run("natslab shop add")
             assert (first.is_stopped, second.is_stopped, second.level) == (True, False, 2)
@@ -41,7 +38,7 @@ def test_play_has_its_own_lab_and_replaces_the_previous_playground():
             second.open_level(1)
 
 
-def test_typed_commands_show_in_the_panel_and_leave_no_dead_end():
+def test_commands_from_python_show_in_the_panel_and_leave_no_dead_end():
     with playing(3) as playground:
         assert set(playground.lab.hub.clients) == {"shop", "packer-1", "packer-2"}
         commands = [
@@ -58,7 +55,6 @@ def test_typed_commands_show_in_the_panel_and_leave_no_dead_end():
         for command in commands[3:]:
             playground.lab.run(command)
         panel = playground.build_panel()
-        assert panel.commands == [f"%{command}" for command in commands]
         assert all(each.value in each.options for each in panel.controls if each.kind != "button")
         assert sum(not each.slot for each in panel.controls) == 4
         taken = len({event.payload for event in list_published(playground.lab)})
@@ -86,7 +82,7 @@ def test_bad_input_changes_nothing():
             playground.use("rate", "3 --quiet")
 
 
-def test_goals_outlast_a_change_of_level_but_not_a_reset():
+def test_goals_outlast_a_change_of_level_and_a_reset():
     with playing(1) as playground:
         first = playground.lab
         first.run("natslab shop set --rate 10")
@@ -96,7 +92,8 @@ def test_goals_outlast_a_change_of_level_but_not_a_reset():
         playground.open_level(1)
         assert playground.goals[1].met and not first.running
         playground.open_level(1)
-        assert not playground.goals[1].met
+        assert playground.goals[1].reason and "add" in get_controls(playground)
+        assert "filter/shipping" not in get_controls(playground)
 
 
 def test_a_change_of_level_during_restarts_leaves_no_server():
@@ -112,8 +109,8 @@ def test_a_change_of_level_during_restarts_leaves_no_server():
 
 @pytest.mark.parametrize(("level", "fault"), [(1, "disconnect/returns"), (3, "kill/packer-2")])
 def test_a_shortened_tape_still_has_a_place_for_every_control(level, fault, monkeypatch):
-    monkeypatch.setattr(engine, "TAPE_SIZE", 20_000)
-    monkeypatch.setattr(engine, "TAPE_EVENTS", 10)
+    monkeypatch.setattr(game, "TAPE_SIZE", 20_000)
+    monkeypatch.setattr(game, "TAPE_EVENTS", 10)
     with playing(level) as playground:
         lab = playground.lab
         use(playground, fault)
@@ -122,7 +119,7 @@ def test_a_shortened_tape_still_has_a_place_for_every_control(level, fault, monk
         lab.run("natslab shop set --rate 10")
         wait(playground, lambda: lab.tape.cut > end)
         playground.pause()
-        keys = {mark.key for mark in create_player(lab.tape, is_cluster=False).scene().marks}
+        keys = {mark.key for mark in create_flow_player(lab.tape, playground.game.picture).scene().marks}
         assert {f"slot/{each.slot}" for each in get_controls(playground).values() if each.slot} <= keys
         assert any(each.opened.n < end for each in History(lab.tape).subscriptions)
 
@@ -182,12 +179,7 @@ def test_the_notebook_rebuilds_the_setup_under_nbval(level, tmp_path):
         if level == 3:
             wait(playground, lambda: get_controls(playground)["ack-wait"].value == "30 s")
         notebook = playground.build_notebook()
-    nbformat.validate(notebook)
-    notebook["cells"].append(nbformat.v4.new_code_cell(CHECK.replace("CONDITION", condition)))
-    (tmp_path / "shop.ipynb").write_text(json.dumps(notebook), encoding="utf-8")
-    command = [sys.executable, "-m", "pytest", "--nbval", "--nbval-current-env", "shop.ipynb"]
-    result = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
-    assert result.returncode == 0, result.stdout
+    run_under_nbval(notebook, CHECK.replace("CONDITION", condition), tmp_path)
 
 
 def test_heal_is_offered_until_a_servers_links_are_whole():
@@ -210,5 +202,5 @@ def test_discarded_orders_are_counted_although_nothing_happens_afterwards(monkey
         before = count_stored()
         wait(playground, lambda: count_stored() > before + 8)
         playground.pause()
-        counts = playground._game.score.book.totals
+        counts = playground.game.score.book.totals
         wait(playground, lambda: counts["done"] + counts["lost"] == count_stored() - 3)

@@ -17,7 +17,6 @@ from natslab.tape.event import (
     Hop,
     Leader,
     Link,
-    Mark,
     Pub,
     Recv,
     Server,
@@ -31,7 +30,8 @@ class Game:
     """Feeds a level's score with events, a millisecond apart."""
 
     def __init__(self, level, *clients):
-        self.score, self.t, self.cids = Score(LEVELS[level - 1]), 0.0, {}
+        self.t, self.cids, self.reasons = 0.0, {}, {}
+        self.score = Score(LEVELS[level - 1], self.reasons.__setitem__)
         self.feed(Conn(client="shop", no=1, place="n1"))
         for client in clients:
             self.connect(client)
@@ -87,7 +87,7 @@ class Game:
 
     @property
     def met(self):
-        return [n for n, goal in enumerate(self.score.list_goals()) if goal.met]
+        return [n for n, rule in enumerate(self.score.level.rules) if rule in self.reasons]
 
 
 def test_billing_needs_one_filter_for_both_subjects():
@@ -141,6 +141,23 @@ def test_the_rush_needs_the_rate_the_capacity_and_the_output(rate, packers, ever
         game.publish(n, packer)
         if n % every == 0:
             game.work(packer, "started", "finished", id=f"m{n}", seconds=0.5)
+    assert game.met == met
+
+
+@pytest.mark.parametrize(("backlog", "is_drained", "met"), [(3, False, [0]), (6, False, []), (18, True, [0])])
+def test_the_rush_is_not_met_while_a_long_queue_remains(backlog, is_drained, met):
+    game = Game(2, "old", "a", "b")
+    waiting = list(range(1, backlog + 1))
+    for n in waiting:
+        game.t = n / 3
+        game.publish(n, "old")
+    for n in range(backlog + 1, backlog + 40):
+        game.t, packer = n / 3, "ab"[n % 2]
+        game.publish(n, packer)
+        game.work(packer, "started", "finished", id=f"m{n}", seconds=0.5)
+        assert len(waiting) <= 8 or 0 not in game.met
+        if is_drained and waiting and n % 2:
+            game.work("old", "started", "finished", id=f"m{waiting.pop(0)}", seconds=0.5)
     assert game.met == met
 
 
@@ -265,7 +282,7 @@ def test_the_shop_stops_when_its_own_server_is_cut_off(cluster):
     cluster.feed(Link(a="n1", b="n2", state="cut"), Link(a="n1", b="n3", state="cut"))
     assert cluster.met == []
     cluster.work("shop", "retrying", number=2)
-    assert "n1" in cluster.score.list_goals()[2].reason
+    assert "n1" in cluster.reasons[LEVELS[3].rules[2]]
 
 
 def test_copies_are_told_from_repeated_reports_and_duplicates(cluster):
@@ -277,10 +294,19 @@ def test_copies_are_told_from_repeated_reports_and_duplicates(cluster):
     assert (cluster.met, cluster.counts) == ([3, 4], {"stored twice": 1})
 
 
-def test_a_failed_command_is_not_listed():
-    game = Game(1)
-    game.feed(*(Mark(what="run", text=f"nats {text}", ok=ok) for text, ok in (("a", 1), ("b", 1), ("b", 0))))
-    assert list(game.score.commands) == ["%nats a"]
+def test_an_outage_costs_customers_and_can_reorder_the_stream(cluster):
+    cluster.work("shop", "abandoned", "abandoned")
+    for seq, n in enumerate((2, 4, 3), 2):
+        cluster.store(n, seq)
+    assert cluster.counts == {"turned away": 2, "out of order": 1}
+
+
+def test_a_message_from_another_client_is_counted_apart():
+    game = Game(2, "a")
+    game.feed(Pub(id="typed", client="you", subject="orders.new", payload=b"1"))
+    game.feed(Recv(id="typed", client="a", sid=1, subject="orders.new"))
+    game.work("a", "started", "finished", id="typed")
+    assert (game.met, game.counts) == ([], {"not from the shop": 1})
 
 
 def test_every_goal_names_a_section_of_a_lesson():
