@@ -172,7 +172,7 @@ class Api:
         """Send a request without size checks, retrying transient errors, and return the JSON reply.
 
         Raises JetStreamError with an enriched message, NoResponders, Timeout, or ClientError for a reply that
-        is not JSON.
+        is not a JSON object.
         """
         data = b"" if body is None else json.dumps(body).encode()
         deadline = time.monotonic() + (self.timeout if timeout is None else timeout)
@@ -180,12 +180,14 @@ class Api:
         while True:
             message = await self.call_raw(subject, data, timeout=timeout)
             try:
-                reply: dict[str, Any] = load_json(message.data)
+                reply = load_json(message.data)
             except ValueError:
+                reply = None
+            if not isinstance(reply, dict):
                 raise ClientError(
                     f"The reply on {self.prefix}.{subject} did not come from JetStream.",
-                    "Check that the JetStream API prefix is correct.",
-                ) from None
+                    "Check that the JetStream API prefix is correct, and that no responder matches it.",
+                )
             if "error" not in reply:
                 return reply
             error = make_api_error(subject, body or {}, reply["error"])

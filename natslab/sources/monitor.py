@@ -364,7 +364,7 @@ class Monitor:
             self._polling = True
             self._wake.clear()
             began = time.monotonic()
-            with contextlib.suppress(NatslabError, nats.errors.Error):  # retried at the next poll
+            with contextlib.suppress(NatslabError, nats.errors.Error, TimeoutError):  # retried next time
                 await self._subscribe_to_changes()
             await self.poll()
             self._polling = False

@@ -162,11 +162,13 @@ def test_unknown_api_prefix_raises_no_responders(call: Any, snapshot) -> None:
 
 
 def test_non_jetstream_reply_raises_client_error(lab: Lab, call: Any, snapshot) -> None:
+    replies = [b"1", b"hello"]
+
     async def answer() -> Any:
         client = await lab.client("other")
 
         async def cb(msg: Any) -> None:
-            await msg.respond(b"hello")
+            await msg.respond(replies.pop())
 
         made = await client.subscribe("not.js.INFO", cb=cb)
         await lab.hub.sync()
@@ -177,6 +179,8 @@ def test_non_jetstream_reply_raises_client_error(lab: Lab, call: Any, snapshot) 
 
     sub = lab.do(answer())
     with raises(ClientError, snapshot):
+        call("INFO", prefix="not.js")
+    with pytest.raises(ClientError):
         call("INFO", prefix="not.js")
     lab.do(done(sub))
 

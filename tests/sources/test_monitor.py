@@ -162,6 +162,23 @@ def test_poll_without_changes_appends_no_events() -> None:
     run(go())
 
 
+def test_monitor_goes_on_if_a_server_freezes_before_it_has_subscribed(monkeypatch) -> None:
+    monkeypatch.setattr("natslab.sources.cluster_subscription.SINGLE_SERVER_TIMEOUT", 0.05)
+
+    async def go() -> None:
+        async with watching(sources=False) as w:
+            await w.fleet.query("n1", "varz")
+            await w.fleet.servers["n1"].freeze()
+            polls, poll = [], w.monitor.poll
+            monkeypatch.setattr(w.monitor, "poll", lambda: polls.append(1) or poll())
+            await w.monitor.start()
+            await until(lambda: polls or w.monitor._task.done())
+            await w.fleet.servers["n1"].thaw()
+            await w.monitor.stop()  # raises what has ended its task
+
+    run(go())
+
+
 def test_monitor_survives_a_frozen_or_killed_server(capfd: pytest.CaptureFixture[str]) -> None:
     async def go() -> None:
         async with watching() as w:

@@ -1,6 +1,7 @@
 """Play the playground as a page does, beside a witness that does not use the tape."""
 
 import contextlib
+import functools
 import json
 import subprocess
 import sys
@@ -111,6 +112,7 @@ def install_witnesses(monkeypatch):
         witness.longest = max(witness.longest, seconds)
         return working(order, seconds)
 
+    @functools.wraps(pack)  # controls show lines of its source
     async def witness_pack(order, packer):
         witness, number = witnesses[order._client.hub], int(order.data)
         witness.in_hand.append(entry := (order._client.label, number))

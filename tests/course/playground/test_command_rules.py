@@ -109,7 +109,7 @@ def test_typed_text_stays_text_also_in_a_notebook():
         payload = "x" + "".join(rng.choices(pieces, k=rng.randrange(6)))
         typed = parse_typed("nats pub a '" + payload.replace("'", "'\\''") + "'")
         assert payload in typed.values.values()
-        assert parse(format_magic(split_command(typed.raw_line))[1:], namespace={}).values == typed.values
+        assert parse(format_magic(split_command(typed.raw_line))[1:], names={}).values == typed.values
 
 
 def test_completion_offers_only_what_is_accepted():

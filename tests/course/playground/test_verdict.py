@@ -110,6 +110,7 @@ def test_work_that_a_stranger_reports_does_not_count():
     [
         (Mark(what="run", text="nats stream purge ORDERS"), True),
         (Conn(client="python", no=0), True),
+        (Snap(what="disconnect", data={"name": "python"}), True),
         (Conn(client="you", no=7), False),
         (Pub(id="a", client="you", subject="orders.new"), True),
         (Pub(id="a", client="you", subject="$JS.API.INFO"), False),

@@ -8,7 +8,7 @@ from natslab.course.playground.levels import BILLING
 from natslab.course.playground.orders import SHOP
 from natslab.course.playground.sale.design import Design
 from natslab.tape.client_reports import WorkReport, decode_work
-from natslab.tape.event import Conn, Deliver, Event, Many, Mark, Pub, Recv, Store
+from natslab.tape.event import Conn, Deliver, Event, Many, Mark, Pub, Recv, Snap, Store
 
 LIMIT = 5.0  # seconds from an order to the end of its packing
 
@@ -102,7 +102,7 @@ class Judge:
         match event:
             case Mark(what="run" | "fault"):
                 return "a command changed the system"
-            case Conn(state="open", no=0):
+            case Conn(state="open", no=0) | Snap(what="disconnect"):
                 return "another program connected"
             case Pub() | Many(way="pub") if event.client not in self._crew and event.subject[:1] not in "$_":
                 return "another client published a message"

@@ -105,10 +105,11 @@ class Scorer:
 
     def _measure_wait(self, order: SaleOrder) -> float:
         """Return an order's wait, rounded up so that a late one never shows the limit; 0 if it is lost."""
-        missing = self._explain_missing(order, order.packing)
-        return (
-            0.0 if missing and missing.state == "lost" else math.ceil(10 * order.measure_wait(self._now)) / 10
-        )
+        return 0.0 if self._is_lost(order) else math.ceil(10 * order.measure_wait(self._now)) / 10
+
+    def _is_lost(self, order: SaleOrder) -> bool:
+        """Return whether an order will never be packed."""
+        return self._explain_missing(order, order.packing) is not None
 
     def _list_failures(self, order: SaleOrder) -> list[Failure]:
         """Return the ways in which an order has failed, the worst first."""
@@ -206,7 +207,7 @@ class Scorer:
     def _explain_delay(self, order: SaleOrder) -> Failure | None:
         """Return why an order that is not lost has waited past the limit."""
         wait, step, name = self._measure_wait(order), order.packing, f"order {order.number}"
-        if wait <= LIMIT and (step.finished or not wait or not self._is_over):
+        if self._is_lost(order) or (wait <= LIMIT and (step.finished or not self._is_over)):
             return None
         result = f"waited {wait:g} s" if step.finished else f"was still waiting after {wait:g} s"
         crashed = next((work for work in step.works if work.ended and not work.is_finished), None)
