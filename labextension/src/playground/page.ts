@@ -193,6 +193,7 @@ export class Page {
       this.commandLine.fill(command);
       return true;
     }
+    this.showEnding(false);
     return !(await this.request({ action: 'use', key, value })).error;
   }
 

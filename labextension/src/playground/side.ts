@@ -55,7 +55,8 @@ export class Side {
 
   private createExample({ title, text, commands }: Example, index: number): HTMLElement {
     const steps = commands.map(command => {
-      const step = createButton(command, 'pg-step', () => this.options.fill(command));
+      const step = createButton('', 'pg-step', () => this.options.fill(command));
+      step.append(...command.split(' ').flatMap(word => [h('span', {}, word), ' '])); // no break inside a flag
       step.title = 'Fill in this command';
       return step;
     });

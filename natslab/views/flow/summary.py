@@ -357,13 +357,19 @@ def _describe_rest(options: Options, channels: list[Channel], exchange: list[Cha
     return f"Also, {describe_exchange(options, other)[0]}" if other else ""
 
 
+def _has_share(client: Client, channel: Channel, options: Options) -> bool:
+    """Return whether a channel has delivered to a client or, in a running system, will in its turn."""
+    is_member = options.is_live_system and channel.kind != "stream" and bool(channel.receivers)
+    return is_member or bool(count_messages([client], [channel], False))
+
+
 def _describe_wiring(state: State, options: Options, channels: list[Channel]) -> str:
     """Return where the messages of a system's only sender are going at present; "" if nowhere."""
     senders = [c for c in state.clients.values() if not c.status and count_messages([c], channels, True)]
     receivers = [
         client
         for client in state.clients.values()
-        if any(count_messages([client], [c], False) and _is_reading(state, client, c) for c in channels)
+        if any(_is_reading(state, client, c) and _has_share(client, c, options) for c in channels)
     ]
     if len(senders) != 1 or not receivers:
         return ""
