@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { findCommonStart, replaceLastWord } from '../src/playground/command-line';
 import { Connection } from '../src/playground/connection';
 
 void test('a kernel that misses a renewal interrupts the page and fails its requests', async t => {
@@ -19,4 +20,13 @@ void test('a kernel that misses a renewal interrupts the page and fails its requ
   t.mock.timers.tick(5000);
   assert.deepEqual(interruptions, ['silent']);
   assert.ok((await reply).error);
+});
+
+void test('a completion replaces only the last word, and quotes it if necessary', () => {
+  assert.equal(replaceLastWord('nats str', 'stream', true), 'nats stream ');
+  assert.equal(replaceLastWord('nats sub ', 'orders.>', true), "nats sub 'orders.>' ");
+  assert.equal(replaceLastWord("kv get 'a b' 'my k", 'my key', false), "kv get 'a b' 'my key");
+  assert.equal(replaceLastWord('kv get it', "it's", true), "kv get 'it'\\''s' ");
+  assert.equal(findCommonStart(['stream', 'stop', 'status']), 'st');
+  assert.equal(findCommonStart([]), '');
 });

@@ -1,4 +1,4 @@
-"""Benchmark the playground's tab: its start, the response to a click, its frame rate and its CPU use."""
+"""Benchmark the playground's tab: its start, the response to input, its frame rate and its CPU use."""
 
 from __future__ import annotations
 
@@ -10,6 +10,7 @@ from pathlib import Path
 from playwright.sync_api import sync_playwright
 
 from natslab.commands.doctor import find_chromium
+from natslab.course.playground.levels import get_level
 from tests.benchmarks.measure import Row, at_least, at_most, interleaved, middle
 from tests.benchmarks.release_build import build_release, serve_release
 from tests.browser.jupyter import FLAGS, running
@@ -49,6 +50,25 @@ TIME_NEXT_CLICK = """() => { window.timed = new Promise(resolve => {
   }).observe(document.querySelector('.pg-board'), { subtree: true, attributeFilter: ['aria-busy'] });
   setTimeout(resolve, 30000);
 }) }"""
+#: From the key press to the end of the frame that shows the result.
+TIME_NEXT_COMMAND = """line => { window.timed = new Promise(resolve => {
+  let began;
+  addEventListener('keydown', event => { began = event.timeStamp }, { capture: true, once: true });
+  const strip = document.querySelector('.pg-strip');
+  new MutationObserver((_, observer) => {
+    if (strip.dataset.state === 'done' && strip.querySelector('code').textContent === line) {
+      observer.disconnect();
+      requestAnimationFrame(() => setTimeout(() => resolve(performance.now() - began)));
+    }
+  }).observe(strip, { subtree: true, attributes: true, childList: true, characterData: true });
+  setTimeout(resolve, 30000);
+}) }"""
+QUICK_COMMANDS = (
+    "nats pub hello world",
+    "nats stream ls",
+    "nats stream info ORDERS",
+    "nats consumer report ORDERS",
+)
 FRAME_RATE = """async seconds => {
   const began = await new Promise(requestAnimationFrame);
   let frames = 0;
@@ -116,6 +136,22 @@ def _measure_clicks(tab: Tab, level: int) -> list[Row]:
     ]
 
 
+def _measure_commands(tab: Tab, level: int) -> Row:
+    field, times = tab.root.get_by_role("combobox", name="Command line"), []
+    for index in range(CLICKS):
+        field.fill(line := QUICK_COMMANDS[index % len(QUICK_COMMANDS)])
+        tab.page.evaluate(TIME_NEXT_COMMAND, line)
+        field.press("Enter")
+        times.append(tab.page.evaluate("timed"))
+        tab.page.wait_for_timeout(300)
+    field.press("Escape")
+    what, p95 = (
+        f"playground level {level}, Enter to a command's result, p95",
+        statistics.quantiles(times, n=20)[-1],
+    )
+    return at_most(what, p95, 100, "ms", note=f"median {middle(times):.0f} ms", samples={"ms": times})
+
+
 def run() -> list[Row]:
     """Run the benchmark and return its result rows."""
     program = find_chromium()
@@ -134,5 +170,8 @@ def run() -> list[Row]:
         tab.command("natslab:open-playground")
         for level in 1, 2, 3, 4:
             tab.open_level(level)
-            rows += _measure_load(tab, level) + _measure_clicks(tab, level)
+            rows += _measure_load(tab, level)
+            if get_level(level).kind == "stream":
+                rows.append(_measure_commands(tab, level))
+            rows += _measure_clicks(tab, level)
         return rows

@@ -131,6 +131,7 @@ def running(
         "JUPYTERLAB_WORKSPACES_DIR": str(root / "workspaces"),
         "JUPYTER_PLATFORM_DIRS": "1",
         "IPYTHONDIR": str(root / "ipython"),
+        "XDG_DATA_HOME": str(root / "data"),  # for the playground's goals
     }
     arguments = [
         sys.executable, "-m", app, "--no-browser", "--allow-root",

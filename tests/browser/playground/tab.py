@@ -8,6 +8,7 @@ from dataclasses import dataclass
 import psutil
 from playwright.sync_api import expect
 
+from natslab.course.lessons import progress
 from tests.browser.jupyter import Jupyter, Notebook, new_page
 from tests.browser.reader import LAPTOP
 
@@ -27,6 +28,16 @@ def request(jupyter, path, method="GET"):
 def list_kernels(jupyter):
     """Return the ids of the playgrounds' kernels."""
     return [s["kernel"]["id"] for s in request(jupyter, "sessions") if s["type"] == "natslab-playground"]
+
+
+def forget_goals(jupyter):
+    """Remove the goals that earlier tests have met from the progress files."""
+    for folder in (jupyter.docs, jupyter.docs.parent / "data/natslab/playground"):
+        if (path := folder / progress.FILE).is_file():
+            lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
+            path.write_text(
+                "".join(x for x in lines if f'"{progress.PLAYGROUND}"' not in x), encoding="utf-8"
+            )
 
 
 @dataclass
@@ -68,6 +79,7 @@ class Tab(Notebook):
 def visit(browser, jupyter, path, size=LAPTOP, **options):
     """Load a path with a query, in a new page with Playwright's `options`; afterwards, end its kernels."""
     page, console = new_page(browser, *size, **options)
+    forget_goals(jupyter)
     others = {kernel["id"] for kernel in request(jupyter, "kernels")}
     try:
         page.goto(f"{jupyter.url}/{path}&token={jupyter.token}", timeout=SLOW)

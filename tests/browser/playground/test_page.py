@@ -5,7 +5,8 @@ import re
 import pytest
 from playwright.sync_api import expect
 
-from natslab.course.playground.view import find_travel_time
+from natslab.course.playground.levels import get_level
+from natslab.course.playground.shop_game import find_travel_time
 from tests.browser.playground.tab import SLOW
 from tests.kit.waiting import wait_until
 
@@ -73,7 +74,7 @@ def test_first_screen_is_small_and_level_1_takes_a_few_clicks(playground):
         wait_for_goals(tab, met)
     control(tab, "disconnect/billing").click()
     wait_for_goals(tab, 3)
-    expect(root.locator(".pg-commands")).to_contain_text("disconnect billing")
+    expect(root.locator(".pg-commands")).to_contain_text("close()  # billing")
     expect(root.locator(".nl-sign")).not_to_have_count(0)
     root.locator(".pg-next").click()
     control(tab, "kill/packer-1")
@@ -88,7 +89,7 @@ def test_keyboard_reaches_the_controls_and_keeps_its_focus(playground):
     expect(control(tab, "restart/packer-1")).to_be_focused()
     tab_to(page, control(tab, "rate").locator("input"))
     page.keyboard.press("End")
-    expect(log).to_contain_text("--rate 8")
+    expect(log).to_contain_text("rate = 8")
     tab_to(page, page.locator(".pg-goal").first)
     expect(page.locator(".pg-goal").first).to_have_attribute("data-met", "", timeout=SLOW)
     page.keyboard.press("Enter")
@@ -130,19 +131,24 @@ def test_past_a_parts_view_and_the_code_all_lead_back(playground):
     control(tab, "restart/packer-1")
 
 
-def test_goal_waits_for_the_dots_and_a_reset_cancels_it(playground):
+def test_goal_waits_for_the_dots_and_outlasts_a_reset_and_the_tab(playground):
     tab = playground()
     page, disconnect = tab.page, control(tab, "disconnect/billing")
-    page.evaluate(HOLD_TIMERS, 1000 * find_travel_time(1))
+    page.evaluate(HOLD_TIMERS, 1000 * find_travel_time(get_level(1)))
     disconnect.click()
     expect(tab.root.locator(".nl-world")).to_contain_text(re.compile("missed: ([2-9]|1[0-9])"), timeout=SLOW)
     wait_for_goals(tab, 0)
     wait_until(lambda: page.evaluate(RELEASE_TIMERS) or page.locator(".pg-goal[data-met]").count())
-    page.wait_for_function("held.size")
     tab.root.get_by_role("button", name="Reset").click()
     control(tab, "disconnect/billing")
     page.evaluate(RELEASE_TIMERS)
-    wait_for_goals(tab, 0)
+    wait_for_goals(tab, 1)
+    page.evaluate(
+        "jupyterapp.shell.currentWidget.close(); jupyterapp.commands.execute('natslab:open-playground')"
+    )
+    tab.expect_running(1)
+    page.locator(".pg-goal[data-met]").click()
+    expect(page.locator(".pg-note").first).to_contain_text("billing was away")
 
 
 def test_paused_order_stays_legible_and_its_story_covers_no_control(playground):

@@ -9,8 +9,7 @@ import pytest
 from playwright.sync_api import expect
 
 from natslab.course.lessons.lessons import lay_out, shipped
-from natslab.course.playground.levels import get_level
-from natslab.course.playground.score import Score
+from natslab.course.playground.levels import LEVELS
 from tests.browser import firefox
 from tests.browser.jupyter import READY, put_away, running
 from tests.browser.playground.tab import ORDER, ROOT, SLOW, TAB, Tab, list_kernels, request, visit
@@ -264,9 +263,7 @@ def test_a_lesson_link_responds_at_once_and_arrives_although_the_user_looks_away
 def test_every_goals_link_selects_its_section(browser, tmp_path):
     with running(tmp_path, lessons=None) as jupyter, visit(browser, jupyter, "lab?reset") as tab:
         tab.page.locator(".jp-Launcher").wait_for(timeout=SLOW)
-        for link in sorted(
-            {goal.lesson for level in range(1, 5) for goal in Score(get_level(level), {}).list_goals()}
-        ):
+        for link in sorted({rule.lesson for level in LEVELS for rule in level.rules}):
             tab.command("natslab:open-section", lesson=link)
             source = tab.page.evaluate(SELECTED_SOURCE)
             assert f"# {link.partition('#')[2]}".replace("`", "") in source.replace("`", "")
