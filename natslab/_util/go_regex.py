@@ -7,6 +7,7 @@ Python's meaning.
 
 from __future__ import annotations
 
+import contextvars
 import functools
 import re
 
@@ -34,13 +35,23 @@ _PART = re.compile(
 )
 _VERBOSE_SPACE = re.compile(r"(?:[ \t-\r]|#.*)*")
 
+#: While this is true, groups and repetition are refused: Python's matching can then take for ever, and
+#: holds the GIL meanwhile.
+IS_UNTRUSTED = contextvars.ContextVar("is_untrusted", default=False)
 
-@functools.lru_cache(maxsize=64)
+
 def compile_go_regex(text: str, *, ignore_case: bool = False) -> re.Pattern[str]:
     """Return a pattern that finds a match in the same texts as Go's `regexp` does.
 
     Raises ValueError, with the reason, if the expression is invalid or cannot be translated.
     """
+    if IS_UNTRUSTED.get() and any(part[0][0] in "(*+?{" for part in _PART.finditer(text)):
+        raise ValueError("groups and repetition, such as (a|b) and .*, are not available here")
+    return _compile(text, ignore_case)
+
+
+@functools.lru_cache(maxsize=64)
+def _compile(text: str, ignore_case: bool) -> re.Pattern[str]:
     try:
         return re.compile(_translate(text, {"i"} if ignore_case else set()))
     except re.error as e:

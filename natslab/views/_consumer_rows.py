@@ -179,6 +179,7 @@ def draw_legend(pen: Pen, lines: list[list[Entry]], at: Point, width: float, aft
             else:
                 paint = "edge stored base-panel2" if colour == "stored" else f"fill {colour}"
                 pen.circle(f"{key}/sign", x + 4.5, y - 4, 4.5, paint)
-            pen.label(key, x + _SIGN, y, text, "t11 ink2", max_width=width - _SIGN, after=after)
+            is_count = text.lstrip("≈")[:1].isdigit()  # other words would leave their sign alone meanwhile
+            pen.label(key, x + _SIGN, y, text, "t11 ink2", max_width=width - _SIGN, after=after * is_count)
             x += _measure_entry(text) + _GAP
     return y

@@ -6,8 +6,11 @@ import { createButton } from './elements';
 const LEARNED = [
   ['Subjects', 'decide who gets a message. Core NATS keeps nothing for a subscriber that is away.'],
   ['A queue group', 'shares the work, but a crash loses what its member holds.'],
-  ['A stream', 'keeps the messages, and each consumer tracks one reader’s way through them.'],
-  ['An ack', 'belongs after the work. The ack wait must outlast the work, and a crash costs that long.'],
+  ['A stream', 'keeps the messages, and each of its consumers gets them all. Workers can share a consumer.'],
+  [
+    'An ack',
+    'belongs after the work. Make the ack wait longer than the work, but not much: after a crash, the message waits that long.'
+  ],
   ['Replicas', 'survive a lost server while a majority remains, and message ids make retries safe.']
 ];
 

@@ -60,7 +60,7 @@ export class Page {
       reset: () => this.openLevel(this.level),
       next: () => this.openLevel(Number(this.level) + 1),
       finish: () => this.showEnding(true),
-      fill: command => this.commandLine.fill(command),
+      fill: command => this.fill(command),
       runExample: index => request({ action: 'example', index })
     });
     this.ending = new Ending(
@@ -190,11 +190,16 @@ export class Page {
 
   private async use({ key, kind, value: command }: Control, value: string): Promise<boolean> {
     if (kind === 'fill') {
-      this.commandLine.fill(command);
+      this.fill(command);
       return true;
     }
     this.showEnding(false);
     return !(await this.request({ action: 'use', key, value })).error;
+  }
+
+  private fill(command: string): void {
+    this.commandLine.fill(command);
+    this.results.showFilled();
   }
 
   private showEnding(isShown: boolean): void {

@@ -5,6 +5,7 @@ import { createButton, setChildren } from './elements';
 import type { Line } from './wire';
 
 const NOTHING_YET = 'Click above, or type here.';
+const FILLED = 'Press Enter to run this command. You can edit it first.';
 
 /** One command in the panel. */
 class Item {
@@ -44,6 +45,7 @@ export class Results {
   private items = new Map<number, Item>();
   private lines: Line[] = [];
   private error = ''; // of a request, which has no line
+  private isFilled = false; // a button has put a command into the field
   private opened: 'latest' | 'running' | '' = '';
   private announced = ''; // the line and state for which the panel was last opened or closed
 
@@ -58,6 +60,7 @@ export class Results {
   show(lines: Line[]): void {
     if (lines.at(-1)?.id !== this.lines.at(-1)?.id) {
       this.error = '';
+      this.isFilled = false;
     }
     this.lines = lines;
     this.draw();
@@ -65,7 +68,15 @@ export class Results {
 
   /** Show why a request has failed, in place of the latest command; '' removes that. */
   showError(error: string): void {
+    this.isFilled &&= !error;
     this.error = printable(error);
+    this.draw();
+  }
+
+  /** Say what to do with a command that a button has put into the field. */
+  showFilled(): void {
+    this.dismiss();
+    this.isFilled = true;
     this.draw();
   }
 
@@ -75,6 +86,7 @@ export class Results {
       (this.opened === 'running' ? this.others : this.more).focus({ preventScroll: true });
     }
     this.opened = this.error = '';
+    this.isFilled = false;
     this.announced = describe(this.lines.at(-1));
     this.draw();
   }
@@ -97,16 +109,21 @@ export class Results {
     const { error, lines } = this;
     const latest: Line | undefined = error
       ? { id: 0, text: '', state: 'failed', output: error, is_answer: true }
-      : lines.at(-1);
+      : lines.filter(() => !this.isFilled).at(-1);
+    const placeholder = this.isFilled ? FILLED : NOTHING_YET;
     const running = lines.filter(({ state }) => state === 'running');
     const output = latest?.output ?? '';
     const [first] = output.trimStart().split('\n', 1);
     setText(this.command, printable(latest?.text ?? ''));
-    setText(this.summary, latest ? first || (latest.state === 'running' ? 'running…' : '') : NOTHING_YET);
-    setAttr(this.strip, 'data-state', latest?.state ?? '');
+    setText(this.summary, latest ? first || (latest.state === 'running' ? 'running…' : '') : placeholder);
+    setAttr(this.strip, 'data-state', latest?.state ?? (this.isFilled ? 'filled' : ''));
+    const otherCount = running.filter(line => line !== latest).length;
+    // The summary is measured in the room that it has beside these.
+    setText(this.others, `${running.length} running`);
+    this.others.hidden = !otherCount;
     this.summary.hidden = false;
     const isLong = first !== output.trim() || this.summary.scrollWidth > this.summary.clientWidth;
-    if (describe(latest) !== this.announced) {
+    if (!this.isFilled && describe(latest) !== this.announced) {
       this.announced = describe(latest);
       const isWanted = isLong && (latest?.state === 'failed' || latest?.is_answer === true);
       this.opened = isWanted ? 'latest' : this.opened === 'running' ? 'running' : '';
@@ -115,7 +132,6 @@ export class Results {
     const shown = this.opened === 'running' ? running : this.opened && latest ? [latest] : [];
     this.opened = shown.length ? this.opened : '';
     const isListed = latest !== undefined && shown.includes(latest);
-    const otherCount = running.filter(line => line !== latest).length;
     this.summary.hidden = isListed;
     setAttr(this.summary, 'role', latest?.state === 'failed' ? 'alert' : '');
     this.more.hidden = !isLong && this.opened !== 'latest';
@@ -123,7 +139,6 @@ export class Results {
     setAttr(this.more, 'aria-expanded', String(this.opened === 'latest'));
     this.stop.hidden = latest?.state !== 'running' || this.opened === 'running';
     this.others.hidden = !otherCount && this.opened !== 'running';
-    setText(this.others, `${running.length} running`);
     setAttr(this.others, 'aria-expanded', String(this.opened === 'running'));
     this.drawPanel(shown);
   }

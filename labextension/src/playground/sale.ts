@@ -36,19 +36,21 @@ export class SaleTable {
   private table: HTMLElement;
   private note = h('div', { class: 'pg-note', role: 'status' });
   private best = h('p', { class: 'pg-best' });
+  private advice = h('p', { class: 'pg-advice', role: 'status' });
   private finish: HTMLElement;
   private shown = { rows: '', verdict: '' };
 
   /** `runButton` is the element that has the sale's own control. */
   constructor(runButton: HTMLElement, onFinish: () => unknown) {
-    const headings = ['your design', 'lost', 'twice', 'wait'].map(text => h('th', { scope: 'col' }, text));
+    const headings = ['your design', 'lost', 'twice', 'slowest'].map(text => h('th', { scope: 'col' }, text));
     this.table = h('table', { class: 'pg-runs' }, h('thead', {}, h('tr', {}, ...headings)), this.rows);
     this.finish = createButton('Finish →', 'pg-button pg-strong pg-next', onFinish);
     const buttons = h('div', { class: 'pg-buttons' }, runButton, this.finish);
-    this.el = h('div', { class: 'pg-section' }, buttons, this.note, this.table, this.best);
+    this.el = h('div', { class: 'pg-section' }, buttons, this.note, this.table, this.best, this.advice);
   }
 
-  show({ runs, first, limit, best }: Sale): void {
+  show({ runs, first, limit, best, advice }: Sale): void {
+    setText(this.advice, advice);
     const latest = runs.at(-1);
     const shown = { rows: JSON.stringify([first, runs]), verdict: `${first + runs.length} ${latest?.verdict ?? ''}` };
     if (shown.rows !== this.shown.rows) {

@@ -53,6 +53,7 @@ export interface Sale {
   limit: number;
   troubles: [start: number, end: number, name: string][];
   best: string;
+  advice: string;
 }
 
 export interface Example {

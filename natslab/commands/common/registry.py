@@ -648,6 +648,12 @@ def _unknown_command_error(group: Group, name: str) -> CommandError:
             f"Did you mean %{other_root.name} {name}?",
             name,
         )
+    if group is NATS and isinstance(streams := NATS.find("stream"), Group) and streams.find(name):
+        return CommandError(
+            f"{group.path} has no command {_short_repr(name)}.",
+            f"Name the kind of object first, as in: %nats stream {name}",
+            name,
+        )
     # Short aliases are similar to almost anything, so do not suggest them.
     candidates = [n for n in group.names() if len(n) > 2 or n in group.commands]
     hint = (

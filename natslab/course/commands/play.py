@@ -144,10 +144,14 @@ def team(context: Context, name: str, read: str | None, ack: str | None, size: i
         worker.stream, worker.consumer = source or (worker.stream, worker.consumer)
     running = [member for member in members if member in crew.receivers]
     wanted = members[:size] if size else running
+    # A worker that cannot start again stays a member, so that the sale has it.
     for member in members:
-        if member in running and (source or member not in wanted):
+        if member in running and member not in wanted:
             crew.lab.do(crew.remove(member))
-        if member in wanted and member not in crew.receivers:
+        elif member in running and source:
+            crew.lab.do(crew.disconnect(member))
+    for member in wanted:
+        if source or member not in running:
             crew.lab.do(crew.start(member))
     worker = crew.settings[members[0]]
     origin = f"the consumer {worker.consumer}, with --ack {worker.ack}" if worker.consumer else "orders.new"

@@ -39,17 +39,18 @@ _REFUSED_COMMANDS = {
     **dict.fromkeys(("schema validate", "server generate", "server request profile"), _FILES),
     "context": "reads and writes your saved connections",
     "latency": _SERVERS,
-    "bench": "would take the processor that the picture needs",
+    **dict.fromkeys(("bench", "server passwd"), "would take the processor that the picture needs"),
 }
 _REFUSED_FLAGS = {
     **dict.fromkeys(("server_url", "context", "socks_proxy"), _SERVERS),
     **dict.fromkeys(("user", "password", "token", "jwt", "seed"), _LOGIN),
     **dict.fromkeys(("command", "translate"), _PROGRAM),
+    "force_stdin": "reads standard input",
 }
 _PROMPT = re.compile(r"^\s*(?:[$❯]\s+)?%{0,2}")
 _HIDDEN = re.compile(r"[\x00-\x08\x0a-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]")
 _MAGIC = re.compile(r"%%?(natslab|nats|js)\b")
-_CELL_BODY = re.compile(r",? or (?:put|write|send) [^.]*?cell body[^.]*")
+_CELL_BODY = re.compile(r",? or (?:(?:put|write|send) [^.]*?|in the )cell body[^.]*")
 
 HELP = """\
 Type a command of the nats CLI, for example:
@@ -110,7 +111,8 @@ def _check_nats_command(parsed: Parsed) -> None:
     for param in parsed.verb.params:
         name = (param.name or "").removesuffix("_flag")  # which it has if an argument has its name
         reason = _FILES if isinstance(param.type, File | Location) else _REFUSED_FLAGS.get(name, "")
-        if reason and (values.get(param.name or "") is not None or parsed.common.get(name) is not None):
+        given = (values.get(param.name or ""), parsed.common.get(name))
+        if reason and any(value is not None and value is not False for value in given):
             is_flag = isinstance(param, click.Option)
             raise _refuse(max(param.opts, key=len) if is_flag else f"nats {path}", reason, is_flag=is_flag)
 
@@ -118,8 +120,7 @@ def _check_nats_command(parsed: Parsed) -> None:
 def _refuse(subject: str, reason: str, *, is_flag: bool = False) -> CommandError:
     remedy = "Leave it out, or run the command" if is_flag else "Run it"
     return CommandError(
-        f"{subject} {reason}, and this command line reaches only the playground's own servers.",
-        f"{remedy} in a notebook.",
+        f"{subject} is not available in the playground, because it {reason}.", f"{remedy} in a notebook."
     )
 
 

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from typing import Any, Literal
 
 from natslab._util.escaping import escape_controls, one_line
+from natslab._util.go_regex import IS_UNTRUSTED
 from natslab.commands import Command
 from natslab.commands.common.context import mask_credentials
 from natslab.commands.common.results import Help, Result
@@ -20,13 +21,15 @@ from natslab.commands.jobs.job import Handle
 from natslab.course.playground import command_rules
 from natslab.course.playground.panel import Line
 from natslab.errors import Cancelled, CommandError, NatslabError
-from natslab.loop import Interrupter, loop
+from natslab.loop import INHERITED_VARIABLES, Interrupter, loop
 from natslab.runtime.lab import Lab
 
 MAX_RUNNING = 12  # commands and jobs
 MAX_ENTRIES = 1000
 MAX_HISTORY = 100
 MAX_OUTPUT = 20_000  # characters
+
+INHERITED_VARIABLES.append(IS_UNTRUSTED)
 
 
 @dataclass(eq=False)
@@ -80,6 +83,7 @@ class Console:
         self._entries: deque[Entry] = deque(maxlen=MAX_ENTRIES)
         self._running: list[Entry] = []
         self._ids = itertools.count(1)
+        self._era = 0  # counts the calls of stop_all
 
     def list_entries(self) -> list[Entry]:
         """Return the entries, oldest first."""
@@ -99,12 +103,13 @@ class Console:
 
         `check` may refuse a command with a NatslabError. No error is raised: it becomes the entry's output.
         """
-        first = self._prepare(lines[0], lab, check)
+        first, era = self._prepare(lines[0], lab, check), self._era
 
         def run_all() -> None:
+            IS_UNTRUSTED.set(True)
             entry = self._run(first, lab)
             for line in lines[1:]:
-                if entry.state != "done" or not lab.running:
+                if entry.state != "done" or era != self._era:
                     return
                 entry = self._run(self._prepare(line, lab, check), lab)
 
@@ -114,8 +119,9 @@ class Console:
     def _prepare(self, line: str, lab: Lab, check: Callable[[Command], None]) -> Entry:
         """Add an entry for a typed line. It has a command unless that is refused, or the line is `help`."""
         is_long = len(line) > command_rules.MAX_LINE
-        text = one_line(mask_credentials(line[: command_rules.MAX_LINE].strip()), 80 if is_long else 9999)
-        entry = Entry(next(self._ids), text, is_typed=True)
+        text = mask_credentials(line[: command_rules.MAX_LINE].strip())
+        entry = Entry(next(self._ids), one_line(text, 80 if is_long else 9999), is_typed=True)
+        text = text.encode(errors="replace").decode()  # a lone surrogate could not be sent to the page
         if not is_long and (not self.history or self.history[-1] != text):
             self.history.append(text)
         try:
@@ -157,6 +163,8 @@ class Console:
             entry.state, entry.output = "stopped", entry.output or "Stopped. What was sent stays sent."
         except NatslabError as error:
             entry.state, entry.output = "failed", format_error(error)
+            if self._was_killed(entry):
+                entry.state, entry.output = "stopped", f"{entry.client_name} was killed."
         except Exception as error:  # a bug in natslab must not leave the command running
             entry.state, entry.output = "failed", f"That failed with {type(error).__name__}. Reset the level."
             raise
@@ -165,6 +173,12 @@ class Console:
             loop().post(lab.hub.flush)
             entry.returned.set()
         return entry
+
+    def _was_killed(self, entry: Entry) -> bool:
+        """Return whether a later command has killed an entry's client."""
+        later = (each.command for each in self.list_entries() if each.id > entry.id)
+        victims = (each.values.get("server") for each in later if each and each.verb == "kill")
+        return bool(entry.client_name) and entry.client_name in victims
 
     def record(self, text: str, command: Command | None = None) -> None:
         """Add an entry for a control: the command that it has run, or the line of code that it changed."""
@@ -181,6 +195,7 @@ class Console:
 
     def stop_all(self) -> None:
         """Interrupt the running commands, because their lab is about to stop. That will end their jobs."""
+        self._era += 1
         for entry in self.list_running():
             entry.interrupter.interrupt()
         self._running = []

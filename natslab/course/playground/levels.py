@@ -74,7 +74,7 @@ LEVELS = (
     Level(
         number=1,
         title="Deliver",
-        intro="An order reaches each subscriber whose subject matches.",
+        intro="Core NATS only passes each order to the matching subscribers.",
         kind="subscribers",
         shop=Shop(["orders.eu", "orders.us"]),
         send=apps.publish_order,
@@ -119,7 +119,7 @@ LEVELS = (
     Level(
         number=4,
         title="Lose a server",
-        intro="Three servers keep the stream, and a majority must store each order.",
+        intro="Three servers each keep a replica of the stream, and a majority must store each order.",
         kind="stream",
         servers=3,
         shop=Shop(["orders.new"]),
@@ -134,8 +134,8 @@ LEVELS = (
     Level(
         number=5,
         title="Sale day",
-        intro="The same 25 seconds every time: a rush, a crash and an outage. Each order must be packed once "
-        "within 5 s, and billed once. Any design may pass.",
+        intro="Design a shop for 25 seconds with a rush, a crash and an outage. Each order must be packed "
+        "once within 5 s, and billed once. Packing takes up to 1.4 s.",
         kind="sale",
         shop=Shop(["orders.new"], rate=0.5),  # between the sales
         send=apps.publish_order,

@@ -97,6 +97,7 @@ class Sale(msgspec.Struct, kw_only=True, frozen=True):
     limit: float  # on an order's wait
     troubles: list[tuple[float, float, str]]  # the start, end and name of each
     best: str  # a sentence about the best run ever, or ""
+    advice: str  # a sentence about a part of the design that is not connected, or ""
 
 
 class Example(msgspec.Struct, kw_only=True, frozen=True):

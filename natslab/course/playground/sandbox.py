@@ -8,26 +8,26 @@ from functools import partial
 from typing import Any
 
 from natslab._util.escaping import shell_word
+from natslab._util.text import pluralize
 from natslab.course.playground.actions import (
     Action,
     list_server_repairs,
     make_button,
     make_fill,
-    make_options,
 )
 from natslab.course.playground.console import Console
 from natslab.course.playground.game import Game, start_lab
-from natslab.course.playground.panel import Example, Panel
+from natslab.course.playground.panel import Control, Example, Panel
 from natslab.course.playground.transcript import build_transcript
 from natslab.views.flow import Options
 
 EXAMPLES = (
     Example(
         title="Request and reply",
-        text="A responder answers on a subject. With two of them, each request goes to one.",
+        text="A responder answers on a subject. In a queue group, each request goes to one of them.",
         commands=(
-            "nats reply prices.tea '3 euros' --as shelf-1",
-            "nats reply prices.tea '3 euros' --as shelf-2",
+            "nats reply prices.tea '3 euros' --queue shelves --as shelf-1",
+            "nats reply prices.tea '3 euros' --queue shelves --as shelf-2",
             "nats request prices.tea 'How much?' --count 6 --as customer",
         ),
     ),
@@ -61,7 +61,10 @@ EXAMPLES = (
         ),
     ),
 )
-_INTRO = "An empty NATS of your own. Type a command below, or use a button to write one for you."
+_INTRO = (
+    "An empty NATS of your own. Type a command below, or use a button to write one. In a stream, a dot shows "
+    "its message's sequence number."
+)
 
 
 class Sandbox(Game):
@@ -75,32 +78,30 @@ class Sandbox(Game):
 
     def list_actions(self) -> list[Action]:
         """Return the buttons that fill in commands, the choice of servers, and those of the clients."""
-        size = make_options(
-            "choice", "servers", "servers", "", {"1": "1", "3": "3"}, str(len(self.lab.fleet.servers)),
-            title="Start again, with this many servers",
-        )  # fmt: skip
+        count = 3 if len(self.lab.fleet.servers) == 1 else 1
+        label = f"Reset to {pluralize(count, 'server')}"
+        size = Control(key=f"servers/{count}", kind="button", label=label, title=f"{label}, and start empty")
+        resize = Action(size, perform=lambda _: self._resize(count))
         return [
             *self._list_fills(),
-            size._replace(perform=self._resize),
-            *list_server_repairs(self.lab),
+            *(list_server_repairs(self.lab) or [resize]),
             *self._list_client_actions(),
         ]
 
-    def _resize(self, servers: str) -> None:
-        if int(servers) != len(self.lab.fleet.servers):
-            previous, self.lab = self.lab, start_lab(int(servers))
-            self._console.clear()
-            previous.down()
+    def _resize(self, servers: int) -> None:
+        previous, self.lab = self.lab, start_lab(servers)
+        self._console.clear()
+        previous.down()
 
     def _list_fills(self) -> list[Action]:
         """Return a button for each kind of part. Their commands fit together, in any order that can work."""
         busy = {entry.client_name for entry in self._console.list_running()}
         replicas = " --replicas 3" * (len(self.lab.fleet.servers) > 1)
         commands = {
-            "Publisher": "nats pub orders.new 'order {{Count}}' --count 100 --sleep 1s --as "
+            "Publisher": "nats pub orders.new 'order {{Count}}' --count 1000 --sleep 1s --as "
             + _find_free_name("shop", busy),
             "Subscriber": f"nats sub 'orders.>' --as {_find_free_name('audit', busy)}",
-            "Responder": f"nats reply help 'On my way' --as {_find_free_name('desk', busy)}",
+            "Responder": f"nats reply help 'On my way' --queue desks --as {_find_free_name('desk', busy)}",
             "Stream": f"nats stream add ORDERS --subjects 'orders.>'{replicas} --defaults",
             "Consumer": "nats consumer add ORDERS packers --pull --defaults",
             "Worker": f"nats consumer sub ORDERS packers --as {_find_free_name('packer', busy)}",
@@ -115,8 +116,12 @@ class Sandbox(Game):
             if name not in self.lab.hub.clients:
                 continue
             slot = f"{'client' if entry.job else 'sender'}/{name}"
-            yield make_button("Stop", name, "", slot)._replace(perform=partial(self._stop_entry, entry.id))
-            yield make_button("Kill", name, f"kill {'-- ' * name.startswith('-')}{shell_word(name)}", slot)
+            stop = make_button("Stop", name, "", slot, title=f"Stop {name}: end its command in good order")
+            yield stop._replace(perform=partial(self._stop_entry, entry.id))
+            kill = f"kill {'-- ' * name.startswith('-')}{shell_word(name)}"
+            yield make_button(
+                "Kill", name, kill, slot, title=f"Kill {name}: drop its connection, as in a crash"
+            )
 
     def _stop_entry(self, entry_id: int, _: str) -> None:
         self._console.stop(entry_id)

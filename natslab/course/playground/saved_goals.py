@@ -30,18 +30,22 @@ class SavedGoals:
         self._folder: Path | None = None
 
     def attach(self, find_folder: Callable[[], Path]) -> None:
-        """Add the goals in a folder's progress file, and save all goals there. Only the first call counts."""
+        """Add the goals in a folder's progress file, and save all goals there. Only the first call counts.
+
+        Goals that were met before the learner had a folder of lessons are added too.
+        """
         if self._folder is not None:
             return
         folder = find_folder()
         self._folder, unsaved, self._records = folder, list(self._records.values()), {}
         problems: list[str] = []
-        try:
-            for record in progress.read_all_records(folder, problems):
-                if record.lesson == progress.PLAYGROUND and record.right:
-                    self._keep(record)
-        except CommandError as error:
-            problems.append(f"{error.message} {error.hint}")
+        for source in dict.fromkeys((folder, _find_own_folder())):
+            try:
+                for record in progress.read_all_records(source, problems):
+                    if record.lesson == progress.PLAYGROUND and record.right:
+                        self._keep(record)
+            except CommandError as error:
+                problems.append(f"{error.message} {error.hint}")
         self.warning = " ".join(problems)
         for record in unsaved:
             self._add(record)
@@ -105,4 +109,8 @@ def find_progress_folder() -> Path:
             return around
         if len(inside := [path for path in here.iterdir() if is_course(path)]) == 1:
             return inside[0]
+    return _find_own_folder()
+
+
+def _find_own_folder() -> Path:
     return xdg_home("DATA") / "natslab" / "playground"

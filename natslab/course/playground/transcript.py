@@ -11,7 +11,8 @@ from natslab.course.playground.cells import assemble_notebook, format_magic, spl
 from natslab.course.playground.console import MAX_ENTRIES, Entry
 
 ELECTION_TIME = 12  # seconds; measured 3 to 11
-_FAULTS = ("kill", "term", "freeze", "thaw", "restart", "ldm", "cut", "hold", "heal")
+_REPAIRS = ("thaw", "restart", "heal")
+_FAULTS = ("kill", "term", "freeze", "ldm", "cut", "hold", *_REPAIRS)
 _PACING = re.compile(r"--(?:count|sleep|jitter)(=)?(?(1).*)", re.DOTALL)
 
 
@@ -41,12 +42,12 @@ def _is_paced(entry: Entry) -> bool:
 def _list_cells(entries: list[Entry], servers: int) -> Iterator[str]:
     """Yield the cells. Before each, the paced publishers send what they had sent by its time."""
     sent: dict[Entry, int] = {}
-    clients, is_electing = {entry.client_name for entry in entries}, False
+    clients, is_electing, is_down = {entry.client_name for entry in entries}, False, False
     for entry in (*entries, None):
         command = entry.command if entry else None
         if entry and (command is None or (entry.state != "done" and not _is_paced(entry))):
             continue
-        cells = list(_catch_up(sent, entry.started if entry else time.monotonic()))
+        cells = [] if is_down else list(_catch_up(sent, entry.started if entry else time.monotonic()))
         if entry and command and _is_paced(entry):
             sent[entry] = 0
         elif command:
@@ -56,8 +57,14 @@ def _list_cells(entries: list[Entry], servers: int) -> Iterator[str]:
                 is_electing = False
                 yield f"import time\n\ntime.sleep({ELECTION_TIME})  # for any election"
             yield cell
-        if command and servers > 1 and command.verb in _FAULTS:
-            is_electing |= command.values.get("server") not in clients
+        if command and command.verb in _FAULTS:
+            if (target := command.values.get("server")) in clients:
+                sent = {each: count for each, count in sent.items() if each.client_name != target}
+            elif servers > 1:
+                is_electing = True
+            else:
+                is_down = command.verb not in _REPAIRS
+                sent = {each: count for each, count in sent.items() if each.state != "failed"}
 
 
 def _catch_up(sent: dict[Entry, int], now: float) -> Iterator[str]:

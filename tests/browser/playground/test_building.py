@@ -20,6 +20,7 @@ def test_the_sandbox_completes_runs_and_stops_typed_commands(playground):
     tab_to(page, control(tab, "fill/stream"))
     page.keyboard.press("Enter")
     expect(field).to_be_focused()
+    expect(strip).to_contain_text("Enter")
     page.keyboard.press("Enter")
     picture = tab.root.locator(".nl-world")
     expect(picture).to_contain_text("ORDERS")

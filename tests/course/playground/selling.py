@@ -33,7 +33,7 @@ DESIGNS = {
     "ack on receipt": (two_consumers("--wait 3s", "--ack before"), "acked it on receipt"),
     "wait 1 s": (two_consumers("--wait 1s"), "packed twice"),
     "wait 30 s": (two_consumers(""), "ack wait of 30 s"),
-    "two packers": (two_consumers("--wait 2s", "--size 2"), "every packer was busy"),
+    "two packers": (two_consumers("--wait 2s", "--size 2"), "no packer was free"),
     "shared": ([*two_consumers("--wait 2s"), "shop team billing --read ORDERS/packers"], "only one of its"),
     "wait 2 s": (two_consumers("--wait 2s"), None),
     "wait 3 s": (two_consumers("--wait 3s"), None),
@@ -54,6 +54,11 @@ DESIGNS = {
     "max deliver 1": (two_consumers("--wait 2s --max-deliver 1"), "max_deliver"),
     "ack all": (two_consumers("--wait 3s --ack all"), "ack policy all"),
     "wrong filter": (two_consumers("--wait 2s --filter orders.old"), "did not deliver"),
+    "one at a time": (two_consumers("--wait 2s --max-pending 1", "--size 3"), "no packer took it"),
+    "expiring": (
+        [*two_consumers("--wait 2s"), "nats consumer edit ORDERS billing --inactive-threshold 2s -f"],
+        "inactive threshold",
+    ),
     "push to all": (two_consumers("--target jobs"), "packed twice"),
 }
 

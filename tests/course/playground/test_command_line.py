@@ -1,5 +1,7 @@
 """Typed commands on real servers, in the sandbox and in a shop."""
 
+import time
+
 import pytest
 
 from natslab.course.playground import console
@@ -63,6 +65,28 @@ def test_running_commands_are_limited_but_can_still_be_killed(sandbox, monkeypat
     assert type_in(sandbox, "nats sub a").state == "done"
 
 
+def test_a_pattern_that_could_take_for_ever_is_refused_here_only(sandbox):
+    for line in ("nats errors ls '(.*)*!'", "nats events --filter 'a+'"):
+        assert "repetition" in type_in(sandbox, line).output
+    assert type_in(sandbox, "nats errors ls '^stream not|[xy]\\+'").state == "done"
+    assert "10059" in str(sandbox.lab.run("nats errors ls 'stream.*found'"))
+
+
+def test_the_notebook_publishes_nothing_after_the_fault_that_ended_a_publisher(sandbox):
+    publishers = [sandbox.type([f"nats pub a x --count 9999 --sleep 20ms --as {name}"]) for name in "ab"]
+    for name, publisher in zip(("a", "n1"), publishers, strict=True):
+        wait(
+            sandbox, lambda: time.monotonic() > publishers[0].started + 0.5 and "b" in sandbox.lab.hub.clients
+        )
+        type_in(sandbox, f"kill {name}")
+        if name == "a":
+            wait(sandbox, publisher.returned.is_set)
+            assert publisher.state == "stopped"
+    cells = [cell["source"] for cell in sandbox.build_notebook()["cells"]]
+    assert not any("--as a" in cell for cell in cells[cells.index("%natslab kill a") :])
+    assert not any("pub" in cell for cell in cells[cells.index("%natslab kill n1") :])
+
+
 def test_the_history_has_no_password_and_no_overlong_line(sandbox):
     for line in ("nats pub a b --password hunter2-secret", "nats pub a " + "x" * 5000, "help", "help"):
         entry = type_in(sandbox, line)
@@ -72,7 +96,7 @@ def test_the_history_has_no_password_and_no_overlong_line(sandbox):
 
 def test_the_buttons_commands_fit_together_on_three_servers(sandbox):
     first = sandbox.lab
-    use(sandbox, "servers=3")
+    use(sandbox, "servers/3")
     assert len(sandbox.lab.servers) == 3 and not first.running
     for part in ("stream", "consumer", "worker", "worker", "subscriber", "responder", "bucket"):
         entry = type_in(sandbox, get_controls(sandbox)[f"fill/{part}"].value)

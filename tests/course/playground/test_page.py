@@ -42,7 +42,8 @@ class Browser:
 
 @pytest.fixture
 def browser(monkeypatch, tmp_path):
-    monkeypatch.setattr(page, "find_progress_folder", lambda: tmp_path)
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path))  # for the goals
+    monkeypatch.chdir(tmp_path)
     monkeypatch.setattr(page, "LEASE", 600)
     browser = Browser(Playground())
     browser.send("attend", page="a")

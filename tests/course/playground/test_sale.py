@@ -151,7 +151,10 @@ def test_clicks_build_a_design_whose_notebook_runs(tmp_path):
             )
             build(playground, [fill.value])
         wait(playground, lambda: "consumer billing" in get_controls(playground)["source/billing"].options)
-        use(playground, "source/packers=consumer packers", "source/billing=consumer billing")
+        for team in ("packers", "billing"):
+            assert team in playground.build_panel().sale.advice
+            use(playground, f"source/{team}=consumer {team}")
+        assert not playground.build_panel().sale.advice
         use(playground, "ack-wait/packers=2 s", "size/packers=3")
         notebook = playground.build_notebook()
     check = """
@@ -174,3 +177,12 @@ def test_a_sale_cannot_start_while_a_worker_reads_a_deleted_consumer():
         build(playground, [STREAM, *GOOD[1:3]])
         wait(playground, lambda: playground.lab.run("consumer info ORDERS billing").json()["num_waiting"])
         assert not playground.build_panel().sale.runs
+
+
+def test_a_change_of_source_without_a_server_removes_no_worker():
+    with playing(5) as playground:
+        build(playground, ["shop team packers --size 1", "kill n1"])
+        assert type_in(playground, "shop team billing --read orders.new").state == "failed"
+        assert get_controls(playground)["size/packers"].value == "1"
+        build(playground, ["restart n1", "shop team billing --read orders.new"])
+        assert playground.lab.hub.clients["billing"].is_connected

@@ -1,11 +1,18 @@
 """The playground's goals in the learner's progress file."""
 
+import pytest
+
 from natslab.course.lessons import progress
 from natslab.course.lessons.work_files import COURSE_MARKERS
 from natslab.course.playground.levels import LEVELS
 from natslab.course.playground.saved_goals import SavedGoals, find_progress_folder
 
 FIRST, SALE = LEVELS[0], LEVELS[4]
+
+
+@pytest.fixture(autouse=True)
+def own_data_folder(tmp_path_factory, monkeypatch):
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path_factory.mktemp("data")))
 
 
 def load(folder):
@@ -60,7 +67,9 @@ def test_progress_goes_to_the_only_course_nearby_and_otherwise_out_of_sight(tmp_
     monkeypatch.chdir(tmp_path)
     elsewhere = find_progress_folder()
     assert not elsewhere.is_relative_to(tmp_path)
+    load(elsewhere).add(FIRST, FIRST.rules[0], "before the lessons")
     add_course("a")
+    assert load(tmp_path / "a").list_goals(FIRST)[0].met
     assert find_progress_folder() == tmp_path / "a"
     add_course("b")
     assert find_progress_folder() == elsewhere

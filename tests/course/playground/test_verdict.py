@@ -84,10 +84,11 @@ def test_a_rescue_in_time_passes():
     assert sale.work("packer-1", 1, attempt=2).score().state == "passed"
 
 
-def test_too_few_packers_are_blamed_for_a_queue():
-    sale = Sale(packers=PACKERS[:2]).order().work("billing")
-    sale.t += LIMIT
-    assert sale.work("packer-1", 1).score().hints == HINTS["slow"]
+@pytest.mark.parametrize(("packers", "cause"), [(1, "slow"), (2, "settings")])
+def test_too_few_packers_are_blamed_only_if_all_were_busy(packers, cause):
+    sale = Sale(packers=PACKERS[:packers]).order().work("billing").order().work("billing")
+    sale.work("packer-1", LIMIT).number = 1
+    assert sale.work("packer-1", 1).score().hints == HINTS[cause]
 
 
 def test_a_loss_is_named_before_an_earlier_delay():

@@ -17,14 +17,14 @@ from natslab.course.playground.actions import (
 )
 from natslab.course.playground.changed_lines import read_line
 from natslab.course.playground.crew import Crew
-from natslab.course.playground.levels import BILLING, PACKERS
+from natslab.course.playground.levels import BILLING, PACKERS, get_level
 from natslab.course.playground.orders import GROUP, STREAM
 from natslab.course.playground.sale import apps
 from natslab.tape.ledger.records import Ledger
 
-SUBJECT = "orders.new"
+[SUBJECT] = get_level(5).shop.subjects
 _ACK_WAITS = (1, 2, 3, 5, 10, 30)
-_MOMENTS = {"on receipt": "before", "after the work": "after", "after, with progress": "progress"}
+_MOMENTS = {"on receipt": "before", "after the work": "after", "after, reporting progress": "progress"}
 _ACK_LINES = {
     "before": "await order.ack(); await work_on(order, worker)",
     "after": "await work_on(order, worker); await order.ack()",
@@ -47,6 +47,24 @@ def list_design_actions(crew: Crew, ledger: Ledger, streams: dict[str, list[str]
     ]
 
 
+def describe_unused(crew: Crew, ledger: Ledger, streams: dict[str, list[str]]) -> str:
+    """Return a sentence about a stream or consumer that no worker reads yet; "" if there is none."""
+    workers = [_find_worker(crew, team) for team in (GROUP, BILLING)]
+    if all(worker.consumer for worker in workers):
+        return ""
+    read, consumers = [(worker.stream, worker.consumer) for worker in workers], _list_consumers(ledger)
+    for _, name in (each for each in consumers if each not in read):
+        return f"Nobody reads the consumer {one_line(name, 40)} yet. The menus below the chart offer it."
+    if streams and not consumers:
+        return f"Nobody reads {one_line(next(iter(streams)), 40)} yet: a stream is read through a consumer."
+    return ""
+
+
+def _list_consumers(ledger: Ledger) -> list[tuple[str, str]]:
+    """Return the stream and name of each consumer, except those that commands create for a moment."""
+    return [(c.stream, c.name) for c in tuple(ledger.consumers.values()) if not c._inactive_threshold]
+
+
 def _list_fills(ledger: Ledger, streams: dict[str, list[str]]) -> list[Action]:
     """Return the button that adds a stream or, once one stores the orders, the one that adds a consumer."""
     stream = next(
@@ -62,11 +80,8 @@ def _list_fills(ledger: Ledger, streams: dict[str, list[str]]) -> list[Action]:
 def _list_team_actions(crew: Crew, ledger: Ledger, team: str) -> Iterator[Action]:
     worker, slot = _find_worker(crew, team), f"row/{team}"
     command, is_packers = f"natslab shop team {team}", team == GROUP
-    known = [
-        (each.stream, each.name) for each in tuple(ledger.consumers.values()) if not each._inactive_threshold
-    ]
     chosen = [(worker.stream, worker.consumer)] * bool(worker.consumer)
-    consumers = list(dict.fromkeys(known + chosen))
+    consumers = list(dict.fromkeys(_list_consumers(ledger) + chosen))
     sources = {f"{SUBJECT}, as a queue group" if is_packers else SUBJECT: SUBJECT}
     for stream, name in consumers:
         where = f" of {stream}" * (len({each for each, _ in consumers}) > 1)

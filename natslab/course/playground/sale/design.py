@@ -58,6 +58,11 @@ class Design:
             parts.append(pluralize(len(self.packers), "packer"))
         return ", ".join(parts)
 
+    def is_kept_in(self, later: Design) -> bool:
+        """Return whether a later design is the same, apart from consumers that the server has let expire."""
+        expiring = {key: each for key, each in self.consumers.items() if each.get("inactive_threshold")}
+        return self == replace(later, consumers=expiring | later.consumers)
+
     def find_problem(self) -> str:
         """Return why the workers cannot even start; "" if they can."""
         for team, worker in (("the packers read", self.packer), ("billing reads", self.billing)):

@@ -17,7 +17,7 @@ from natslab.course.playground.goals import SURVIVE
 from natslab.course.playground.levels import Level
 from natslab.course.playground.panel import Bar, Control, Panel, Run, Sale
 from natslab.course.playground.sale import notebook, script
-from natslab.course.playground.sale.controls import list_design_actions
+from natslab.course.playground.sale.controls import describe_unused, list_design_actions
 from natslab.course.playground.sale.design import Design, build_design, read_design
 from natslab.course.playground.sale.judge import LIMIT, Judge
 from natslab.course.playground.sale.verdict import Scorer
@@ -149,7 +149,7 @@ class SaleGame(Game):
         try:
             await sale.play()
             await stage.lab.catch_up(1.0)
-            if not judge.interference and await read_design(stage.crew) != judge.design:
+            if not judge.interference and not judge.design.is_kept_in(await read_design(stage.crew)):
                 judge.interference = "the design changed"
             unscored = ""
         except (script.Stalled, NatslabError):
@@ -203,6 +203,7 @@ class SaleGame(Game):
             runs=runs[-MAX_ROWS:], first=max(0, len(runs) - MAX_ROWS) + 1, bars=bars, now=now,
             length=script.LENGTH, limit=LIMIT, troubles=troubles,
             best=self._saved.list_goals(self._level)[0].reason,
+            advice="" if judge else describe_unused(stage.crew, stage.ledger, stage.subjects),
         )  # fmt: skip
         return Panel(level=self.key, intro=self._level.intro, sale=table)
 

@@ -56,8 +56,8 @@ class Script:
                 for task in (each for each in (main, *others) if each.done()):
                     task.result()
         finally:
-            for task in (main, *others):
-                task.cancel()
+            while pending := [task for task in (main, *others) if task.cancel()]:
+                await asyncio.wait(pending, timeout=_PERIOD)  # nats-py can swallow a cancellation
             await asyncio.gather(main, *others, return_exceptions=True)
 
     async def _sleep_until(self, moment: float) -> None:

@@ -8,10 +8,11 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from natslab._util.escaping import one_line
-from natslab.course.playground.levels import PACKERS
+from natslab.course.playground.levels import BILLING, PACKERS
 from natslab.course.playground.panel import Bar, OrderState, Run
 from natslab.course.playground.sale.apps import Worker
 from natslab.course.playground.sale.judge import LIMIT, Judge, SaleOrder, Step
+from natslab.course.playground.sale.script import CRASH_LENGTH
 from natslab.tape.ledger.records import WAITING, Ledger
 
 #: For each cause of a failure: a question that leads to its remedy, and the remedy.
@@ -100,7 +101,7 @@ class Scorer:
             return replace(row, state="passed", verdict=verdict)
         worst = min(failures, key=lambda failure: _SEVERITY.index(failure.state))
         others = (each for each in failures if each.state == worst.state and each.cause != worst.cause)
-        verdict = " ".join(each.reason for each in (worst, next(others, None)) if each)
+        verdict = " ".join(["Not yet.", *(each.reason for each in (worst, next(others, None)) if each)])
         return replace(row, state="failed", verdict=verdict, hints=HINTS[worst.cause])
 
     def _measure_wait(self, order: SaleOrder) -> float:
@@ -127,15 +128,20 @@ class Scorer:
             return None
         is_packing = step is order.packing
         worker, name = self._design.packer if is_packing else self._design.billing, f"order {order.number}"
-        is_buffered = self._judge.is_buffered(self._find_sequence(order, worker), is_packing=is_packing)
-        is_held = is_buffered or step.waits_at or any(work.ended is None for work in step.works)
         # For a moment, the tape may not have its delivery or its sequence yet.
         is_known = step.died_with or self._is_over or self._now - order.t > 1
-        if is_known and not is_held and (loss := self._explain_loss(order, step, worker)):
+        if is_known and not self._is_held(order, step) and (loss := self._explain_loss(order, step, worker)):
             return Failure("lost", *loss)
         if is_packing or not self._is_over:
             return None
         return Failure("late", "settings", f"When the sale ended, {name} was still waiting to be billed.")
+
+    def _is_held(self, order: SaleOrder, step: Step) -> bool:
+        """Return whether a running worker of this step has the order, in its buffer or in hand."""
+        is_packing = step is order.packing
+        seq = self._find_sequence(order, self._design.packer if is_packing else self._design.billing)
+        is_buffered = self._judge.is_buffered(seq, is_packing=is_packing)
+        return is_buffered or bool(step.waits_at) or any(work.ended is None for work in step.works)
 
     def _find_sequence(self, order: SaleOrder, worker: Worker) -> int:
         """Return an order's sequence in a worker's stream; 0 if it is not known to have been stored."""
@@ -149,21 +155,27 @@ class Scorer:
         crash = f"{step.died_with} crashed while it held {name}"
         if not worker.consumer:
             if step is order.billing:
-                return "away", f"Billing was away when {name} came, and core NATS keeps nothing for later."
+                return "away", f"Billing was away when {name} came, and it has no consumer to keep its place."
             if step.died_with:
-                return "core", f"{crash}, and core NATS keeps no copy."
+                return "core", f"{crash}. The packers read no stream, and core NATS keeps no copy."
             return (
                 "core",
                 f"No packer was subscribed when {name} came, and core NATS keeps nothing for later.",
             )
         other = order.billing if step is order.packing else order.packing
-        if self._design.is_shared and other.finished:
+        if self._design.is_shared and (other.finished or (self._is_over and self._is_held(order, other))):
+            taker = other.works[0].client if other.works else "a packer" if done == "billed" else BILLING
             return "shared", (
-                f"{name.capitalize()} went to {other.finished[0].client}, so it was never {done}: a consumer "
-                "gives each order to only one of its workers."
+                f"{name.capitalize()} went to {taker}, so it was never {done}: a consumer gives each order "
+                "to only one of its workers."
             )
         seq, consumer = self._find_sequence(order, worker), self._ledger.find(worker.stream, worker.consumer)
         stream, label = one_line(worker.stream, 40), f"consumer {one_line(worker.consumer, 40)}"
+        if consumer is None and (self._design.find_consumer(worker) or {}).get("inactive_threshold"):
+            return (
+                "settings",
+                f"The {label} expired after its inactive threshold, so {name} was never {done}.",
+            )
         if step.died_with and consumer and consumer.ack == "none":
             return "settings", f"{crash}. The {label} expects no acks, so it never delivers an order again."
         if step.died_with and worker.ack == "before":
@@ -222,14 +234,24 @@ class Scorer:
                 f"the {self._describe_wait(self._design.packer)}, so it {result}."
             )
             return Failure("late", "long wait", reason)
-        if len(self._design.packers) < len(PACKERS):
-            return Failure("late", "slow", f"{name.capitalize()} {result}, because every packer was busy.")
+        if len(self._design.packers) < len(PACKERS) and self._were_all_busy(order):
+            return Failure("late", "slow", f"{name.capitalize()} {result}, because no packer was free.")
         if not self._design.packer.consumer:
             reason = f"{name.capitalize()} {result}: a queue group picks a packer at random, even a busy one."
             return Failure("late", "core", reason)
         return Failure(
             "late", "settings", f"{name.capitalize()} {result}, because no packer took it in time."
         )
+
+    def _were_all_busy(self, order: SaleOrder) -> bool:
+        """Return whether the packers were working, or dead, for nearly all of an order's wait for one."""
+        start = order.t
+        end = order.packing.works[0].started if order.packing.works else self._now
+        busy = 0.0
+        for work in (work for each in list(self._judge.orders.values()) for work in each.packing.works):
+            until = work.ended + CRASH_LENGTH * (not work.is_finished) if work.ended else self._now
+            busy += max(0, min(end, until) - max(start, work.started))
+        return busy >= 0.9 * len(self._design.packers) * (end - start)
 
     def _describe_wait(self, worker: Worker) -> str:
         config = self._design.find_consumer(worker) or {}
