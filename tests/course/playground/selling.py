@@ -81,7 +81,7 @@ class Witness:
 
 
 def install_witnesses(monkeypatch):
-    """Wrap the clients' code; return a dictionary that gets each lab's counts at the end of its sale."""
+    """Wrap the clients' code; return a dictionary with each lab's witness, and its counts at the sale's end."""
     witnesses, counts = defaultdict(Witness), {}
     sending, work_on, revive = natslab.sending, apps.work_on, SaleGame._revive
 
@@ -94,7 +94,8 @@ def install_witnesses(monkeypatch):
         witnesses[order._client.hub].done[worker.job][int(order.data)].append(time.monotonic())
 
     def count_at_end(self, stage):
-        counts[stage.lab] = witnesses[stage.lab.hub].count()
+        witness = witnesses[stage.lab.hub]
+        counts[stage.lab] = witness, witness.count()
         return revive(self, stage)
 
     monkeypatch.setattr(natslab, "sending", witness_sending)

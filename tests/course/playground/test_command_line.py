@@ -68,7 +68,7 @@ def test_running_commands_are_limited_but_can_still_be_killed(sandbox, monkeypat
 def test_a_pattern_that_could_take_for_ever_is_refused_here_only(sandbox):
     for line in ("nats errors ls '(.*)*!'", "nats events --filter 'a+'"):
         assert "repetition" in type_in(sandbox, line).output
-    assert type_in(sandbox, "nats errors ls '^stream not|[xy]\\+'").state == "done"
+    assert type_in(sandbox, "nats errors ls '^10059|[xy]\\+'").state == "done"
     assert "10059" in str(sandbox.lab.run("nats errors ls 'stream.*found'"))
 
 

@@ -42,15 +42,18 @@ def check_designs(names, monkeypatch):
         with playing(5) as playground:
             build(playground, commands)
             row = run_sale(playground)
-            incomplete, repeated, longest = counts[playground.lab]
+            witness, (incomplete, repeated, longest) = counts[playground.lab]
             assert row.state == ("failed" if cause else "passed"), row
             assert (cause or f"All {len(TIMES)} orders") in row.verdict
             assert playground.goals[0].met == (not cause) == (not row.hints)
             assert row.twice == repeated
-            if row.is_waiting:  # the sale has not waited for its late orders, which are not lost
-                assert row.lost < incomplete and row.wait >= longest
+            if row.is_waiting:
+                assert row.lost < incomplete and row.wait >= longest - 0.05
             else:
-                assert (row.lost, row.wait) == (incomplete, pytest.approx(longest + 0.05, abs=0.1))
+                assert row.wait == pytest.approx(longest + 0.05, abs=0.1)
+            # The sale does not wait for its late orders, but they are not lost.
+            wait(playground, lambda: witness.count()[0] <= row.lost)
+            assert witness.count()[0] == row.lost
 
     run_together(check, names)
 

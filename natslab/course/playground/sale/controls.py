@@ -24,7 +24,7 @@ from natslab.tape.ledger.records import Ledger
 
 [SUBJECT] = get_level(5).shop.subjects
 _ACK_WAITS = (1, 2, 3, 5, 10, 30)
-_MOMENTS = {"on receipt": "before", "after the work": "after", "after, reporting progress": "progress"}
+_MOMENTS = {"on receipt": "before", "after the work": "after", "after, with progress": "progress"}
 _ACK_LINES = {
     "before": "await order.ack(); await work_on(order, worker)",
     "after": "await work_on(order, worker); await order.ack()",
