@@ -26,6 +26,7 @@ if TYPE_CHECKING:
     from natslab.runtime.lab import Lab
 
 MAX_UNCONFIRMED = 5  # orders that the shop retries; it takes no more meanwhile
+_UNREADABLE_REPLY = ValueError, TypeError  # as nats-py raises them
 _RECHECK = 0.1  # seconds within which the shop notices a new rate, or the end of a pause
 
 
@@ -49,7 +50,8 @@ class _Process:
 
     def _forget(self, task: asyncio.Task[Any]) -> None:
         self.tasks.discard(task)
-        with contextlib.suppress(asyncio.CancelledError, nats.errors.Error):  # its connection has gone
+        # Its connection has gone, or a typed responder has answered in place of JetStream.
+        with contextlib.suppress(asyncio.CancelledError, nats.errors.Error, *_UNREADABLE_REPLY):
             task.result()
 
     def _cancel(self) -> None:

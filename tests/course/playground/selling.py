@@ -81,7 +81,7 @@ class Witness:
 
 
 def install_witnesses(monkeypatch):
-    """Wrap the clients' code; return a dictionary with each lab's witness, and its counts at the sale's end."""
+    """Wrap the clients' code; return a dictionary of each lab's witness and its counts at the end."""
     witnesses, counts = defaultdict(Witness), {}
     sending, work_on, revive = natslab.sending, apps.work_on, SaleGame._revive
 

@@ -25,7 +25,8 @@ class Worker:
 async def serve(nc: Client, worker: Worker) -> None:
     """Handle orders until the connection closes."""
     while not nc.is_closed:
-        with contextlib.suppress(TimeoutError, nats.errors.Error):  # no order, no consumer, or no server
+        # No order, no consumer, no server, or a reply that is not JetStream's.
+        with contextlib.suppress(TimeoutError, nats.errors.Error, ValueError, TypeError):
             await (read_consumer if worker.consumer else read_subject)(nc, worker)
         await asyncio.sleep(0.5)
 
