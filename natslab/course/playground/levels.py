@@ -74,7 +74,7 @@ LEVELS = (
     Level(
         number=1,
         title="Deliver",
-        intro="Core NATS only passes each order to the matching subscribers.",
+        intro="Core NATS routes by subject.",
         kind="subscribers",
         shop=Shop(["orders.eu", "orders.us"]),
         send=apps.publish_order,

@@ -99,7 +99,7 @@ def test_keyboard_reaches_the_controls_and_keeps_its_focus(playground):
 
 def test_refused_filter_stays_text_and_can_be_corrected(playground):
     tab = playground()
-    field, alert = tab.root.get_by_role("combobox").first, tab.root.get_by_role("alert")
+    field, alert = tab.root.get_by_label("subject of billing"), tab.root.get_by_role("alert")
     field.fill("<b>..x")
     field.press("Enter")
     expect(alert).to_contain_text("<b>..x")

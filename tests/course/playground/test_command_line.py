@@ -1,5 +1,6 @@
 """Typed commands on real servers, in the sandbox and in a shop."""
 
+import threading
 import time
 
 import pytest
@@ -85,6 +86,12 @@ def test_the_notebook_publishes_nothing_after_the_fault_that_ended_a_publisher(s
     cells = [cell["source"] for cell in sandbox.build_notebook()["cells"]]
     assert not any("--as a" in cell for cell in cells[cells.index("%natslab kill a") :])
     assert not any("pub" in cell for cell in cells[cells.index("%natslab kill n1") :])
+
+
+def test_an_example_ends_at_its_first_failure(sandbox):
+    sandbox.type(["nats stream info MISSING", "nats stream add A --subjects a --defaults"])
+    wait(sandbox, lambda: all(thread.name != "natslab command line" for thread in threading.enumerate()))
+    assert [entry.state for entry in sandbox.console.list_entries()] == ["failed"]
 
 
 def test_the_history_has_no_password_and_no_overlong_line(sandbox):

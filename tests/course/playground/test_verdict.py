@@ -1,5 +1,7 @@
 """The sale's counts and verdicts, from hand-written events."""
 
+from dataclasses import replace
+
 import pytest
 
 from natslab.course.playground.levels import PACKERS
@@ -76,6 +78,20 @@ def test_a_crash_loses_only_an_acked_order_and_delays_another(ack, lost, cause):
     row = sale.score()
     assert (row.lost, row.is_waiting, row.hints) == (lost, not lost, HINTS[cause])
     assert "packer-3" in row.verdict and "order 1" in row.verdict
+
+
+def test_the_sale_waits_for_work_that_may_be_a_repeat():
+    sale = Sale().order().work("billing").work("packer-1", 1)
+    assert sale.judge.is_decided(sale.t)
+    sale.report("packer-2", "started", stream="ORDERS", seq=1)
+    assert not sale.judge.is_decided(sale.t + 2 * LIMIT)
+
+
+def test_only_an_expired_consumer_may_be_missing_from_a_design():
+    kept, expiring = {("A", "kept"): {"ack_wait": 1}}, {("A", "expiring"): {"inactive_threshold": 1}}
+    design = replace(Sale().judge.design, consumers=kept | expiring)
+    changes = kept, expiring, {("A", "kept"): {"ack_wait": 2}}
+    assert [design.is_kept_in(replace(design, consumers=each)) for each in changes] == [True, False, False]
 
 
 def test_a_rescue_in_time_passes():
