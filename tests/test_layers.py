@@ -108,7 +108,7 @@ EXCEPTIONS = {
     "course.commands.own_run": {"__init__"},
     # Learners read this code, so it uses the public names.
     "course.playground.apps": {"__init__"},
-    "course.playground.sale.apps": {"__init__"},
+    "course.playground.sale_apps": {"__init__"},
     # The check of a what-if question may use the name `natslab`.
     "course.rewind.guide": {"__init__"},
     # `Lab.run` runs a command.

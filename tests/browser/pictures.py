@@ -171,11 +171,11 @@ def playground(browser: Browser, target: Path) -> None:
     with (
         tempfile.TemporaryDirectory() as folder,
         running(Path(folder)) as jupyter,
-        visit(browser, jupyter, "lab?reset&natslab-playground=3", (1060, 660)) as tab,
+        visit(browser, jupyter, "lab?reset&natslab-playground=3", (1200, 740)) as tab,
     ):
         page = tab.page
         page.get_by_role("button", name="after the work").click(timeout=SLOW)
-        page.wait_for_timeout(7500)  # let the stream fill
+        page.wait_for_timeout(8300)  # the stream fills, and packer-2 is in the middle of an order
         page.get_by_role("button", name="Kill packer-2").click()
         page.locator(".pg-goal[data-met]", has_text="Kill").wait_for()
         tab.root.screenshot(path=target)

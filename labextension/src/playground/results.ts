@@ -4,7 +4,7 @@ import { h, printable, setAttr, setText } from '../stage/dom';
 import { createButton, setChildren } from './elements';
 import type { Line } from './wire';
 
-const NOTHING_YET = 'Typing is optional.';
+const NOTHING_YET = 'Commands (optional)';
 const FILLED = 'Press Enter to run this command. You can edit it first.';
 
 /** One command in the panel. */

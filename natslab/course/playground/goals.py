@@ -312,6 +312,6 @@ SURVIVE = Rule(
     "Survive the sale",
     "Give the packers and billing a consumer each, and let the packers ack after the work, within 2 or 3 s.",
     _ACK_WAIT,
-    "verdict",  # of sale/judge.py, which is no step of an order
+    "verdict",  # of sale_judge.py, which is no step of an order
     _get_reason,
 )

@@ -12,7 +12,7 @@ from natslab.course.playground import apps, goals
 from natslab.course.playground.apps import Packer, Shop, Subscriber
 from natslab.course.playground.orders import GROUP, STREAM, Total
 from natslab.course.playground.panel import LevelKey
-from natslab.course.playground.sale.apps import Worker, serve
+from natslab.course.playground.sale_apps import Worker, serve
 from natslab.errors import CommandError
 
 SANDBOX: Final = "sandbox"

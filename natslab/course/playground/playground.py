@@ -18,7 +18,7 @@ from natslab.course.playground.console import Console, Entry
 from natslab.course.playground.game import Game
 from natslab.course.playground.levels import LEVELS, SANDBOX, Level, check_level, get_level
 from natslab.course.playground.panel import Goal, LevelKey, Panel, Run
-from natslab.course.playground.sale.game import SaleGame
+from natslab.course.playground.sale_game import SaleGame
 from natslab.course.playground.sandbox import Sandbox
 from natslab.course.playground.saved_goals import SavedGoals
 from natslab.course.playground.shop_game import ShopGame

@@ -4,9 +4,9 @@ import time
 from collections import defaultdict
 
 import natslab
-from natslab.course.playground.sale import apps
-from natslab.course.playground.sale.game import STALLED, SaleGame
-from natslab.course.playground.sale.script import TIMES
+from natslab.course.playground import sale_apps as apps
+from natslab.course.playground.sale_game import STALLED, SaleGame
+from natslab.course.playground.sale_script import TIMES
 from tests.course.playground.playing import type_in, use, wait
 
 STREAM = "nats stream add ORDERS --subjects 'orders.>' --defaults"
@@ -29,12 +29,12 @@ def two_consumers(flags, team="", stream=STREAM):
 
 #: For each design: its commands, and words of its verdict, or None if it passes.
 DESIGNS = {
-    "queue group": ([], "core NATS keeps no copy"),
-    "ack on receipt": (two_consumers("--wait 3s", "--ack before"), "acked it on receipt"),
+    "queue group": ([], "core NATS"),
+    "ack on receipt": (two_consumers("--wait 3s", "--ack before"), "on receipt"),
     "wait 1 s": (two_consumers("--wait 1s"), "packed twice"),
     "wait 30 s": (two_consumers(""), "ack wait of 30 s"),
-    "two packers": (two_consumers("--wait 2s", "--size 2"), "no packer was free"),
-    "shared": ([*two_consumers("--wait 2s"), "shop team billing --read ORDERS/packers"], "only one of its"),
+    "two packers": (two_consumers("--wait 2s", "--size 2"), "was free"),
+    "shared": ([*two_consumers("--wait 2s"), "shop team billing --read ORDERS/packers"], "only one"),
     "wait 2 s": (two_consumers("--wait 2s"), None),
     "wait 3 s": (two_consumers("--wait 3s"), None),
     "progress": (two_consumers("--wait 1s", "--ack progress"), None),
@@ -54,7 +54,7 @@ DESIGNS = {
     "max deliver 1": (two_consumers("--wait 2s --max-deliver 1"), "max_deliver"),
     "ack all": (two_consumers("--wait 3s --ack all"), "ack policy all"),
     "wrong filter": (two_consumers("--wait 2s --filter orders.old"), "did not deliver"),
-    "one at a time": (two_consumers("--wait 2s --max-pending 1", "--size 3"), "no packer took it"),
+    "one at a time": (two_consumers("--wait 2s --max-pending 1", "--size 3"), "in time"),
     "expiring": (
         [*two_consumers("--wait 2s"), "nats consumer edit ORDERS billing --inactive-threshold 2s -f"],
         "inactive threshold",

@@ -70,7 +70,7 @@ def test_a_pattern_that_could_take_for_ever_is_refused_here_only(sandbox):
     for line in ("nats errors ls '(.*)*!'", "nats events --filter 'a+'"):
         assert "repetition" in type_in(sandbox, line).output
     assert type_in(sandbox, "nats errors ls '^10059|[xy]\\+'").state == "done"
-    assert "10059" in str(sandbox.lab.run("nats errors ls 'stream.*found'"))
+    assert "10059" in str(sandbox.lab.run("nats errors ls '^100+59'"))
 
 
 def test_the_notebook_publishes_nothing_after_the_fault_that_ended_a_publisher(sandbox):

@@ -7,8 +7,8 @@ import nats
 import pytest
 
 from natslab import CommandError
-from natslab.course.playground.sale.game import STALLED
-from natslab.course.playground.sale.script import MAX_LAG, TIMES
+from natslab.course.playground.sale_game import STALLED
+from natslab.course.playground.sale_script import MAX_LAG, TIMES
 from natslab.loop import loop, run
 from tests.course.playground.playing import (
     get_controls,
@@ -83,7 +83,7 @@ def count_stored(playground):
 @pytest.fixture
 def selling(monkeypatch):
     """A running sale with a good design, which a busy machine does not end."""
-    monkeypatch.setattr("natslab.course.playground.sale.script.MAX_LAG", 60)
+    monkeypatch.setattr("natslab.course.playground.sale_script.MAX_LAG", 60)
     with playing(5) as playground:
         build(playground, GOOD)
         start_sale(playground)

@@ -306,7 +306,7 @@ def test_a_message_from_another_client_is_counted_apart():
     game.feed(Pub(id="typed", client="you", subject="orders.new", payload=b"1"))
     game.feed(Recv(id="typed", client="a", sid=1, subject="orders.new"))
     game.work("a", "started", "finished", id="typed")
-    assert (game.met, game.counts) == ([], {"not from the shop": 1})
+    assert (game.met, game.counts) == ([], {"not from the shop": 1})  # not a message
 
 
 def test_every_goal_names_a_section_of_a_lesson():

@@ -5,10 +5,10 @@ from dataclasses import replace
 import pytest
 
 from natslab.course.playground.levels import PACKERS
-from natslab.course.playground.sale.apps import Worker
-from natslab.course.playground.sale.design import Design
-from natslab.course.playground.sale.judge import LIMIT, Judge
-from natslab.course.playground.sale.verdict import HINTS, Scorer
+from natslab.course.playground.sale_apps import Worker
+from natslab.course.playground.sale_design import Design
+from natslab.course.playground.sale_judge import LIMIT, Judge
+from natslab.course.playground.sale_verdict import HINTS, Scorer
 from natslab.tape.event import Conn, Deliver, Mark, Pub, Snap, Store
 from natslab.tape.ledger.fold import apply_event
 from natslab.tape.ledger.records import Ledger

@@ -10,7 +10,7 @@ from natslab._util.text import pluralize
 from natslab.clients.jsapi import Api
 from natslab.course.playground.crew import Crew
 from natslab.course.playground.levels import BILLING, PACKERS
-from natslab.course.playground.sale.apps import Worker
+from natslab.course.playground.sale_apps import Worker
 
 Config = dict[str, Any]
 

@@ -8,6 +8,7 @@ from functools import partial
 
 from natslab._util.escaping import one_line, shell_word
 from natslab._util.subjects import matches
+from natslab.course.playground import sale_apps as apps
 from natslab.course.playground.actions import (
     Action,
     list_numbers,
@@ -19,7 +20,6 @@ from natslab.course.playground.changed_lines import read_line
 from natslab.course.playground.crew import Crew
 from natslab.course.playground.levels import BILLING, PACKERS, get_level
 from natslab.course.playground.orders import GROUP, STREAM
-from natslab.course.playground.sale import apps
 from natslab.tape.ledger.records import Ledger
 
 [SUBJECT] = get_level(5).shop.subjects

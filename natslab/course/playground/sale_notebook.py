@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 from typing import Any
 
+from natslab.course.playground import sale_apps as apps
 from natslab.course.playground.cells import (
     assemble_notebook,
     format_magic,
@@ -13,8 +14,7 @@ from natslab.course.playground.cells import (
     select_imports,
 )
 from natslab.course.playground.levels import BILLING
-from natslab.course.playground.sale import apps
-from natslab.course.playground.sale.design import Config, Design
+from natslab.course.playground.sale_design import Config, Design
 
 _START = """
 

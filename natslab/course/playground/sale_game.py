@@ -9,6 +9,8 @@ from typing import TYPE_CHECKING, Any
 
 from msgspec.structs import replace
 
+from natslab.course.playground import sale_notebook as notebook
+from natslab.course.playground import sale_script as script
 from natslab.course.playground.actions import Action
 from natslab.course.playground.console import Console
 from natslab.course.playground.crew import Crew
@@ -16,11 +18,10 @@ from natslab.course.playground.game import Game, start_lab
 from natslab.course.playground.goals import SURVIVE
 from natslab.course.playground.levels import Level
 from natslab.course.playground.panel import Bar, Control, Panel, Run, Sale
-from natslab.course.playground.sale import notebook, script
-from natslab.course.playground.sale.controls import describe_unused, list_design_actions
-from natslab.course.playground.sale.design import Design, build_design, read_design
-from natslab.course.playground.sale.judge import LIMIT, Judge
-from natslab.course.playground.sale.verdict import Scorer
+from natslab.course.playground.sale_controls import describe_unused, list_design_actions
+from natslab.course.playground.sale_design import Design, build_design, read_design
+from natslab.course.playground.sale_judge import LIMIT, Judge
+from natslab.course.playground.sale_verdict import Scorer
 from natslab.course.playground.saved_goals import SavedGoals
 from natslab.errors import CommandError, NatslabError
 from natslab.loop import loop, run

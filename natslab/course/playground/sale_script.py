@@ -9,7 +9,7 @@ import nats.errors
 
 from natslab.course.playground.crew import Crew
 from natslab.course.playground.levels import BILLING
-from natslab.course.playground.sale.judge import LIMIT, Judge
+from natslab.course.playground.sale_judge import LIMIT, Judge
 
 # All times are in seconds; those of orders and troubles count from the first order.
 TIMES = (*(n / 2 for n in range(8)), *(4 + n / 4 for n in range(24)), *(10 + n / 2 for n in range(30)))

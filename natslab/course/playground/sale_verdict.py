@@ -10,9 +10,9 @@ from msgspec.structs import replace
 from natslab._util.escaping import one_line
 from natslab.course.playground.levels import BILLING, PACKERS
 from natslab.course.playground.panel import Bar, OrderState, Run
-from natslab.course.playground.sale.apps import Worker
-from natslab.course.playground.sale.judge import LIMIT, Judge, SaleOrder, Step
-from natslab.course.playground.sale.script import CRASH_LENGTH
+from natslab.course.playground.sale_apps import Worker
+from natslab.course.playground.sale_judge import LIMIT, Judge, SaleOrder, Step
+from natslab.course.playground.sale_script import CRASH_LENGTH
 from natslab.tape.ledger.records import WAITING, Ledger
 
 #: For each cause of a failure: a question that leads to its remedy, and the remedy.

@@ -6,7 +6,7 @@ from dataclasses import dataclass, field
 
 from natslab.course.playground.levels import BILLING
 from natslab.course.playground.orders import SHOP
-from natslab.course.playground.sale.design import Design
+from natslab.course.playground.sale_design import Design
 from natslab.tape.client_reports import WorkReport, decode_work
 from natslab.tape.event import Conn, Deliver, Event, Many, Mark, Pub, Recv, Snap, Store
 
