@@ -156,6 +156,7 @@ class SaleGame(Game):
         except (script.Stalled, NatslabError):
             unscored = STALLED
         finally:
+            stage.lab.hub.flush()  # late work may just have ended
             if judge.interference:
                 unscored = f"This run is not scored, because {judge.interference} during it."
             scorer = Scorer(judge, stage.ledger, stage.lab.tape.now(), is_over=not unscored)
@@ -188,8 +189,10 @@ class SaleGame(Game):
 
     def build_panel(self) -> Panel:
         """Return the table of the latest runs, and the chart of the last."""
-        stage, sale, runs, bars, now = self._stage, self._script, list(self._runs), self._bars, None
-        if (judge := stage.judge) and sale:
+        stage = self._stage
+        judge = stage.judge  # first, because a sale that ends stores its row before it lets the judge go
+        sale, runs, bars, now = self._script, list(self._runs), self._bars, None
+        if judge and sale:
             scorer = Scorer(judge, stage.ledger, stage.lab.tape.now(), is_over=False)
             runs, bars, now = [*runs, scorer.build_run()], scorer.list_bars(sale.began), round(sale.now, 1)
         # The band begins at the bar of the order that the packer holds.

@@ -42,7 +42,7 @@ def check_designs(names, monkeypatch):
         with playing(5) as playground:
             build(playground, commands)
             row = run_sale(playground)
-            witness, (incomplete, repeated, longest) = counts[playground.lab]
+            witness, (incomplete, repeated, longest) = wait(playground, lambda: counts.get(playground.lab))
             assert row.state == ("failed" if cause else "passed"), row
             assert (cause or f"All {len(TIMES)} orders") in row.verdict
             assert playground.goals[0].met == (not cause) == (not row.hints)
