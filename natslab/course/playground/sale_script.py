@@ -20,6 +20,7 @@ CRASH_AFTER, CRASH_LENGTH = 0.3, 3.0
 OUTAGE = 19.25, 23.25  # between two orders
 LEAD_IN = 1.0  # for the workers to subscribe, and the picture to appear
 MAX_LAG = 0.5  # in one stall; a fifth of it if the lag persists
+_MAX_OUTAGE_LAG = 0.15
 _PERIOD = 0.02
 
 
@@ -40,6 +41,7 @@ class Script:
         self._crew, self._judge, self._tape = crew, judge, crew.lab.tape
         self.began = self._tape.now() + LEAD_IN
         self.crashed_at = TIMES[CRASH_ORDER - 1] + CRASH_AFTER
+        self._lateness = 0.0  # of the latest order
 
     @property
     def now(self) -> float:
@@ -71,6 +73,7 @@ class Script:
     async def _sell(self) -> None:
         for moment in TIMES:
             await self._sleep_until(moment)
+            self._lateness = self.now - moment
             self._crew.send_order()
         await self._sleep_until(LENGTH)
         calm_since = self.now
@@ -99,9 +102,17 @@ class Script:
 
     async def _outage(self) -> None:
         await self._sleep_until(OUTAGE[0])
+        lateness = self._lateness + self.now - OUTAGE[0]
         while BILLING in self._judge.working:
             await self._look()
+        began = self.now
         await self._crew.disconnect(BILLING)
+        lateness += self.now - began
+        await self._look()
+        # Billing must leave between two orders, or its ack wait would decide the sale by chance.
+        latest = list(self._judge.orders.values())[-2:]
+        if lateness > _MAX_OUTAGE_LAG and not all(order.billing.finished for order in latest):
+            raise Stalled
         await self._sleep_until(OUTAGE[1])
         await self._crew.start(BILLING)
 

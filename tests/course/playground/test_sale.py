@@ -8,7 +8,7 @@ import pytest
 
 from natslab import CommandError
 from natslab.course.playground.sale_game import STALLED
-from natslab.course.playground.sale_script import MAX_LAG, TIMES
+from natslab.course.playground.sale_script import MAX_LAG, OUTAGE, TIMES
 from natslab.loop import loop, run
 from tests.course.playground.playing import (
     get_controls,
@@ -143,6 +143,17 @@ def test_a_stall_ends_the_sale_without_a_score_and_the_next_run_has_no_old_order
         wait(playground, lambda: (sale := playground.build_panel().sale).bars or sale.now is None)
         loop().post(time.sleep, 2 * MAX_LAG)
         assert wait_for_verdict(playground).verdict == STALLED and not playground.goals[0].met
+
+
+@pytest.mark.soak
+def test_a_short_stall_as_billing_leaves_does_not_fail_a_good_design():
+    with playing(5) as playground:
+        build(playground, GOOD)
+        start_sale(playground)
+        delay = OUTAGE[0] - 0.35 - playground.game._script.now  # the stall holds up the order before it
+        loop().post(loop().asyncio.call_later, delay, time.sleep, 0.36)
+        row = wait_for_verdict(playground)
+        assert row.state == "passed" or row.verdict == STALLED, row.verdict
 
 
 def test_clicks_build_a_design_whose_notebook_runs(tmp_path):

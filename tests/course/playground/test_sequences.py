@@ -99,10 +99,12 @@ def play(seed, steps, find_witness):
                 "stored twice": count_repeats(stored),
             }
 
+        def agrees():
+            counts = get_counts(playground)
+            return all(counts.get(label, count) == count for label, count in expect().items())
+
         try:
-            wait(
-                playground, lambda: not witness.in_hand and get_counts(playground).items() <= expect().items()
-            )
+            wait(playground, lambda: not witness.in_hand and agrees())
         except AssertionError as error:
             error.add_note(f"The witness has {expect()}.")
             raise
