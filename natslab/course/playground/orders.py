@@ -71,6 +71,7 @@ class Order:
     backlog: int = 0  # the orders that waited in the receivers' buffers then
     attempts: int = 0  # to send it
     is_sent: bool = False
+    is_traced: bool = False
     is_routed: bool = False  # its trace is complete
     absent: list[Receiver] = field(default_factory=list)  # when it was published
     targets: list[Receiver] = field(default_factory=list)  # to which the server has sent it
@@ -203,6 +204,7 @@ class OrderBook:
 
     def _on_publish(self, order: Order, event: Pub) -> None:
         order.subject, self._messages[event.id] = event.subject, order
+        order.is_traced = event.traced
         order.keys.add(event.id)
         order.absent = [each for each in self.receivers.values() if not each.is_alive]
         order.backlog = sum(self.list_backlogs())
@@ -314,7 +316,7 @@ class OrderBook:
         order.failures[Delivery(_get_key(job), job.attempt)] = packer.name
         order.is_abandoned |= job.state != "dropped"
         if not job.seq:
-            order.is_routed = True  # no trace reports that if a stream stores the order too
+            order.is_routed |= not order.is_traced  # as when a stream stores the order too
             others = f"{packer.died_with} orders, among them " * (packer.died_with > 1)
             cause = f"died while it held {others}order {order.number}"
             if job.state == "dropped":

@@ -176,6 +176,17 @@ def test_orders_must_wait_at_a_slowed_packer_beside_a_live_member_of_the_group(s
     assert game.met == met
 
 
+@pytest.mark.parametrize(("traced", "counts"), [(True, {}), (False, {"lost": 1})])
+def test_a_dropped_order_is_lost_only_when_its_trace_names_no_other_packer(traced, counts):
+    game = Game(2, "a", "b")
+    game.work("shop", "sending", id="m1", number=1)
+    game.feed(Pub(id="m1", client="shop", subject="orders.new", traced=traced))
+    game.work("shop", "sent", number=1)
+    game.feed(Recv(id="m1", client="a", sid=1, subject="orders.new"))
+    game.work("a", "dropped", id="m1")
+    assert game.counts == counts
+
+
 def test_a_full_buffer_is_no_crash():
     game = Game(2, "a")
     game.publish(1, "a")
