@@ -1,4 +1,4 @@
-"""What the levels and the sandbox have in common."""
+"""The base class of the levels and the sandbox."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What a page shows around the playground's picture. labextension/src/playground/wire.ts mirrors it."""
+"""The data that a page shows around the picture. labextension/src/playground/wire.ts mirrors it."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What has become of each order of a sale: a pure fold of the tape."""
+"""Track the outcome of each order of a sale: a pure fold of the tape."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the playground's command line accepts, without running it."""
+"""Parsing, refusal and completion of the lines that are typed in the playground."""
 
 import random
 
