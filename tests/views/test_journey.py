@@ -159,7 +159,7 @@ def test_exported_message_is_not_a_loss(lab: Lab) -> None:
 
 
 @pytest.mark.slow
-def test_no_interest_names_the_closest_subscriber(lab: Lab) -> None:
+def test_no_interest_names_the_closest_subscriber(lab: Lab, wait_for: Callable[..., float]) -> None:
     no_interest = ([], [("n1", "interest")])
     state = traced(lab, "lima.orders", "nats pub lima.orders x")
     assert outcome(state) == no_interest and mentions(described(state), "n1")
@@ -169,6 +169,8 @@ def test_no_interest_names_the_closest_subscriber(lab: Lab) -> None:
     late = client(lab, "late", "guest", sub="oslo")
     assert snapshotted(listeners(traced(lab, "oslo"))["late"])[0] == "passed"
     lab.do(late.close())
+    # The server reads each connection by itself, and delivers to this one until it has read its end.
+    wait_for(lambda: "late" not in [c.get("name") for c in lab.server("n1").report("connz")["connections"]])
     state = traced(lab, "oslo", "nats pub oslo x")
     assert outcome(state) == no_interest and mentions(described(state), "late")
 
