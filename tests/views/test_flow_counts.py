@@ -210,7 +210,9 @@ def test_receivers_dot_turns_green_only_if_its_ack_can_arrive(leader, colour):
 
 def test_pattern_becomes_a_lower_bound_when_a_subject_below_it_is_retired():
     system = System()
-    for subject in ("home.orders", "home.*", *"abcdefghi"):
+    system.publish("home.orders", "w")
+    system.add(Many(way="pub", client="shop", subject="home.*", count=2))
+    for subject in "abcdefghi":
         system.publish(subject, "w")
     assert_counts(system.events)
 

@@ -62,6 +62,33 @@ def test_subscription_that_serves_several_rows_is_named_once():
     assert texts[:2] == ["a.x", "a.y"] and mentions(texts[2], "a.*") and len(texts) == 3
 
 
+def list_sent_lines(system):
+    return [m.runs[0][0] for key, m in system.check().items() if key.startswith("sender/shop/line")]
+
+
+def test_a_published_wildcard_is_a_subject_of_its_own():
+    system = System().connect("w", "a.x")
+    system.publish("a.*")
+    system.publish("a.x", "w")
+    assert list_sent_lines(system) == ["a.'*'", "a.x"]
+    assert keyed(system.draw())["subject/a.'*'"].opens == ["routing", "a.*"]
+
+
+def test_a_subject_is_listed_once_if_its_stream_came_later():
+    system = System()
+    system.publish("S.new")
+    texts = list_sent_lines(system.create().store())
+    assert len(texts) == 2 and texts.count("S.new") == 1
+
+
+def test_a_travelling_dot_passes_above_the_stored_ones():
+    scene = System().create().store().store().store().draw()
+    stored, way = keyed(scene)["msg/S/2"], path_points(scene.flights[-1].d)
+    (before, y), (after, same_y) = way[-3:-1]
+    assert before < stored.x < after and y == same_y < stored.y - 20
+    assert way[-1] == (keyed(scene)["msg/S/3"].x, stored.y)
+
+
 def test_headline_names_only_the_latest_exchange():
     system = System()
     system.publish("news", "reader", by="editor")

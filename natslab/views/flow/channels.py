@@ -37,8 +37,20 @@ def generalize(subjects: list[str]) -> str:
     return ".".join(tokens)
 
 
+def quote_wildcards(subject: str) -> str:
+    """Return a message's subject as a pattern that matches no other. In it, `*` and `>` are plain tokens."""
+    if "*" not in subject and ">" not in subject:
+        return subject
+    return ".".join(f"'{token}'" if token in ("*", ">") else token for token in subject.split("."))
+
+
+def unquote_wildcards(pattern: str) -> str:
+    """Undo `quote_wildcards`."""
+    return ".".join(token[1] if token in ("'*'", "'>'") else token for token in pattern.split("."))
+
+
 def format_sent(pattern: str) -> str:
-    """Return published subjects with "…" for each wildcard, because nobody publishes to a wildcard."""
+    """Return a pattern of published subjects with "…" for each wildcard, which nobody has published to."""
     text = ".".join("…" if token in ("*", ">") else token for token in pattern.split("."))
     return re.sub(r"…(\.…)+", "…", text)
 

@@ -14,7 +14,7 @@ from natslab.views._consumer_rows import draw_heading
 from natslab.views._contract import describe_outage
 from natslab.views.flow.belt import draw_belt, draw_consumers, find_latest_trip
 from natslab.views.flow.boxes import draw_frame, fit_subject
-from natslab.views.flow.channels import OTHERS, format_sent
+from natslab.views.flow.channels import OTHERS, format_sent, unquote_wildcards
 from natslab.views.flow.dots import draw_dot, name_message
 from natslab.views.flow.layout import LINE, SMALL_LINE, Box, Plan, Row
 from natslab.views.flow.plan import format_total, list_faults
@@ -124,7 +124,7 @@ def _draw_subject(options: Options, row: Row) -> Mark:
         if has_replies
         else ["queue", channel.queue]
         if channel.queue
-        else ["routing", channel.name]
+        else ["routing", unquote_wildcards(channel.name)]
     )
     return pen.group(f"Core NATS passes on {short_name(name, 80)} without storing it.", opens=opens)
 

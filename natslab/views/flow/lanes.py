@@ -340,6 +340,7 @@ class _Side:
         """Add a sender's lines to its box, and return the index of the first for each row."""
         starts, ends = {}, self.ends[client.name]
         shared = {}
+        stored = {subject for key in ends for subject in self.rows[key].channel.senders[client.name].subjects}
         for key, count in ends.items():
             channel = self.rows[key].channel
             edge, starts[key] = channel.senders[client.name], len(part.lines)
@@ -348,7 +349,10 @@ class _Side:
                 if not count:
                     shared[key] = stream
                     continue
-            counts = edge.subjects if channel.kind == "stream" else {channel.name: count}
+            name = (
+                "not stored" if channel.name in stored else channel.name
+            )  # its stream came later, or has gone
+            counts = edge.subjects if channel.kind == "stream" else {name: count}
             part.lines += list_shares(self.state, counts, count, edge, self.limit) + list_notes([edge])
         for key, stream in shared.items():
             texts = [text for text, _, _ in part.lines]

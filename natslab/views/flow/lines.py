@@ -19,6 +19,7 @@ from natslab.views.flow.lanes import is_subscribed
 from natslab.views.flow.layout import HEAD, Box, Part, Plan, Row
 from natslab.views.flow.state import BLUR_RATE, Channel, Client, State, Trip
 
+_HOP = 22.0  # height at which a travelling dot leaves the numbers below it legible
 _SENDER_LEGS = ("send", "answer", "drop")
 _ACK_COLOURS = {"ack": "done", "nak": "retry", "term": "dead", "wpi": "flight"}
 
@@ -202,7 +203,7 @@ def _route_trip(
     if row.channel.kind == "subject" and not plan.replicas:
         inside = [(plan.hub.right - 30, y)]  # a core message's legs meet there
     elif row.has_belt and not plan.replicas and (trip.kind == "send" or seq in row.sequences):
-        inside = [(locate_slot(row, seq), y)]
+        inside = _hop_over_dots(row, seq, y, is_left=trip.kind == "send")
     if trip.kind == "drop":
         turn = plan.hub.right - 30, row.box.y + row.box.port
         if not plan.has_lanes:
@@ -217,7 +218,16 @@ def _route_trip(
         return _format_curve(line[::-1], [(row.box.right, y)] * bool(inside)), line[0]
     if not (plan.is_stacked or part.is_compact):
         line = [*line, (part.box.x if trip.is_queued else locate_dot(part), part.box.y + HEAD / 2)]
-    return _format_curve(line, inside), line[-1]
+    return _format_curve(line, inside[::-1]), line[-1]
+
+
+def _hop_over_dots(row: Row, seq: int, y: float, *, is_left: bool) -> list[Point]:
+    """Return the way from a row's left or right edge to a message's place, above the dots in between."""
+    x, side = locate_slot(row, seq), 1 if is_left else -1
+    others = [each for each in (locate_slot(row, other) for other in row.sequences) if (x - each) * side > 0]
+    if not others:
+        return [(x, y)]
+    return [(others[0 if is_left else -1] - side * _HOP / 2, y - _HOP), (x - side * _HOP, y - _HOP), (x, y)]
 
 
 def _draw_flight(state: State, plan: Plan, key: str, trip: Trip, d: str, end: Point) -> Flight:

@@ -27,6 +27,7 @@ from natslab.views.flow.channels import (
     generalize,
     is_inbox,
     is_plumbing,
+    quote_wildcards,
 )
 from natslab.views.flow.clients import accept_item, mark_throttled, on_response
 from natslab.views.flow.consumers import choose_consumer
@@ -107,7 +108,8 @@ def _count_sent(state: State, channel: Channel, sent: Message | Many, count: int
     edge.add(sent.t, count)
     channel.is_sampled |= isinstance(sent, Many)
     if channel.kind == "stream":
-        _count_subject(edge.subjects, _strip_bucket(sent.subject), count)
+        subject = sent.subject if isinstance(sent, Many) else quote_wildcards(sent.subject)
+        _count_subject(edge.subjects, _strip_bucket(subject), count)
     return edge
 
 
@@ -153,7 +155,7 @@ def _retract(state: State, message: Message, key: str) -> None:
         return
     edge.count -= 1
     channel.requests -= message.is_request
-    _count_subject(edge.subjects, _strip_bucket(message.subject), -1)
+    _count_subject(edge.subjects, _strip_bucket(quote_wildcards(message.subject)), -1)
     if edge.count <= 0:
         del channel.senders[message.client]
     if channel.kind == "subject" and not (channel.senders or channel.receivers):
@@ -166,7 +168,8 @@ def _send_to_stream(state: State, message: Message, stream: str) -> None:
         if message.stream:
             _retract(state, message, f"stream/{message.stream}")
         elif message.is_core:
-            key = find_subject(state, client_account(state, message.client), message.subject) or OTHERS
+            account = client_account(state, message.client)
+            key = find_subject(state, account, quote_wildcards(message.subject)) or OTHERS
             if not message.is_received:
                 _retract(state, message, key)
                 message.is_core = message.is_request = False
@@ -178,7 +181,7 @@ def _send_to_stream(state: State, message: Message, stream: str) -> None:
 
 def _send_to_subject(state: State, message: Message) -> str:
     """Count a message on its subject, once, and return the key of that channel."""
-    key = ensure_subject(state, message.client, message.subject)
+    key = ensure_subject(state, message.client, quote_wildcards(message.subject))
     if not message.is_core:
         message.is_core = True
         _send(state, message, key)
@@ -228,7 +231,8 @@ def on_receive(state: State, event: Recv) -> None:
         return
     if message and event.reply:  # an import replaces the reply subject
         remember(state.requests, event.reply, message.id, MAX_HELD)
-    key = _send_to_subject(state, message) if message else ensure_subject(state, event.client, event.subject)
+    subject = quote_wildcards(event.subject)
+    key = _send_to_subject(state, message) if message else ensure_subject(state, event.client, subject)
     _count_interest(state, event.client, str(event.sid), event.pattern or event.subject, event.queue, 1)
     _deliver(state, event, key, message or Message(event.id, "", event.subject))
 
@@ -498,7 +502,7 @@ def on_receipt(state: State, receipt: Receipt, event: Event) -> None:
         edge.add(event.t, receipt.messages, text)
     if isinstance(event, Deliver):
         if event.subject and not channel.is_bucket:
-            _count_subject(edge.subjects, event.subject, receipt.messages)
+            _count_subject(edge.subjects, quote_wildcards(event.subject), receipt.messages)
         name, message = _name_delivery(event), f"{event.stream} {event.seq}"
         trip = Trip("deliver", client.name, f"stream/{event.stream}", event.t, message, seq=event.seq)
         trip._consumer_name = event.consumer
