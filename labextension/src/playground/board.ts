@@ -74,6 +74,7 @@ export class Board {
       this.followFrame(message as FromKernel);
     };
     model.on('msg:custom', follow);
+    this.el.addEventListener('scroll', this.requestPlacement, { capture: true, passive: true });
     const observer = new ResizeObserver(this.requestPlacement);
     observer.observe(this.el);
     signal.addEventListener('abort', () => {
@@ -162,9 +163,13 @@ export class Board {
     this.placement ||= requestAnimationFrame(() => {
       this.placement = 0;
       const toScreen = this.el.querySelector<SVGGElement>('.nl-world')?.getScreenCTM();
-      if (toScreen) {
+      const frame = this.el.querySelector('.nl-body > .nl-scroll')?.getBoundingClientRect();
+      if (toScreen && frame) {
         const { left, top } = this.el.getBoundingClientRect();
-        this.controls.place(this.slots, new DOMMatrix().translate(-left, -top).multiply(toScreen));
+        const { d: scale, f: offset } = toScreen;
+        const isInSight = ({ y, h }: Slot): boolean =>
+          scale * y + offset >= frame.top && scale * (y + h) + offset <= frame.bottom;
+        this.controls.place(this.slots, new DOMMatrix().translate(-left, -top).multiply(toScreen), isInSight);
       }
     });
   };

@@ -15,6 +15,9 @@ export class Controls {
   /** The place of the sale's button, which is not on the board. */
   readonly sale = h('fieldset', { class: 'pg-run' });
 
+  /** Controls that belong beside the picture. */
+  readonly side = h('fieldset', { class: 'pg-extras' });
+
   private isLocked = false;
   private rows = new Map<string, HTMLElement>(); // by slot
   private inputs = new Map<string, Input>();
@@ -28,7 +31,7 @@ export class Controls {
     const boxes = new Map<string, HTMLElement>();
     const rows = new Map<string, HTMLElement>();
     let loose: HTMLElement[] = [];
-    for (const slot of new Set(['sale', ...controls.map(control => control.slot)])) {
+    for (const slot of new Set(['sale', 'side', ...controls.map(control => control.slot)])) {
       const members = controls.filter(control => control.slot === slot);
       const elements = members.map((control, i) => {
         // Restart takes over the element of Kill, and with it the keyboard's focus.
@@ -45,10 +48,10 @@ export class Controls {
       }
       if (slot.startsWith('row/')) {
         rows.set(slot, this.rows.get(slot) ?? h('div', { class: 'pg-group', 'data-slot': slot }));
-      } else if (slot !== 'sale') {
+      } else if (slot !== 'sale' && slot !== 'side') {
         boxes.set(slot, this.boxes.get(slot) ?? h('div', { class: 'pg-slot', 'data-slot': slot, hidden: true }));
       }
-      setChildren(boxes.get(slot) ?? rows.get(slot) ?? this.sale, elements);
+      setChildren(boxes.get(slot) ?? rows.get(slot) ?? this[slot === 'sale' ? slot : 'side'], elements);
     }
     setChildren(this.row, [...rows.values(), ...loose]);
     this.rows = rows;
@@ -57,12 +60,12 @@ export class Controls {
     this.boxes = boxes;
   }
 
-  /** Move the controls onto their slots; `matrix` maps the picture's units to the overlay's parent. */
-  place(slots: ReadonlyMap<string, Slot>, matrix: DOMMatrix): void {
+  /** Move the controls onto those slots that are in sight; `matrix` maps the picture's units to the overlay's parent. */
+  place(slots: ReadonlyMap<string, Slot>, matrix: DOMMatrix, isInSight: (slot: Slot) => boolean): void {
     this.overlay.style.transform = matrix.toString();
     for (const [name, box] of this.boxes) {
       const slot = slots.get(name);
-      box.hidden = !slot;
+      box.hidden = !slot || !isInSight(slot);
       if (slot) {
         setAttr(box, 'style', `left:${slot.x}px;top:${slot.y}px;width:${slot.w}px;height:${slot.h}px`);
       }
@@ -70,7 +73,7 @@ export class Controls {
   }
 
   setEnabled(isEnabled: boolean): void {
-    this.overlay.disabled = this.sale.disabled = !isEnabled;
+    this.overlay.disabled = this.sale.disabled = this.side.disabled = !isEnabled;
     this.setLocked(this.isLocked);
   }
 

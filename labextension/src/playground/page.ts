@@ -57,6 +57,7 @@ export class Page {
     );
     this.side = new Side({
       runButton: this.board.controls.sale,
+      controls: this.board.controls.side,
       reset: () => this.openLevel(this.level),
       next: () => this.openLevel(Number(this.level) + 1),
       finish: () => this.showEnding(true),

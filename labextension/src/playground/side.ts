@@ -9,6 +9,8 @@ import type { Example, Panel } from './wire';
 export interface SideOptions {
   /** The element that has the sale's own control. */
   runButton: HTMLElement;
+  /** The element that has a level's other controls for this panel. */
+  controls: HTMLElement;
   reset: () => unknown;
   next: () => unknown;
   finish: () => unknown;
@@ -50,7 +52,7 @@ export class Side {
     setText(this.title, sale ? goals[0].text : goals.length ? 'Goals' : 'Sandbox');
     setText(this.intro, panel.intro);
     setText(this.warning, panel.warning);
-    setChildren(this.el, [this.header, this.intro, section, this.warning]);
+    setChildren(this.el, [this.header, this.intro, this.options.controls, section, this.warning]);
   }
 
   private createExample({ title, text, commands }: Example, index: number): HTMLElement {

@@ -19,6 +19,7 @@ class Control(msgspec.Struct, kw_only=True, frozen=True):
     label: str  # short, such as "Kill" or "ack wait"
     title: str = ""  # its full name, such as "Kill packer-2"
     #: In the picture: "client/NAME", "sender/NAME", "server/NAME" or "add". Below it: "" or "row/NAME".
+    #: Beside it: "side" or "sale".
     slot: str = ""
     value: str = ""  # as displayed, such as "5 s"
     options: tuple[str, ...] = ()  # a slider's stops in order, the choices, or a field's suggestions

@@ -9,12 +9,7 @@ from typing import Any
 
 from natslab._util.escaping import shell_word
 from natslab._util.text import pluralize
-from natslab.course.playground.actions import (
-    Action,
-    list_server_repairs,
-    make_button,
-    make_fill,
-)
+from natslab.course.playground.actions import Action, make_button, make_fill
 from natslab.course.playground.console import Console
 from natslab.course.playground.game import Game, start_lab
 from natslab.course.playground.panel import Control, Example, Panel
@@ -80,13 +75,25 @@ class Sandbox(Game):
         """Return the buttons that fill in commands, the choice of servers, and those of the clients."""
         count = 3 if len(self.lab.fleet.servers) == 1 else 1
         label = f"Reset to {pluralize(count, 'server')}"
-        size = Control(key=f"servers/{count}", kind="button", label=label, title=f"{label}, and start empty")
+        title = f"{label}, and start empty"
+        size = Control(key=f"servers/{count}", kind="button", label=label, title=title, slot="side")
         resize = Action(size, perform=lambda _: self._resize(count))
         return [
             *self._list_fills(),
-            *(list_server_repairs(self.lab) or [resize]),
+            *self._list_server_actions(),
+            resize,
             *self._list_client_actions(),
         ]
+
+    def _list_server_actions(self) -> Iterator[Action]:
+        """Yield Kill or Restart for each server."""
+        servers = dict(self.lab.fleet.servers)
+        force = " --force" * (sum(server.state == "up" for server in servers.values()) == 1)
+        for name, server in servers.items():
+            if server.state == "up":
+                yield make_button("Kill", name, f"kill {name}{force}")
+            else:
+                yield make_button("Restart", name, f"restart {name}")
 
     def _resize(self, servers: int) -> None:
         previous, self.lab = self.lab, start_lab(servers)
@@ -118,6 +125,8 @@ class Sandbox(Game):
             slot = f"{'client' if entry.job else 'sender'}/{name}"
             stop = make_button("Stop", name, "", slot, title=f"Stop {name}: end its command in good order")
             yield stop._replace(perform=partial(self._stop_entry, entry.id))
+            if name in self.lab.fleet.servers:  # `kill` would take the server
+                continue
             kill = f"kill {'-- ' * name.startswith('-')}{shell_word(name)}"
             yield make_button(
                 "Kill", name, kill, slot, title=f"Kill {name}: drop its connection, as in a crash"

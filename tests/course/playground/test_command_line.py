@@ -111,7 +111,11 @@ def test_the_buttons_commands_fit_together_on_three_servers(sandbox):
     sandbox.type([get_controls(sandbox)["fill/publisher"].value])
     wait(sandbox, lambda: sandbox.lab.run("consumer info ORDERS packers").json()["ack_floor"]["stream_seq"])
     killable = {key for key in get_controls(sandbox) if key.startswith("kill/")}
-    assert killable == {f"kill/{n}" for n in ("packer-1", "packer-2", "audit-1", "desk-1", "shop-1")}
+    clients = ("packer-1", "packer-2", "audit-1", "desk-1", "shop-1")
+    assert killable == {f"kill/{name}" for name in (*clients, *sandbox.lab.servers)}
+    for key, state in (("kill/n2", "down"), ("restart/n2", "up")):
+        use(sandbox, key)
+        assert sandbox.lab.fleet.servers["n2"].state == state
 
 
 def test_the_examples_work_and_their_notebook_has_only_what_succeeded(sandbox, tmp_path):
