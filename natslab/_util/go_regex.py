@@ -46,7 +46,7 @@ def compile_go_regex(text: str, *, ignore_case: bool = False) -> re.Pattern[str]
     Raises ValueError, with the reason, if the expression is invalid or cannot be translated.
     """
     if IS_UNTRUSTED.get() and any(part[0][0] in "(*+?{" for part in _PART.finditer(text)):
-        raise ValueError("groups and repetition, such as (a|b) and .*, are not available here")
+        raise ValueError("( * + ? and {n} are available here only as plain characters, after a backslash")
     return _compile(text, ignore_case)
 
 

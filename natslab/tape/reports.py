@@ -104,6 +104,7 @@ class ConsumerConfig(msgspec.Struct):
     deliver_group: str = ""
     idle_heartbeat: float = 0
     inactive_threshold: float = 0
+    durable_name: str = ""
     mem_storage: bool = False
     direct: bool = False  # this or `sourcing`: the server's own, for a mirror or a source
     sourcing: bool = False

@@ -138,6 +138,10 @@ def team(context: Context, name: str, read: str | None, ack: str | None, size: i
     if size and name == BILLING:
         raise CommandError("Billing is always one client.", "Leave --size out.")
     members = PACKERS if name == GROUP else (BILLING,)
+    for server in (each for each in crew.lab.fleet.servers.values() if each.state != "up"):
+        raise CommandError(
+            f"The server {server.name} is {server.state}.", f"Run: %natslab restart {server.name}"
+        )
     source = _parse_source(crew, read) if read is not None else None
     for worker in (crew.settings[member] for member in members):
         worker.ack = ack or worker.ack

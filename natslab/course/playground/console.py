@@ -7,7 +7,7 @@ import itertools
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Literal
 
@@ -183,6 +183,21 @@ class Console:
     def record(self, text: str, command: Command | None = None) -> None:
         """Add an entry for a control: the command that it has run, or the line of code that it changed."""
         self._entries.append(Entry(next(self._ids), one_line(text, 9999), "done", command=command))
+
+    @contextlib.contextmanager
+    def recording(self, text: str, command: Command) -> Iterator[None]:
+        """Record a control's command before the block runs it, and withdraw it if that fails.
+
+        A command whose client it kills can then tell why it has ended.
+        """
+        self.record(text, command)
+        entry = self._entries[-1]
+        try:
+            yield
+        except BaseException:
+            with contextlib.suppress(ValueError):
+                self._entries.remove(entry)
+            raise
 
     def stop(self, entry_id: int) -> None:
         """Stop a running command or its job, without waiting. Any other entry is left alone."""

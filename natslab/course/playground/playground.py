@@ -121,11 +121,12 @@ class Playground:
         with lab.session.pinned(None):
             command = parse(line, python=False)
             assert isinstance(command, Command)
-            command.run()
-        if action.read_code:
-            self.console.record(action.read_code())
-        else:
-            self.console.record(line, command)
+            if action.read_code:
+                command.run()
+                self.console.record(action.read_code())
+            else:
+                with self.console.recording(line, command):
+                    command.run()
         if line.startswith("nats "):  # its control shows what the server reports
             lab.refresh()
         loop().post(lab.hub.flush)  # so that the picture responds before the next poll

@@ -55,14 +55,14 @@ def describe_unused(crew: Crew, ledger: Ledger, streams: dict[str, list[str]]) -
     read, consumers = [(worker.stream, worker.consumer) for worker in workers], _list_consumers(ledger)
     for _, name in (each for each in consumers if each not in read):
         return f"Nobody reads the consumer {one_line(name, 40)} yet. The menus below the chart offer it."
-    if streams and not consumers:
+    if streams and not consumers and not any(worker.consumer for worker in workers):
         return f"Nobody reads {one_line(next(iter(streams)), 40)} yet: a stream is read through a consumer."
     return ""
 
 
 def _list_consumers(ledger: Ledger) -> list[tuple[str, str]]:
-    """Return the stream and name of each consumer, except those that commands create for a moment."""
-    return [(c.stream, c.name) for c in tuple(ledger.consumers.values()) if not c._inactive_threshold]
+    """Return the stream and name of each consumer that is durable. Others belong to a command."""
+    return [(c.stream, c.name) for c in tuple(ledger.consumers.values()) if c._is_durable]
 
 
 def _list_fills(ledger: Ledger, streams: dict[str, list[str]]) -> list[Action]:

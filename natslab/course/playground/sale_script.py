@@ -110,8 +110,9 @@ class Script:
         lateness += self.now - began
         await self._look()
         # Billing must leave between two orders, or its ack wait would decide the sale by chance.
-        latest = list(self._judge.orders.values())[-2:]
-        if lateness > _MAX_OUTAGE_LAG and not all(order.billing.finished for order in latest):
+        billed = [bool(order.billing.finished) for order in self._judge.orders.values()]
+        could_bill_all = any(billed) and not self._judge.design.is_shared
+        if lateness > _MAX_OUTAGE_LAG and could_bill_all and not all(billed[-2:]):
             raise Stalled
         await self._sleep_until(OUTAGE[1])
         await self._crew.start(BILLING)

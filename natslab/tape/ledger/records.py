@@ -137,6 +137,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     _report_n: int = 0  # the position of its latest report
     _filter_subjects: list[str] = []  # as configured; `filters` leaves ">" out
     _inactive_threshold: float = 0  # seconds; 0 = it stays without clients
+    _is_durable: bool = False
     _evicted: int = 0  # the highest sequence whose cell was dropped from the history
     _reported_floor: int = 0
     _reported_dseq: int = 0

@@ -173,6 +173,7 @@ def _configure(ledger: Ledger, consumer: Consumer, config: ConsumerConfig) -> No
     consumer.ack_wait = config.ack_wait / 1e9 or 30.0
     consumer.backoff = [wait / 1e9 for wait in config.backoff or ()]
     consumer._inactive_threshold = config.inactive_threshold / 1e9
+    consumer._is_durable = bool(config.durable_name)
     consumer.max_deliver = config.max_deliver or -1
     consumer.limit = config.max_ack_pending or -1
     consumer.filters = [subject for subject in config.filters if subject != ">"]

@@ -57,6 +57,14 @@ def test_an_endless_command_holds_up_no_other_and_can_be_stopped(sandbox):
     assert endless.state == "stopped" and not sandbox.console.list_running()
 
 
+def test_a_busy_publisher_that_its_button_kills_has_not_failed(sandbox):
+    entry = sandbox.type(["nats pub a x --count 100000 --sleep 1ms --as s1"])
+    wait(sandbox, lambda: "kill/s1" in get_controls(sandbox))
+    use(sandbox, "kill/s1")
+    wait(sandbox, entry.returned.is_set)
+    assert entry.state == "stopped"
+
+
 def test_running_commands_are_limited_but_can_still_be_killed(sandbox, monkeypatch):
     monkeypatch.setattr(console, "MAX_RUNNING", 2)
     entries = [type_in(sandbox, f"nats sub a --as s{n}") for n in range(3)]
@@ -68,7 +76,7 @@ def test_running_commands_are_limited_but_can_still_be_killed(sandbox, monkeypat
 
 def test_a_pattern_that_could_take_for_ever_is_refused_here_only(sandbox):
     for line in ("nats errors ls '(.*)*!'", "nats events --filter 'a+'"):
-        assert "repetition" in type_in(sandbox, line).output
+        assert "backslash" in type_in(sandbox, line).output
     assert type_in(sandbox, "nats errors ls '^10059|[xy]\\+'").state == "done"
     assert "10059" in str(sandbox.lab.run("nats errors ls '^100+59'"))
 

@@ -146,14 +146,15 @@ def test_a_stall_ends_the_sale_without_a_score_and_the_next_run_has_no_old_order
 
 
 @pytest.mark.soak
-def test_a_short_stall_as_billing_leaves_does_not_fail_a_good_design():
+@pytest.mark.parametrize("is_good", [True, False])
+def test_a_short_stall_as_billing_leaves_neither_fails_a_good_design_nor_hides_a_bad_one(is_good):
     with playing(5) as playground:
-        build(playground, GOOD)
+        build(playground, [*GOOD, *["shop team billing --read ORDERS/packers"] * (not is_good)])
         start_sale(playground)
         delay = OUTAGE[0] - 0.35 - playground.game._script.now  # the stall holds up the order before it
         loop().post(loop().asyncio.call_later, delay, time.sleep, 0.36)
         row = wait_for_verdict(playground)
-        assert row.state == "passed" or row.verdict == STALLED, row.verdict
+        assert (row.state == "passed" or row.verdict == STALLED) if is_good else row.state == "failed", row
 
 
 def test_clicks_build_a_design_whose_notebook_runs(tmp_path):
@@ -193,10 +194,21 @@ def test_a_sale_cannot_start_while_a_worker_reads_a_deleted_consumer():
         assert not playground.build_panel().sale.runs
 
 
+def test_a_durable_consumer_is_offered_even_if_it_can_expire():
+    with playing(5) as playground:
+        build(
+            playground, [STREAM, "nats consumer add ORDERS brief --pull --defaults --inactive-threshold 1h"]
+        )
+        wait(
+            playground,
+            lambda: any("brief" in str(each.options) for each in get_controls(playground).values()),
+        )
+
+
 def test_a_change_of_source_without_a_server_removes_no_worker():
     with playing(5) as playground:
         build(playground, ["shop team packers --size 1", "kill n1"])
         assert type_in(playground, "shop team billing --read orders.new").state == "failed"
         assert get_controls(playground)["size/packers"].value == "1"
-        build(playground, ["restart n1", "shop team billing --read orders.new"])
-        assert playground.lab.hub.clients["billing"].is_connected
+        build(playground, ["restart n1"])
+        wait(playground, lambda: playground.lab.hub.clients["billing"].is_connected)
