@@ -5,8 +5,9 @@ from __future__ import annotations
 import sys
 import time
 
-#: Seconds by which nats-server's timestamps may be early, because Go reads the time of the last tick.
-SERVER_CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.0
+#: Seconds by which nats-server's timestamps may be early, because Go reads the time of the last tick. A
+#: browser makes its clock coarse on purpose, and each worker has its own.
+SERVER_CLOCK_STEP = 0.016 if sys.platform == "win32" else 0.003 if sys.platform == "emscripten" else 0.0
 
 
 def make_time_precise() -> None:

@@ -17,6 +17,8 @@ from typing import Any
 
 if sys.platform == "win32":
     from natslab._system import win32
+elif sys.platform == "emscripten":
+    from natslab._system.browser import processes
 
 MAX_SELECT = 500  # sockets; select() in Python on Windows takes 512
 
@@ -63,6 +65,8 @@ def new_event_loop() -> asyncio.AbstractEventLoop:
     """Return a new event loop. To start subprocesses from it, use `subprocesses`."""
     if sys.platform == "win32":
         return _WindowsLoop()
+    if sys.platform == "emscripten":
+        return processes.new_event_loop()
     return asyncio.new_event_loop()
 
 
@@ -70,7 +74,7 @@ def yield_cpu() -> None:
     """Let other processes run first; return at once if a core is idle."""
     if sys.platform == "win32":
         time.sleep(0)
-    else:
+    elif sys.platform != "emscripten":
         os.sched_yield()
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
 import sys
 from collections.abc import Callable
@@ -69,20 +70,28 @@ if sys.platform == "win32":
 
 else:
 
+    def _open_reader(descriptor: int) -> Callable[[int], bytes]:
+        """Return a function that reads up to a size from a pipe, or raises BlockingIOError."""
+        if sys.platform == "emscripten":
+            from natslab._system.browser.network import find_socket
+
+            return find_socket(descriptor).recv
+        os.set_blocking(descriptor, False)
+        return functools.partial(os.read, descriptor)
+
     def follow_pipe(descriptor: int, on_data: Callable[[bytes], None]) -> None:
         """Call `on_data` on the running loop with all that arrives in a pipe, and with b"" at its end."""
-        loop = asyncio.get_running_loop()
+        loop, read_up_to = asyncio.get_running_loop(), _open_reader(descriptor)
 
         def read() -> None:
             try:
-                data = os.read(descriptor, PIPE_SIZE)
+                data = read_up_to(PIPE_SIZE)
             except BlockingIOError:
                 return
             if not data:
                 loop.remove_reader(descriptor)
             on_data(data)
 
-        os.set_blocking(descriptor, False)
         loop.add_reader(descriptor, read)
 
     class OutputPipe:

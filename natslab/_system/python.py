@@ -5,6 +5,10 @@ from __future__ import annotations
 import os
 import sys
 
+TYPE_CHECKING = False  # importing typing would delay a helper process
+if TYPE_CHECKING:
+    from typing import NoReturn
+
 # In a virtual environment on Windows, python.exe only launches the interpreter, which has another process ID.
 _EXECUTABLE: str = getattr(sys, "_base_executable", sys.executable) if os.name == "nt" else sys.executable
 
@@ -15,6 +19,7 @@ natslab = sys.modules["natslab"] = type(sys)("natslab")
 natslab.__path__ = [sys.argv.pop(1)]
 sys.path += filter(None, sys.argv.pop(1).split("\\n"))
 """
+_CALL_MAIN = "__import__(sys.argv[1], fromlist=['main']).main(*sys.argv[2:])"
 
 
 def bare_python(code: str) -> list[str]:
@@ -25,6 +30,22 @@ def bare_python(code: str) -> list[str]:
     """
     package = os.path.dirname(os.path.dirname(__file__))
     return [_EXECUTABLE, "-I", "-S", "-c", _PRELUDE + code, package, "\n".join(map(str, sys.path))]
+
+
+def module_command(module: str, *arguments: str) -> list[str]:
+    """Return a command that calls `main(*arguments)` of one of natslab's modules, like `bare_python`."""
+    if sys.platform == "emscripten":
+        from natslab._system.browser.processes import PYTHON
+
+        return [PYTHON, module, *arguments]
+    return [*bare_python(_CALL_MAIN), module, *arguments]
+
+
+def exit_at_once() -> NoReturn:
+    """End a process of `module_command` without any cleanup."""
+    if sys.platform == "emscripten":
+        raise SystemExit  # it is a thread
+    os._exit(0)
 
 
 def bypass_launcher(argv: list[str], env: dict[str, str]) -> tuple[list[str], dict[str, str]]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import errno
 import os
 import select
+import selectors
 import signal
 import socket
 import struct
@@ -93,6 +94,10 @@ def has_data(sock: Socket) -> bool:
     """Return whether a read of a socket would not block."""
     if sys.platform == "win32":
         return bool(select.select([sock], [], [], 0)[0])
+    if sys.platform == "emscripten":
+        from natslab._system.browser.network import find_socket
+
+        return bool(find_socket(sock.fileno()).events & selectors.EVENT_READ)
     poller = select.poll()  # select() takes no descriptor above 1023
     poller.register(sock, select.POLLIN)
     return bool(poller.poll(0))

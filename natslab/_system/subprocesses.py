@@ -61,6 +61,27 @@ else:
         return await coroutine
 
 
+def start_piped(argv: list[str]) -> subprocess.Popen[bytes]:
+    """Start the supervisor, detached and with unbuffered pipes for its standard input and output."""
+    if sys.platform == "emscripten":
+        from natslab._system.browser.processes import PipedProcess
+
+        return PipedProcess(argv)
+    pipe = subprocess.PIPE
+    return start_detached(argv, stdin=pipe, stdout=pipe, stderr=subprocess.DEVNULL, bufsize=0)
+
+
+def read_version(program: os.PathLike[str]) -> str:
+    """Return what `nats-server --version` prints. Raises OSError and TimeoutExpired."""
+    if sys.platform == "emscripten":  # starting a worker for this would delay a cluster by half a second
+        from natslab._system.browser.host import get_host
+
+        return f"nats-server: v{get_host().server_version}"
+    return subprocess.run(
+        [program, "--version"], capture_output=True, errors="replace", timeout=10, stdin=subprocess.DEVNULL
+    ).stdout
+
+
 def call_after_fork(function: Callable[[], None]) -> None:
     """Have a function called in every fork of this process."""
     if sys.platform != "win32":

@@ -37,11 +37,12 @@ os.write, socket.socket.sendall = save_before(os.write), save_before(socket.sock
 def pytest_configure():
     if "COVERAGE_PROCESS_START" not in os.environ:
         return
-    from natslab.servers.process import helper, supervisor
+    from natslab._system import python
     from natslab.tools.bench import processes
 
-    supervisor._CHILD_CODE = START + supervisor._CHILD_CODE
-    helper._CODE = START + SAVE_PERIODICALLY + helper._CODE
+    # The supervisor forks, which is unsafe beside a thread, and it exits normally.
+    saving = f"if 'supervisor' not in sys.argv[1]: exec({SAVE_PERIODICALLY!r})\n"
+    python._CALL_MAIN = START + saving + python._CALL_MAIN
     processes._LEADER_CODE = START + SAVE_BEFORE_REPORTING + processes._LEADER_CODE
 
 

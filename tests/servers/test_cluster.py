@@ -372,7 +372,7 @@ def test_start_fails_cleanly_if_the_proxy_cannot_start(
 ) -> None:
     supervisor()
     monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
-    monkeypatch.setattr("natslab.servers.process.helper._CODE", "raise SystemExit('no wires today')")
+    monkeypatch.setattr("natslab._system.python._CALL_MAIN", "raise SystemExit('no wires today')")
     with pytest.raises(ServerError, match="no wires today"):
         run(Fleet.start(cluster(3)))
     long = tmp_path / ("a" * 99)

@@ -69,6 +69,7 @@ window.natslabPlay = async ([story, source]) => {
     const tick = now => {
       time += Math.min(0.25, (now - (previous ?? now)) / 1000); // a hidden tab gets no ticks
       previous = now;
+      if (!figure.isConnected) return removeStage(); // the live playground has taken its place
       time < story.duration ? update() : seek(0);
       animation = requestAnimationFrame(tick);
     };

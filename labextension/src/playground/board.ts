@@ -123,7 +123,7 @@ export class Board {
     this.el.classList.toggle('pg-part', isPart);
     const settings: Record<string, unknown> = { docked: true, pane: isPart };
     const stageModel: Model = {
-      get: name => settings[name],
+      get: name => (name === 'lostTime' ? model.get(name) : settings[name]),
       send: model.send.bind(model),
       on: model.on.bind(model),
       off: model.off.bind(model)

@@ -12,7 +12,7 @@ import { createButton } from './elements';
 import { Ending } from './ending';
 import { Results } from './results';
 import { Side } from './side';
-import type { Control, HostRequest, LevelKey, Panel, PlaygroundModel, Reply, Request, Update } from './wire';
+import type { Control, HostRequest, LevelKey, Panel, PlaygroundModel, Reply, Request, Script, Update } from './wire';
 
 const INTERRUPTIONS: Record<Interruption, string> = {
   unattended: 'Paused while you were away. Move the pointer or press a key.',
@@ -35,6 +35,8 @@ export class Page {
   private veil = h('p', { class: 'pg-veil', role: 'status' }, 'Starting…');
   private code = h('pre', { class: 'pg-code', tabindex: 0, 'aria-label': 'The code of the clients', hidden: true });
   private codeButton = createButton('Code', 'pg-button', () => this.showCode(this.code.hidden !== false));
+  private shareButton = createButton('Share', 'pg-button', () => this.share());
+  private canShare: boolean;
   private level: LevelKey = 0;
   private opening: LevelKey[] = []; // the levels that were requested and have not started yet
   private latest: Update | null = null;
@@ -44,6 +46,8 @@ export class Page {
 
   constructor(model: PlaygroundModel, host: HTMLElement, signal: AbortSignal) {
     const isTab = model.get('tab') === true;
+    this.canShare = model.get('shares') === true;
+    this.shareButton.hidden = true;
     this.preferences = new Preferences(() => undefined, signal);
     this.connection = new Connection(model, signal);
     const request = (each: Request): Promise<Reply> => this.request(each);
@@ -75,6 +79,7 @@ export class Page {
       this.results.strip,
       this.commandLine.el,
       this.codeButton,
+      this.shareButton,
       createButton('Open as a notebook', 'pg-button', () => this.openNotebook()),
       this.results.panel
     );
@@ -150,6 +155,7 @@ export class Page {
       isSandbox ? 'Try anything on real NATS' : `${panel.sale ? 'Build' : 'Break'} a shop on real NATS`
     );
     this.codeButton.hidden = isSandbox;
+    this.shareButton.hidden = !(isSandbox && this.canShare);
     this.board.show(update);
     this.showScore(update);
   }
@@ -254,6 +260,13 @@ export class Page {
     if (notebook && !this.askHost({ action: 'notebook', notebook, stem })) {
       const href = `data:application/x-ipynb+json,${encodeURIComponent(JSON.stringify(notebook, null, 1))}`;
       h('a', { href, download: `${stem}.ipynb` }).click();
+    }
+  }
+
+  private async share(): Promise<void> {
+    const { result } = await this.request({ action: 'share' });
+    if (result) {
+      this.askHost({ action: 'share', script: result as Script });
     }
   }
 

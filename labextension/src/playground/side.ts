@@ -4,6 +4,7 @@ import { h, setText } from '../stage/dom';
 import { createButton, setChildren } from './elements';
 import { Goals } from './goals';
 import { SaleTable } from './sale';
+import { Steps } from './steps';
 import type { Example, Panel } from './wire';
 
 export interface SideOptions {
@@ -24,6 +25,7 @@ export class Side {
 
   private sale: SaleTable;
   private examples = h('div', { class: 'pg-section pg-examples' }, h('h3', {}, 'Examples'));
+  private steps = new Steps();
   private title = h('h2');
   private header: HTMLElement;
   private intro = h('p', { class: 'pg-intro' });
@@ -46,6 +48,9 @@ export class Side {
     } else if (goals.length) {
       this.goals.show(panel);
       section = this.goals.el;
+    } else if (panel.steps.length) {
+      this.steps.show(panel.steps);
+      section = this.steps.el;
     } else if (!this.examples.querySelector('details')) {
       this.examples.append(...examples.map((example, i) => this.createExample(example, i)));
     }

@@ -70,6 +70,18 @@ export interface Line {
   is_answer: boolean;
 }
 
+export interface Step {
+  text: string;
+  state: Line['state'] | 'waiting';
+  output: string;
+}
+
+/** A sandbox as a link shares it. */
+export interface Script {
+  servers: number;
+  lines: string[];
+}
+
 export interface Panel {
   level: LevelKey;
   levels: [key: LevelKey, title: string, isComplete: boolean][];
@@ -79,6 +91,7 @@ export interface Panel {
   counts: Count[];
   sale: Sale | null;
   examples: Example[];
+  steps: Step[];
   warning: string;
 }
 
@@ -105,7 +118,7 @@ export type Request =
   | { action: 'stop'; line: number }
   | { action: 'example'; index: number }
   | { action: 'part'; view: string[] }
-  | { action: 'code' | 'notebook' };
+  | { action: 'code' | 'notebook' | 'share' };
 
 /** The running commands and the latest one, or the lines that were typed. */
 export type ConsoleUpdate = { op: 'lines'; lines: Line[] } | { op: 'history'; history: string[] };
@@ -117,8 +130,9 @@ export interface PlaygroundModel extends Model {
   send(content: ToKernel | ToPlayground): void;
 }
 
-/** The detail of a `natslab:playground` event. The workbench cancels those that it handles. */
+/** The detail of a `natslab:playground` event. The workbench, or the site, cancels those that it handles. */
 export type HostRequest =
   | { action: 'probe' | 'course' }
+  | { action: 'share'; script: Script }
   | { action: 'lesson'; lesson: string }
   | { action: 'notebook'; notebook: unknown; stem?: string };

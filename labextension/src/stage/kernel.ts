@@ -160,7 +160,8 @@ export class KernelConnection {
   /** Send `behind` if frames arrive faster than this browser draws them, which would show an ever older state. */
   private reportLag(cursor: Cursor | undefined): void {
     if (cursor) {
-      const now = performance.now() / 1000;
+      // On the site, the kernel's clock can stop.
+      const now = performance.now() / 1000 - Number(this.model.get('lostTime') ?? 0);
       // Let the minimum creep upwards, so that a clock adjustment does not look like permanent lag.
       this.minOffset = Math.min(this.minOffset + 0.002, now - cursor.now);
       if (now - cursor.now - this.minOffset > MAX_LAG && now - this.lagReportedAt > LAG_REPORT_INTERVAL) {

@@ -119,6 +119,14 @@ class Line(msgspec.Struct, kw_only=True, frozen=True):
     is_answer: bool  # the output is what the user has asked for, and not only a confirmation
 
 
+class Step(msgspec.Struct, kw_only=True, frozen=True):
+    """One line of a shared link, with the start of its result."""
+
+    text: str
+    state: Literal["waiting", "running", "done", "failed", "stopped"] = "waiting"
+    output: str = ""
+
+
 class Panel(msgspec.Struct, kw_only=True, frozen=True):
     """The playground's levels, and the controls, goals and counts of the current one."""
 
@@ -130,4 +138,5 @@ class Panel(msgspec.Struct, kw_only=True, frozen=True):
     counts: list[Count] = []
     sale: Sale | None = None
     examples: tuple[Example, ...] = ()
+    steps: list[Step] = []
     warning: str = ""  # about the learner's progress file

@@ -41,18 +41,18 @@ class Playground:
     >>> playground.stop()
     """
 
-    def __init__(self, level: LevelKey = 1, *, saved: SavedGoals | None = None) -> None:
-        """Start a level, or "sandbox". Raises CommandError if there is no such level."""
+    def __init__(self, level: LevelKey = 1, *, saved: SavedGoals | None = None, servers: int = 1) -> None:
+        """Start a level, or "sandbox" with a number of `servers`. Raises CommandError for an unknown level."""
         self.console, self.saved = Console(), saved or SavedGoals()
         self._lock = threading.Lock()  # held during a control's command or a change of level
         self._is_paused = False
         self._attended_at = time.monotonic()
         self._runs: list[Run] = []  # of the sale
-        self._game = self._start(check_level(level))
+        self._game = self._start(check_level(level), servers)
 
-    def _start(self, key: LevelKey) -> Game:
+    def _start(self, key: LevelKey, servers: int = 1) -> Game:
         if key == SANDBOX:
-            return Sandbox(self.console)
+            return Sandbox(self.console, servers)
         if (level := get_level(key)).kind == "sale":
             return SaleGame(level, self.console, self.saved, self._is_open, self._runs)
         return ShopGame(level, self.console, self.saved, self._is_open)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Container, Iterator
+from collections.abc import Container, Iterator, Sequence
 from functools import partial
 from typing import Any
 
@@ -13,6 +13,7 @@ from natslab.course.playground.actions import Action, make_button, make_fill
 from natslab.course.playground.console import Console
 from natslab.course.playground.game import Game, start_lab
 from natslab.course.playground.panel import Control, Example, Panel
+from natslab.course.playground.shared_steps import Replay
 from natslab.course.playground.transcript import build_transcript
 from natslab.views.flow import Options
 
@@ -60,6 +61,7 @@ _INTRO = (
     "An empty NATS of your own. Type a command below, or use a button to write one. In a stream, a dot shows "
     "its message's sequence number."
 )
+_SHARED_INTRO = "These commands run on NATS servers in your own browser. You can go on from where they end."
 
 
 class Sandbox(Game):
@@ -68,8 +70,13 @@ class Sandbox(Game):
     key = "sandbox"
     picture = Options(button_slot=(92, 20))
 
-    def __init__(self, console: Console) -> None:
-        self.lab, self._console = start_lab(1), console
+    def __init__(self, console: Console, servers: int = 1) -> None:
+        self.lab, self._console = start_lab(servers), console
+        self._replay: Replay | None = None
+
+    def replay(self, lines: Sequence[str]) -> None:
+        """Run the untrusted lines of a shared link in the background, as if they were typed."""
+        self._replay = Replay(lines, self._console, self.lab)
 
     def list_actions(self) -> list[Action]:
         """Return the buttons that fill in commands, the choice of servers, and those of the clients."""
@@ -98,6 +105,7 @@ class Sandbox(Game):
     def _resize(self, servers: int) -> None:
         previous, self.lab = self.lab, start_lab(servers)
         self._console.clear()
+        self._replay = None
         previous.down()
 
     def _list_fills(self) -> list[Action]:
@@ -136,7 +144,9 @@ class Sandbox(Game):
         self._console.stop(entry_id)
 
     def build_panel(self) -> Panel:
-        """Return the examples."""
+        """Return the steps of a shared link, or else the examples."""
+        if replay := self._replay:
+            return Panel(level=self.key, intro=_SHARED_INTRO, steps=replay.list_steps())
         return Panel(level=self.key, intro=_INTRO, examples=EXAMPLES)
 
     def build_notebook(self) -> dict[str, Any]:

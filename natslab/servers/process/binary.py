@@ -8,6 +8,7 @@ import subprocess
 import sysconfig
 from pathlib import Path
 
+from natslab._system.subprocesses import read_version
 from natslab.errors import ServerError
 
 ENV_VARIABLE = "NATSLAB_NATS_SERVER"
@@ -48,12 +49,10 @@ def version(path: Path | None = None) -> str:
     """
     path = path or find()
     try:
-        process = subprocess.run(
-            [path, "--version"], capture_output=True, errors="replace", timeout=10, stdin=subprocess.DEVNULL
-        )
+        output = read_version(path)
     except (OSError, subprocess.TimeoutExpired) as e:
         raise ServerError(f"{path} cannot be run: {e}.", _HINT) from None
-    _, _, number = process.stdout.strip().partition(": v")
-    if not process.stdout.startswith("nats-server") or not number:
+    _, _, number = output.strip().partition(": v")
+    if not output.startswith("nats-server") or not number:
         raise ServerError(f"{path} is not a nats-server binary.", _HINT)
     return number

@@ -10,7 +10,6 @@ from __future__ import annotations
 import asyncio
 import itertools
 import json
-import os
 from collections import deque
 from collections.abc import Callable, Coroutine
 from struct import Struct
@@ -19,6 +18,7 @@ from typing import Any, cast
 from natslab._system.channels import Listener
 from natslab._system.clock import make_time_precise, make_timers_precise
 from natslab._system.loops import new_event_loop
+from natslab._system.python import exit_at_once
 
 _DATA, _REQUEST, _REPLY = range(3)  # kinds of frame
 _HEADER = Struct("<BI")  # kind, size of the content
@@ -172,4 +172,4 @@ def serve(make_channel: Callable[[], Channel], path: str) -> None:
     make_time_precise()
     make_timers_precise()
     new_event_loop().run_until_complete(run())
-    os._exit(0)
+    exit_at_once()

@@ -10,16 +10,11 @@ from pathlib import Path
 from typing import Any
 
 from natslab._system.channels import Listener
-from natslab._system.python import bare_python
+from natslab._system.python import module_command
 from natslab._system.signals import Signal
 from natslab.errors import LabError, ServerError
 from natslab.servers.process.channel import Channel, Disconnected
 from natslab.servers.process.supervisor import PROCESS_TIMEOUT, Supervisor
-
-_CODE = """\
-import importlib
-importlib.import_module(sys.argv[1]).main(*sys.argv[2:])
-"""
 
 
 def _last_line(log: Path) -> str:
@@ -109,7 +104,7 @@ class HelperProcess(Channel):
 
         # A unique socket name per start, so that a late process cannot replace a newer one.
         path = log.with_name(f"{log.stem}-{secrets.token_hex(4)}")
-        argv = [*bare_python(_CODE), self._module, str(path), *arguments]
+        argv = module_command(self._module, str(path), *arguments)
         try:
             with contextlib.closing(Listener(path)) as listener:
                 self._pid = await self._supervisor.start(argv, log, None, on_event)

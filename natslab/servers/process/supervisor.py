@@ -19,18 +19,15 @@ from typing import Any
 
 from natslab._system import temp_folders
 from natslab._system.pipes import follow_pipe
-from natslab._system.python import bare_python
+from natslab._system.python import module_command
 from natslab._system.signals import Signal
-from natslab._system.subprocesses import call_after_fork, start_detached
+from natslab._system.subprocesses import call_after_fork, start_piped
 from natslab._util import fence_hooks
 from natslab.errors import LabError, ServerError
 from natslab.loop import run
 from natslab.servers.process import disk
 
-_CHILD_CODE = """\
-from natslab.servers.process import supervisor_child
-supervisor_child.main(int(sys.argv[1]))
-"""
+_CHILD_MODULE = "natslab.servers.process.supervisor_child"
 #: Seconds for one of natslab's processes to start or to reply. That takes 0.1 s at most, but many seconds
 #: when programs compete for the CPU. A process that has died is noticed at once.
 PROCESS_TIMEOUT = 60.0
@@ -44,13 +41,7 @@ class Supervisor:
     def __init__(self) -> None:
         """Start the supervisor process without waiting for it, and register `close` to run at exit."""
         self._owner_pid = os.getpid()
-        self._process = start_detached(
-            [*bare_python(_CHILD_CODE), str(self._owner_pid)],
-            stdin=subprocess.PIPE,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.DEVNULL,
-            bufsize=0,
-        )
+        self._process = start_piped(module_command(_CHILD_MODULE, str(self._owner_pid)))
         assert self._process.stdin is not None
         assert self._process.stdout is not None
         self._stdin = self._process.stdin

@@ -15,7 +15,7 @@ import json
 import os
 
 from natslab._system import files, temp_folders
-from natslab._system.children import Children
+from natslab._system.children import Children, write_output
 
 
 class Supervisor:
@@ -149,12 +149,12 @@ class Supervisor:
 
 def send(message: "dict[str, object]") -> None:
     """Write a reply or an event to the kernel."""
-    os.write(1, json.dumps(message).encode() + b"\n")
+    write_output(json.dumps(message).encode() + b"\n")
 
 
-def main(parent: int) -> None:
+def main(parent: str) -> None:
     """Serve the parent process until it exits, then kill all servers and remove their folders."""
-    supervisor = Supervisor(parent)
+    supervisor = Supervisor(int(parent))
     try:
         supervisor.children.serve(supervisor.handle_input)
     except BrokenPipeError:

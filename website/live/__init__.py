@@ -1,0 +1,4 @@
+"""Builds the site's live playground: nats-server as WebAssembly, and natslab's Python under Pyodide.
+
+`tools` pins and runs what that needs, `packages` chooses the Python files, and `build` writes the folder.
+"""

@@ -1,0 +1,87 @@
+"""Write the folder of the live playground, which works under any path of any static web server."""
+
+from __future__ import annotations
+
+import gzip
+import hashlib
+import json
+import tempfile
+from collections.abc import Iterator
+from html import escape
+from pathlib import Path
+from string import Template
+
+from natslab.course.playground.page import load_stylesheets
+from website.live import packages, tools
+
+FOLDER = "play"  # in the site
+SCRIPTS = tools.HERE.parent.parent / "labextension/src/site"
+
+
+def build_files(cache: Path) -> dict[str, bytes]:
+    """Return the files of the folder by name, except for its page. Raises CommandError."""
+    node, wheels = tools.install_node_packages(cache), tools.install_wheels(cache)
+    server, pyodide = tools.build_server(cache), node / "node_modules/pyodide"
+    scripts, lock = _bundle(node), json.loads((pyodide / "pyodide-lock.json").read_bytes())
+    loaded = {
+        "server.wasm": (server / "server.wasm").read_bytes(),
+        "server-worker.js": (server / "wasm_exec.js").read_bytes() + scripts["server-worker"],
+        "python.wasm": (pyodide / "pyodide.asm.wasm").read_bytes(),
+        "python-worker.js": scripts["python-worker"],
+        **{name: (pyodide / name).read_bytes() for name in ("pyodide.mjs", "pyodide.asm.mjs")},
+        "pyodide-lock.json": json.dumps(lock | {"packages": {}}).encode(),
+        **packages.build_archives(cache, node, wheels),
+    }
+    files = {
+        "playground.js": scripts["index"],
+        "front.js": scripts["front"],
+        "playground.css": (load_stylesheets() + (tools.HERE / "page.css").read_text("utf-8")).encode(),
+        "licences.txt": "\n\n\n".join(_list_licences(server, pyodide, wheels)).encode(),
+    }
+    entries = {}
+    for name, content in loaded.items():
+        digest = hashlib.sha256(content).hexdigest()[:12]
+        url = f"files/{digest}-{name}.gz"
+        files[url] = _compress(cache / "gzip" / name, digest, content)
+        entries[name] = {"url": url, "size": len(files[url])}
+    manifest = {"serverVersion": tools.read_server_version(), "files": entries}
+    return files | {"manifest.json": json.dumps(manifest).encode()}
+
+
+def _compress(folder: Path, digest: str, content: bytes) -> bytes:
+    tools.build_once(folder, [digest], lambda _: (folder / "gz").write_bytes(gzip.compress(content, mtime=0)))
+    return (folder / "gz").read_bytes()
+
+
+def _bundle(node: Path) -> dict[str, bytes]:
+    """Return the page's scripts and those of the workers, by name."""
+    names = "index", "front", "python-worker", "server-worker"
+    with tempfile.TemporaryDirectory() as folder:
+        tools.run(
+            "node", node / "node_modules/esbuild/bin/esbuild", *(SCRIPTS / f"{name}.ts" for name in names),
+            "--bundle", "--minify", "--target=es2022", "--charset=utf8", f"--outdir={folder}",
+        )  # fmt: skip
+        return {name: Path(folder, f"{name}.js").read_bytes() for name in names}
+
+
+def _list_licences(server: Path, pyodide: Path, wheels: Path) -> Iterator[str]:
+    """Yield the licence of each part that the playground bundles, under its name."""
+    texts = {"natslab": tools.read_licences(tools.HERE.parent.parent)}
+    texts |= json.loads((server / "licences.json").read_bytes())
+    for info in sorted(wheels.glob("*.dist-info")):
+        texts[info.stem] = tools.read_licences(info / "licenses" if (info / "licenses").is_dir() else info)
+    for name, text in texts.items():
+        yield f"{name}\n{'=' * len(name)}\n\n{text}"
+
+
+def build_page(files: dict[str, bytes], lessons: dict[str, str], recording: str) -> str:
+    """Return index.html. `lessons` has the URL of each goal's lesson, and under "" that of the course."""
+    links = (
+        f'<a href="{escape(url)}" target="_blank" data-lesson="{escape(lesson)}"></a>'
+        for lesson, url in lessons.items()
+    )
+    # A cached script must not meet the files of another build.
+    version = hashlib.sha256(files["playground.js"] + files["playground.css"]).hexdigest()[:12]
+    return Template((tools.HERE / "page.html").read_text("utf-8")).substitute(
+        manifest=files["manifest.json"].decode(), lessons="".join(links), recording=recording, version=version
+    )
