@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import gzip
 import hashlib
 import json
 import tempfile
@@ -39,18 +38,27 @@ def build_files(cache: Path) -> dict[str, bytes]:
         "licences.txt": "\n\n\n".join(_list_licences(server, pyodide, wheels)).encode(),
     }
     entries = {}
-    for name, content in loaded.items():
-        digest = hashlib.sha256(content).hexdigest()[:12]
-        url = f"files/{digest}-{name}.gz"
-        files[url] = _compress(cache / "gzip" / name, digest, content)
-        entries[name] = {"url": url, "size": len(files[url])}
+    for name, (stored, content) in zip(loaded, _compress(cache / "zstd", node, loaded).items(), strict=True):
+        files[url := f"files/{stored}"] = content
+        entries[name] = {"url": url, "size": len(content)}
     manifest = {"serverVersion": tools.read_server_version(), "files": entries}
     return files | {"manifest.json": json.dumps(manifest).encode()}
 
 
-def _compress(folder: Path, digest: str, content: bytes) -> bytes:
-    tools.build_once(folder, [digest], lambda _: (folder / "gz").write_bytes(gzip.compress(content, mtime=0)))
-    return (folder / "gz").read_bytes()
+def _compress(folder: Path, node: Path, files: dict[str, bytes]) -> dict[str, bytes]:
+    """Return the compressed files in order, under names with their hashes. `folder` keeps them."""
+    named = {f"{hashlib.sha256(data).hexdigest()[:12]}-{name}.zst": data for name, data in files.items()}
+    folder.mkdir(exist_ok=True)
+    for path in (each for each in folder.iterdir() if each.name not in named and each.is_file()):
+        path.unlink()
+    if new := [name for name in named if not (folder / name).is_file()]:
+        with tempfile.TemporaryDirectory(dir=folder) as work:
+            for name in new:
+                Path(work, name).write_bytes(named[name])
+            tools.run_in_pyodide(node, "compress", Path(work))
+            for name in new:
+                Path(work, name).rename(folder / name)
+    return {name: (folder / name).read_bytes() for name in named}
 
 
 def _bundle(node: Path) -> dict[str, bytes]:
@@ -60,6 +68,7 @@ def _bundle(node: Path) -> dict[str, bytes]:
         tools.run(
             "node", node / "node_modules/esbuild/bin/esbuild", *(SCRIPTS / f"{name}.ts" for name in names),
             "--bundle", "--minify", "--target=es2022", "--charset=utf8", f"--outdir={folder}",
+            NODE_PATH=str(node / "node_modules"),
         )  # fmt: skip
         return {name: Path(folder, f"{name}.js").read_bytes() for name in names}
 

@@ -59,10 +59,6 @@ def _copy(files: list[Path], source: Path, target: Path) -> None:
         shutil.copyfile(file, copy)
 
 
-def _compile(node: Path, folder: Path) -> None:
-    tools.run("node", node / "compile.mjs", folder)
-
-
 def _read_compiled(folder: Path) -> dict[str, bytes]:
     """Return the files to pack by name: byte code in place of source, except for source that is shown."""
     paths = {path.relative_to(folder).as_posix(): path for path in sorted(folder.rglob("*")) if path.is_file()}
@@ -83,11 +79,11 @@ def build_archives(cache: Path, node: Path, wheels: Path) -> dict[str, bytes]:
         _copy(list(_select(whole, _LEFT_OUT_OF_STDLIB, _KEPT_OF_STDLIB)), whole, folder / "lib")
         shutil.rmtree(whole)
         _copy(list(_select(wheels, _LEFT_OUT_OF_WHEELS, _KEPT_OF_WHEELS)), wheels, folder / "app")
-        _compile(node, folder)
+        tools.run_in_pyodide(node, "compile", folder)
 
     def build_own(folder: Path) -> None:
         _copy(own_files, PACKAGE, folder / "app/natslab")
-        _compile(node, folder)
+        tools.run_in_pyodide(node, "compile", folder)
 
     own_files = list(_select(PACKAGE, _LEFT_OUT, _KEPT))
     libraries = tools.build_once(cache / "libraries", [*recipe, wheels / ".inputs"], build_libraries)

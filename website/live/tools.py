@@ -40,11 +40,11 @@ def list_missing() -> list[str]:
     return [f"Go {needed} or newer"] * (not has_go) + ["Node.js with npm"] * (not shutil.which("npm"))
 
 
-def run(program: str, *arguments: str | Path, cwd: Path = HERE) -> str:
+def run(program: str, *arguments: str | Path, cwd: Path = HERE, **variables: str) -> str:
     """Run a tool, and return its output. Raises CommandError."""
     done = subprocess.run(
         [shutil.which(program) or program, *arguments],
-        cwd=cwd, env={**os.environ, **_GO_ENVIRONMENT}, capture_output=True, encoding="utf-8", errors="replace",
+        cwd=cwd, env={**os.environ, **_GO_ENVIRONMENT, **variables}, capture_output=True, encoding="utf-8", errors="replace",
     )  # fmt: skip
     if done.returncode:
         raise CommandError(
@@ -69,8 +69,8 @@ def build_once(folder: Path, inputs: Iterable[Path | str], build: Callable[[Path
 
 
 def install_node_packages(cache: Path) -> Path:
-    """Return the folder that has compile.mjs, and Pyodide and esbuild in node_modules."""
-    files = [HERE / name for name in ("package.json", "package-lock.json", "compile.mjs")]
+    """Return the folder that has python.mjs, and the packages of package.json in node_modules."""
+    files = [HERE / name for name in ("package.json", "package-lock.json", "python.mjs")]
 
     def install(folder: Path) -> None:
         for file in files:
@@ -78,6 +78,11 @@ def install_node_packages(cache: Path) -> Path:
         run("npm", "ci", "--ignore-scripts", "--no-audit", "--no-fund", cwd=folder)
 
     return build_once(cache / "node", files, install)
+
+
+def run_in_pyodide(node: Path, step: str, folder: Path) -> None:
+    """Run a step of python.mjs on a folder."""
+    run("node", node / "python.mjs", step, folder)
 
 
 def install_wheels(cache: Path) -> Path:

@@ -1,6 +1,8 @@
-// Downloads the playground's files, which are compressed with gzip because a host may compress nothing.
+// Downloads the playground's files, which are compressed because a host may compress nothing.
+// Browsers decompress only gzip themselves, which would be a third larger than Zstandard.
 // The browser's cache storage keeps them under their hashes, so that a second visit transfers none.
 
+import { decompress } from 'fzstd';
 import { FILES, type Files } from './messages';
 
 export interface Manifest {
@@ -9,7 +11,7 @@ export interface Manifest {
 }
 
 const TYPES: Record<string, string> = { wasm: 'application/wasm', js: 'text/javascript', mjs: 'text/javascript' };
-const GZIP_MAGIC = [0x1f, 0x8b];
+const ZSTD_MAGIC = [0x28, 0xb5, 0x2f, 0xfd];
 
 /** Return the cache of this copy of the site; none in a private window, or without HTTPS. */
 async function openCache(): Promise<Cache | undefined> {
@@ -31,11 +33,9 @@ async function fetchFile(url: string, onData: (size: number) => void): Promise<B
       controller.enqueue(chunk);
     }
   });
-  const blob = await new Response(response.body.pipeThrough(counter)).blob();
-  const start = new Uint8Array(await blob.slice(0, 2).arrayBuffer());
+  const data = new Uint8Array(await new Response(response.body.pipeThrough(counter)).arrayBuffer());
   // A host may declare the compression, and then the browser has undone it.
-  const isCompressed = GZIP_MAGIC.every((byte, i) => start[i] === byte);
-  return isCompressed ? new Response(blob.stream().pipeThrough(new DecompressionStream('gzip'))).blob() : blob;
+  return new Blob([ZSTD_MAGIC.every((byte, i) => data[i] === byte) ? decompress(data) : data]);
 }
 
 /** Return all files. `onProgress` gets the bytes so far and in all, if anything has to be transferred. */

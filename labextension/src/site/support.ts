@@ -8,7 +8,7 @@ export function findObstacle(): string {
   if (typeof WebAssembly === 'undefined') {
     return 'The playground needs WebAssembly, which is turned off in this browser.';
   }
-  if (!('Suspending' in WebAssembly) || typeof DecompressionStream === 'undefined') {
+  if (!('Suspending' in WebAssembly)) {
     return 'This browser cannot run the playground, because it lacks JavaScript Promise Integration for WebAssembly. A current Chrome, Edge or Firefox has it.';
   }
   return '';
