@@ -211,9 +211,9 @@ LESSONS :=
 JOBS :=
 REUSE :=
 REPOSITORY :=
-site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons; REPOSITORY=URL links to Binder
+site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons; REPOSITORY=URL links to Binder; PLAYGROUND=0 leaves out the live playground
 	$(BIN)/python -m website $(if $(LESSONS),--lessons "$$LESSONS") $(if $(JOBS),--jobs "$$JOBS") \
-	  $(if $(filter 1,$(REUSE)),--reuse) $(if $(REPOSITORY),--repository "$$REPOSITORY")
+	  $(if $(filter 1,$(REUSE)),--reuse) $(if $(filter 0,$(PLAYGROUND)),--no-playground) $(if $(REPOSITORY),--repository "$$REPOSITORY")
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
 	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))

@@ -12,6 +12,8 @@ from sphinx.cmd.build import build_main
 from natslab.course.lessons.lessons import match_lessons
 from natslab.errors import CommandError, NatslabError
 from website import front_page, links, search, sources
+from website.live import build as live
+from website.live import tools
 from website.playground_recording import Story, load_story, record_story, save_story
 from website.recordings import RecordingCache
 from website.repository import Repository
@@ -28,6 +30,9 @@ _NO_REPOSITORY = (
 @click.option("--lessons", default="all", help='The lessons to record, such as 00,03; or "all" or "none".')
 @click.option("--reuse", is_flag=True, help="Keep recordings that were made before natslab's code changed.")
 @click.option("--jobs", type=click.IntRange(1, 16), default=2, help="How many lessons to record at once.")
+@click.option(
+    "--playground/--no-playground", default=True, help="Build the playground that runs in a browser."
+)
 @click.option("--repository", "address", default="", help="The public address, for Binder and `git clone`.")
 @click.option(
     "--root",
@@ -35,7 +40,7 @@ _NO_REPOSITORY = (
     default=HERE.parent,
     help="The folder with README.md, docs and natslab/notebooks.",
 )
-def main(lessons: str, reuse: bool, jobs: int, address: str, root: Path) -> None:
+def main(lessons: str, reuse: bool, jobs: int, playground: bool, address: str, root: Path) -> None:
     """Build the site in build/site, recording whatever is not in build/site-cache."""
     cache, site = root / "build" / "site-cache", root / "build" / "site"
     recordings = RecordingCache(cache, reuse)
@@ -43,10 +48,16 @@ def main(lessons: str, reuse: bool, jobs: int, address: str, root: Path) -> None
         repository = Repository.parse(address) if address else None
         for line in recordings.update(_select_lessons(root / sources.LESSONS, lessons), jobs):
             click.echo(line)
-        _build_site(root, site, recordings, _get_story(root, cache / "playground.json", reuse), repository)
+        story = _get_story(root, cache / "playground.json", reuse)
+        live_files = _build_playground(cache / "live") if playground and story else {}
+        _build_site(root, site, recordings, story, repository, live_files)
     except NatslabError as e:
         raise click.ClickException(f"{e.message}\n{e.hint}") from None
     click.echo(f"The site is ready: {site / 'index.html'}")
+    if live_files:
+        click.echo(
+            f"Its playground needs a web server, such as: python -m http.server -b 127.0.0.1 -d {site}"
+        )
     click.echo(f"It leads to {repository.url} and to Binder." if repository else _NO_REPOSITORY)
 
 
@@ -62,6 +73,17 @@ def _get_story(root: Path, path: Path, reuse: bool) -> Story | None:
     return story
 
 
+def _build_playground(cache: Path) -> dict[str, bytes]:
+    """Return the files of the live playground; none, with a message, if a build tool is missing."""
+    if missing := tools.list_missing():
+        click.echo(
+            f"The site gets only the playground's recording. The live one needs {' and '.join(missing)}."
+        )
+        return {}
+    click.echo("Building the live playground, which takes two minutes the first time.")
+    return live.build_files(cache)
+
+
 def _select_lessons(folder: Path, selection: str) -> list[Path]:
     """Return the lessons in `folder` that a value of `--lessons` selects. Raises CommandError."""
     names = [] if selection == "none" else sorted(path.name for path in folder.glob("*.ipynb"))
@@ -71,7 +93,12 @@ def _select_lessons(folder: Path, selection: str) -> list[Path]:
 
 
 def _build_site(
-    root: Path, site: Path, recordings: RecordingCache, story: Story | None, repository: Repository | None
+    root: Path,
+    site: Path,
+    recordings: RecordingCache,
+    story: Story | None,
+    repository: Repository | None,
+    live_files: dict[str, bytes],
 ) -> None:
     """Build and check the pages, then replace the folder `site` with them.
 
@@ -80,7 +107,7 @@ def _build_site(
     """
     with tempfile.TemporaryDirectory(prefix="site-", dir=site.parent) as temporary:
         project, pages, doctrees = (Path(temporary) / name for name in ("project", "pages", "doctrees"))
-        sources.write_project(root, project, recordings, story, repository)
+        sources.write_project(root, project, recordings, story, repository, is_live=bool(live_files))
         options = ["--quiet", "--fail-on-warning", "--conf-dir", HERE, "--doctree-dir", doctrees]
         if build_main([str(argument) for argument in (*options, project, pages)]):
             raise CommandError(
@@ -89,6 +116,9 @@ def _build_site(
                 "is a lesson.",
             )
         search.write_index(root / sources.LESSONS, pages)
+        if story and live_files:
+            lessons = [path.name for path in (root / sources.LESSONS).glob("*.ipynb")]
+            live.write_folder(pages, live_files, lessons, front_page.render_standalone(story))
         if problems := list(links.find_problems(pages)):
             raise CommandError("\n".join(["The site has broken links:", *problems]), "Fix or remove them.")
         if site.exists():

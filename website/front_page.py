@@ -11,6 +11,7 @@ from natslab.drawing.svg import STATIC
 from website.playground_recording import Story
 
 SCRIPT = "_static/playground-recording.js"  # a script, because a page that was opened from disk may not fetch
+PLAYGROUND = "play/index.html"
 
 _ANIMATION = re.compile(r'^<img src="docs/images/playground\.gif".*>$', re.MULTILINE)
 _SETTINGS = "---\nhide-toc: true\n---\n\n"
@@ -30,11 +31,25 @@ def has_animation(readme: str) -> bool:
 
 def build_page(readme: str, story: Story, links: dict[str, str]) -> str:
     """Return the front page's MyST. `links` has the target of each button by its text, the main one first."""
-    buttons = " ".join(f"[{text}]({target})" for text, target in links.items())
+    # Sphinx does not know the playground's page, so that link is HTML.
+    buttons = " ".join(
+        f'<a href="{target}">{text}</a>' if target == PLAYGROUND else f"[{text}]({target})"
+        for text, target in links.items()
+    )
+    check = '\n<script defer src="play/front.js"></script>' * (PLAYGROUND in links.values())
     blocks = [f"{{.front-links}}\n{buttons}"] * bool(links) + [
-        f"```{{raw}} html\n{render_figure(story)}\n```"
+        f"```{{raw}} html\n{render_figure(story)}{check}\n```"
     ]
     return _SETTINGS + _ANIMATION.sub(lambda _: "\n\n".join(blocks), readme, count=1)
+
+
+def render_standalone(story: Story) -> str:
+    """Return the recording with its styles and scripts, for a page in a folder of the site."""
+    styles = (f'<link rel="stylesheet" href="../_static/{name}.css">' for name in ("player", "front-page"))
+    figure = render_figure(story).replace(
+        f'<script defer src="{SCRIPT}">', '<script src="../_static/front-page.js">'
+    )
+    return "".join(styles) + figure.replace("<figure ", f'<figure data-script="../{SCRIPT}" ')
 
 
 def build_script(story: Story) -> bytes:

@@ -40,13 +40,15 @@ def write_project(
     recordings: RecordingCache,
     story: Story | None = None,
     repository: Repository | None = None,
+    *,
+    is_live: bool = False,
 ) -> None:
     """Write the Sphinx project for the checkout `root` into the empty `folder`.
 
-    The front page plays the `story`. With a `repository`, pages link to it and to Binder.
+    The front page plays the `story`, and leads to the playground if that `is_live`. With a `repository`, pages link to it and to Binder.
     Raises CommandError if the README has no link to one of the manual's pages.
     """
-    for name, content in _project_files(root, recordings, story, repository):
+    for name, content in _project_files(root, recordings, story, repository, is_live):
         if isinstance(content, str):
             content = (_rename_links(content) if name.endswith(".md") else content).encode()
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
@@ -54,7 +56,7 @@ def write_project(
 
 
 def _project_files(
-    root: Path, recordings: RecordingCache, story: Story | None, repository: Repository | None
+    root: Path, recordings: RecordingCache, story: Story | None, repository: Repository | None, is_live: bool
 ) -> Iterator[tuple[str, str | bytes]]:
     """Yield the path and content of each file of the project."""
 
@@ -86,7 +88,10 @@ def _project_files(
     yield from (chapters | reference).items()
     if story:
         links = {
-            "Try it live": repository.build_binder_url() if repository else "",
+            "Play in your browser": front_page.PLAYGROUND if is_live else "",
+            "Open in Binder" if is_live else "Try it live": repository.build_binder_url()
+            if repository
+            else "",
             "First lesson": f"notebooks/{lessons[0].file}" if lessons else "",
             "Install": _INSTALLATION_PAGE if _INSTALLATION_PAGE in manual else "",
         }

@@ -1,6 +1,7 @@
 """Nkeys: ed25519 signing keys and curve encryption keys in NATS's encoding.
 
-The package `nkeys` is not used, because it has no curve keys and cannot generate keys.
+The package `nkeys` is not used, because it has no curve keys and cannot generate keys. PyNaCl is
+imported where it is used, because the site's playground lacks it and still loads every command.
 """
 
 from __future__ import annotations
@@ -9,12 +10,12 @@ import base64
 import binascii
 import re
 import secrets
-
-from nacl.exceptions import BadSignatureError, CryptoError
-from nacl.public import Box, PrivateKey, PublicKey
-from nacl.signing import SigningKey, VerifyKey
+from typing import TYPE_CHECKING
 
 from natslab.errors import CommandError
+
+if TYPE_CHECKING:
+    from nacl.public import Box
 
 #: The first byte of each kind's public keys, which determines their first letter.
 KINDS = {
@@ -60,6 +61,9 @@ def is_public(key: str, kind: str) -> bool:
 
 def public_key(seed: str) -> str:
     """Return the public key of a seed. Raises CommandError if it is not a seed."""
+    from nacl.public import PrivateKey
+    from nacl.signing import SigningKey
+
     kind, raw = _parse_seed(seed)
     key = PrivateKey(raw).public_key if kind == "curve" else SigningKey(raw).verify_key
     return _encode(bytes([KINDS[kind]]) + bytes(key))
@@ -78,6 +82,8 @@ def find_key(text: str, source: str) -> str:
 
 def sign(seed: str, data: bytes) -> bytes:
     """Return the ed25519 signature of `data`. Raises CommandError for a curve key or an invalid seed."""
+    from nacl.signing import SigningKey
+
     kind, raw = _parse_seed(seed)
     if kind == "curve":
         raise CommandError(
@@ -92,6 +98,9 @@ def verify(key: str, data: bytes, signature: bytes) -> bool:
 
     Raises CommandError if `key` is not an nkey.
     """
+    from nacl.exceptions import BadSignatureError
+    from nacl.signing import VerifyKey
+
     raw = _decode(public_key(key) if is_seed(key) else key)[1:]
     try:
         VerifyKey(raw).verify(data, signature)
@@ -111,6 +120,8 @@ def seal(seed: str, data: bytes, recipient: str) -> bytes:
 
 def unseal(seed: str, data: bytes, sender: str) -> bytes:
     """Return the plain text of `data` that the public key `sender` sealed for `seed`. Raises CommandError."""
+    from nacl.exceptions import CryptoError
+
     if not data.startswith(_SEALED_PREFIX):
         raise CommandError(
             "The data was not encrypted with nkeys, or it is not in the expected encoding.",
@@ -128,6 +139,8 @@ def unseal(seed: str, data: bytes, sender: str) -> bytes:
 
 def _make_box(seed: str, peer: str) -> Box:
     """Return the NaCl Box for a curve seed and the peer's public curve key. Raises CommandError."""
+    from nacl.public import Box, PrivateKey, PublicKey
+
     kind, raw = _parse_seed(seed)
     if kind != "curve" or kind_of(peer) != "curve" or is_seed(peer):
         raise CommandError(

@@ -28,6 +28,6 @@ def build_front_page(root: Path, *options: str) -> subprocess.CompletedProcess[s
         for name in ("installation", "lessons", "guide", "glossary"):
             (root / f"docs/{name}.md").write_text(f"# {name}\n", encoding="utf-8")
         write_skeleton(root / "natslab/notebooks/80-news")
-    done = build(root, "--lessons", "none", *options)
+    done = build(root, "--lessons", "none", "--no-playground", *options)
     assert done.returncode == 0, done.stdout + done.stderr
     return done

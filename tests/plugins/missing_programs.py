@@ -16,6 +16,7 @@ import pytest
 from natslab.commands.doctor import find_chromium
 from natslab.tools.peers import catalogue
 from tests.plugins import tiers
+from website.live import tools as site_tools
 
 NODE_MODULES = Path(__file__).parents[2] / "labextension" / "node_modules"
 
@@ -63,6 +64,11 @@ PROGRAMS = {
     "nats-top": go_tool("nats-top", "nats-top@v0.6.4", "a test of `make soak`", "NATSLAB_NATS_TOP"),
     "nats-surveyor": go_tool(
         "nats-surveyor", "nats-surveyor@v0.9.11", "the surveyor tests of `make soak`", "NATSLAB_NATS_SURVEYOR"
+    ),
+    "site-tools": Program(
+        lambda: None if site_tools.list_missing() else shutil.which("go"),
+        "the tests of the site's live playground",
+        "install Go 1.26 or newer, and Node.js with npm",
     ),
     "zsh": Program(lambda: shutil.which("zsh"), "tests of completion in zsh", "apt install zsh"),
     "fish": Program(lambda: shutil.which("fish"), "tests of completion in fish", "apt install fish"),

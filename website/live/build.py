@@ -5,13 +5,15 @@ from __future__ import annotations
 import hashlib
 import json
 import tempfile
-from collections.abc import Iterator
 from html import escape
 from pathlib import Path
 from string import Template
 
+from docutils.nodes import make_id
+
+from natslab.course.playground.levels import LEVELS
 from natslab.course.playground.page import load_stylesheets
-from website.live import packages, tools
+from website.live import licences, packages, tools
 
 FOLDER = "play"  # in the site
 SCRIPTS = tools.HERE.parent.parent / "labextension/src/site"
@@ -35,7 +37,7 @@ def build_files(cache: Path) -> dict[str, bytes]:
         "playground.js": scripts["index"],
         "front.js": scripts["front"],
         "playground.css": (load_stylesheets() + (tools.HERE / "page.css").read_text("utf-8")).encode(),
-        "licences.txt": "\n\n\n".join(_list_licences(server, pyodide, wheels)).encode(),
+        "licences.txt": licences.collect(server, node, wheels).encode(),
     }
     entries = {}
     for name, (stored, content) in zip(loaded, _compress(cache / "zstd", node, loaded).items(), strict=True):
@@ -73,18 +75,25 @@ def _bundle(node: Path) -> dict[str, bytes]:
         return {name: Path(folder, f"{name}.js").read_bytes() for name in names}
 
 
-def _list_licences(server: Path, pyodide: Path, wheels: Path) -> Iterator[str]:
-    """Yield the licence of each part that the playground bundles, under its name."""
-    texts = {"natslab": tools.read_licences(tools.HERE.parent.parent)}
-    texts |= json.loads((server / "licences.json").read_bytes())
-    for info in sorted(wheels.glob("*.dist-info")):
-        texts[info.stem] = tools.read_licences(info / "licenses" if (info / "licenses").is_dir() else info)
-    for name, text in texts.items():
-        yield f"{name}\n{'=' * len(name)}\n\n{text}"
+def _link_lessons(lessons: list[str]) -> dict[str, str]:
+    """Return the URL of each goal's section among these lessons' files, and under "" that of the course."""
+    urls = {"": "../docs/lessons.html"}
+    for rule in (rule for level in LEVELS for rule in level.rules):
+        prefix, _, heading = rule.lesson.partition("#")
+        for name in (name for name in lessons if name.startswith(f"{prefix}-")):
+            urls[rule.lesson] = f"../notebooks/{Path(name).stem}.html#{make_id(heading)}"
+    return urls
 
 
-def build_page(files: dict[str, bytes], lessons: dict[str, str], recording: str) -> str:
-    """Return index.html. `lessons` has the URL of each goal's lesson, and under "" that of the course."""
+def write_folder(site: Path, files: dict[str, bytes], lessons: list[str], recording: str = "") -> None:
+    """Write the files into a site, with a page that shows the HTML `recording` while it cannot run."""
+    page = _build_page(files, _link_lessons(lessons), recording)
+    for name, content in (files | {"index.html": page.encode()}).items():
+        (path := site / FOLDER / name).parent.mkdir(parents=True, exist_ok=True)
+        path.write_bytes(content)
+
+
+def _build_page(files: dict[str, bytes], lessons: dict[str, str], recording: str) -> str:
     links = (
         f'<a href="{escape(url)}" target="_blank" data-lesson="{escape(lesson)}"></a>'
         for lesson, url in lessons.items()

@@ -15,27 +15,24 @@ from website.live import tools
 
 PACKAGE = Path(natslab.__file__).parent
 
-#: Parts of natslab that no command of the playground reaches. The longest prefix decides.
+#: Parts of natslab that no command imports. Commands import much that they rarely use, so the rest is kept.
 _LEFT_OUT = """
-    cli/ extend/ labextension/ magics/ notebooks/ operations/ testing/ tools/ course/
-    commands/auth/ commands/bench/ commands/deploy/ drawing/static/
-"""
-_KEPT = """
-    course/__init__.py course/playground/ course/commands/ course/lessons/
+    cli/ labextension/ magics/ notebooks/ testing/ course/challenges/builtin/ course/crash_tests/ course/book/
+    course/lessons/programs/
 """
 _KINDS = (".py", ".json", ".toml", ".so")
 #: **Code** and **Open as a notebook** show their source.
 _SHOWN = ("natslab/course/playground/apps.py", "natslab/course/playground/sale_apps.py")
-_LEFT_OUT_OF_WHEELS = "pygments/lexers/ pygments/styles/ pygments/formatters/ nats/benchmark/ bin/"
+_LEFT_OUT_OF_WHEELS = "pygments/lexers/ pygments/styles/ pygments/formatters/ nats/benchmark/ yaml/_yaml"
 _KEPT_OF_WHEELS = "pygments/lexers/__init__.py pygments/lexers/_mapping.py pygments/lexers/python.py"
 _LEFT_OUT_OF_STDLIB = """
     _pydatetime.py _pyio.py _pylong.py _pyrepl/ argparse.py bdb.py cProfile.py cmd.py compileall.py
     concurrent/interpreters/ concurrent/futures/interpreter.py concurrent/futures/process.py configparser.py
     ctypes/ dbm/ doctest.py encodings/ ftplib.py http/cookiejar.py http/server.py imaplib.py logging/config.py
     logging/handlers.py mailbox.py modulefinder.py multiprocessing/ optparse.py pdb.py pickletools.py
-    plistlib.py poplib.py profile.py pstats.py pydoc.py smtplib.py socketserver.py sqlite3/ tarfile.py trace.py
+    plistlib.py poplib.py profile.py pstats.py pydoc.py smtplib.py socketserver.py tarfile.py trace.py
     unittest/ wave.py wsgiref/ xml/ xmlrpc/ asyncio/windows_ email/mime/ email/_header_value_parser.py
-    email/headerregistry.py html/parser.py importlib/metadata/
+    email/headerregistry.py html/parser.py
 """
 _KEPT_OF_STDLIB = """
     encodings/__init__.py encodings/aliases.py encodings/ascii.py encodings/cp437.py encodings/idna.py
@@ -44,7 +41,7 @@ _KEPT_OF_STDLIB = """
 """
 
 
-def _select(folder: Path, left_out: str, kept: str) -> Iterator[Path]:
+def _select(folder: Path, left_out: str, kept: str = "") -> Iterator[Path]:
     """Yield a folder's files, except those that begin with a word of `left_out` and with none of `kept`."""
     for path in sorted(folder.rglob("*")):
         name = path.relative_to(folder).as_posix()
@@ -61,7 +58,9 @@ def _copy(files: list[Path], source: Path, target: Path) -> None:
 
 def _read_compiled(folder: Path) -> dict[str, bytes]:
     """Return the files to pack by name: byte code in place of source, except for source that is shown."""
-    paths = {path.relative_to(folder).as_posix(): path for path in sorted(folder.rglob("*")) if path.is_file()}
+    paths = {
+        path.relative_to(folder).as_posix(): path for path in sorted(folder.rglob("*")) if path.is_file()
+    }
     return {
         name: path.read_bytes()
         for name, path in paths.items()
@@ -85,7 +84,7 @@ def build_archives(cache: Path, node: Path, wheels: Path) -> dict[str, bytes]:
         _copy(own_files, PACKAGE, folder / "app/natslab")
         tools.run_in_pyodide(node, "compile", folder)
 
-    own_files = list(_select(PACKAGE, _LEFT_OUT, _KEPT))
+    own_files = list(_select(PACKAGE, _LEFT_OUT))
     libraries = tools.build_once(cache / "libraries", [*recipe, wheels / ".inputs"], build_libraries)
     own = tools.build_once(cache / "natslab", [*recipe, *own_files], build_own)
     with zipfile.ZipFile(stdlib := io.BytesIO(), "w") as archive:

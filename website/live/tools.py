@@ -16,7 +16,8 @@ from natslab.errors import CommandError
 
 HERE = Path(__file__).parent
 SERVER = HERE / "server"
-PLATFORM = "pyemscripten_2026_0_wasm32"  # of the Pyodide in package.json
+#: That of the Pyodide in package.json comes first. PyYAML has no such wheel, but works without its C part.
+_WHEELS = "--python-version 3.14 --platform pyemscripten_2026_0_wasm32 --platform manylinux2014_x86_64"
 _GO_ENVIRONMENT = {"GOOS": "js", "GOARCH": "wasm", "GOTOOLCHAIN": "local", "GOFLAGS": "-mod=readonly"}
 _REFUSAL_OF_SYNC = "openmode&O_SYNC != 0"
 
@@ -90,10 +91,10 @@ def install_wheels(cache: Path) -> Path:
     requirements = HERE / "requirements.txt"
 
     def install(folder: Path) -> None:
-        options = f"--no-compile --no-deps --only-binary :all: --python-version 3.14 --platform {PLATFORM}"
+        options = f"--no-compile --no-deps --only-binary :all: {_WHEELS}"
         run(sys.executable, "-m", "pip", "install", *options.split(), "--target", folder, "-r", requirements)
 
-    return build_once(cache / "wheels", [requirements, PLATFORM], install)
+    return build_once(cache / "wheels", [requirements, _WHEELS], install)
 
 
 def build_server(cache: Path) -> Path:

@@ -83,3 +83,8 @@ window.natslabPlay = async ([story, source]) => {
   setPlaying(!reducedMotion.matches);
   seek(0);
 };
+
+// The playground's page adds the recording later, and then its two scripts could run in any order.
+for (const { dataset } of document.querySelectorAll('.front-recording[data-script]')) {
+  document.head.append(Object.assign(document.createElement('script'), { src: dataset.script }));
+}

@@ -71,7 +71,8 @@ export class Shell {
 
   /** Open a goal's lesson, or with '' the list of lessons, in a new tab. The playground keeps its state. */
   openLesson(lesson: string): void {
-    [...find('lessons').querySelectorAll('a')].find(link => link.dataset.lesson === lesson)?.click();
+    const links = [...find('lessons').querySelectorAll('a')];
+    (links.find(link => link.dataset.lesson === lesson) ?? links[0]).click();
   }
 
   private showRecording(): void {

@@ -8,8 +8,6 @@ import sys
 from collections import Counter, defaultdict
 from concurrent.futures import ThreadPoolExecutor
 
-import nbformat
-
 import natslab
 from natslab.course.playground import apps
 from natslab.course.playground.playground import Playground
@@ -64,6 +62,8 @@ def wait(playground, condition):
 
 def run_under_nbval(notebook, check, folder):
     """Assert that a notebook is valid, and passes with the cell `check` at its end."""
+    import nbformat  # the site's tests import this module in a browser, which lacks it
+
     nbformat.validate(notebook)
     notebook["cells"].append(nbformat.v4.new_code_cell(check))
     (folder / "shop.ipynb").write_text(json.dumps(notebook), encoding="utf-8")
