@@ -39,6 +39,7 @@ NAMES = [
     "renderer",
     "workbench",
     "playground",
+    "site",
     "room",
     "idle",
     "classroom",

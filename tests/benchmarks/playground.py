@@ -28,9 +28,9 @@ EMPTY_KERNEL = """async () => {
   await session.shutdown();
   return took / 1000;
 }"""
-FIRST_ORDER = """async order => {
+FIRST_ORDER = """async ([order, level]) => {
   const began = performance.now();
-  jupyterapp.commands.execute('natslab:open-playground');
+  jupyterapp.commands.execute('natslab:open-playground', { level });
   while (!document.querySelector(order)) {
     if (performance.now() - began > 60000) throw new Error('No order has moved.');
     await new Promise(resolve => setTimeout(resolve, 10));
@@ -79,7 +79,7 @@ FRAME_RATE = """async seconds => {
 
 def _measure_start(tab: Tab) -> Row:
     def open_tab() -> float:
-        took = tab.page.evaluate(FIRST_ORDER, ORDER)
+        took = tab.page.evaluate(FIRST_ORDER, [ORDER, 1])
         tab.command("application:close")
         wait_until(lambda: not list_kernels(tab.jupyter), pause=0.1)
         return took
