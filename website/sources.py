@@ -45,8 +45,8 @@ def write_project(
 ) -> None:
     """Write the Sphinx project for the checkout `root` into the empty `folder`.
 
-    The front page plays the `story`, and leads to the playground if that `is_live`. With a `repository`, pages link to it and to Binder.
-    Raises CommandError if the README has no link to one of the manual's pages.
+    The front page plays the `story`, and leads to the playground if that `is_live`. With a `repository`,
+    pages link to it and to Binder. Raises CommandError if the README has no link to a page of the manual.
     """
     for name, content in _project_files(root, recordings, story, repository, is_live):
         if isinstance(content, str):

@@ -6,7 +6,6 @@ import tempfile
 import time
 from pathlib import Path
 
-import psutil
 from playwright.sync_api import sync_playwright
 
 from natslab.commands.doctor import find_chromium
@@ -47,18 +46,14 @@ def _measure_start(visitor: live.Visitor, tab: in_jupyter.Tab, level: int) -> Ro
     samples = interleaved(STARTS, site=open_page, jupyter=open_tab)
     ours, bare = (f"{middle(samples[name]):.2f} s" for name in ("site", "jupyter"))
     what = f"site, level {level}, cached files to the first order, against JupyterLab"
-    return at_most(what, ratio(samples["site"], samples["jupyter"]), 2.5, ours=ours, bare=bare, samples=samples)
-
-
-def find_tab_process() -> psutil.Process:
-    """Return the renderer process with the most memory, which is that of the playground."""
-    renderers = (p for p in psutil.Process().children(recursive=True) if "--type=renderer" in str(p.cmdline()))
-    return max(renderers, key=lambda process: process.memory_info().rss)
+    return at_most(
+        what, ratio(samples["site"], samples["jupyter"]), 2.5, ours=ours, bare=bare, samples=samples
+    )
 
 
 def _measure_load(visitor: live.Visitor) -> list[Row]:
     visitor.open("level=4").page.wait_for_timeout(1000 * WARM_UP)
-    process = find_tab_process()
+    process = live.find_tab_process()
     began, before = time.monotonic(), sum(process.cpu_times()[:2])
     rate = visitor.page.evaluate(FRAME_RATE, SECONDS)
     cores = (sum(process.cpu_times()[:2]) - before) / (time.monotonic() - began)
@@ -83,7 +78,10 @@ def run() -> list[Row]:
             sync_playwright() as playwright,
             playwright.chromium.launch(executable_path=program, headless=True, args=FLAGS) as browser,
         ):
-            with live.visiting(browser, host) as visitor, in_jupyter.visit(browser, jupyter, "lab?reset") as tab:
+            with (
+                live.visiting(browser, host) as visitor,
+                in_jupyter.visit(browser, jupyter, "lab?reset") as tab,
+            ):
                 tab.page.locator(".jp-Launcher").wait_for()
                 visitor.page.add_init_script(RECORD_FIRST_ORDER % live.ORDER)
                 visitor.open("").page.evaluate("firstOrder")

@@ -43,9 +43,10 @@ def list_missing() -> list[str]:
 
 def run(program: str, *arguments: str | Path, cwd: Path = HERE, **variables: str) -> str:
     """Run a tool, and return its output. Raises CommandError."""
+    environment = {**os.environ, **_GO_ENVIRONMENT, **variables}
     done = subprocess.run(
         [shutil.which(program) or program, *arguments],
-        cwd=cwd, env={**os.environ, **_GO_ENVIRONMENT, **variables}, capture_output=True, encoding="utf-8", errors="replace",
+        cwd=cwd, env=environment, capture_output=True, encoding="utf-8", errors="replace",
     )  # fmt: skip
     if done.returncode:
         raise CommandError(

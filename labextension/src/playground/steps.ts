@@ -22,7 +22,8 @@ export class Steps {
     if (current !== this.current) {
       this.current = current;
       const panel = this.el.parentElement;
-      const hidden = (items[current]?.getBoundingClientRect().bottom ?? 0) - (panel?.getBoundingClientRect().bottom ?? 0);
+      const hidden =
+        (items[current]?.getBoundingClientRect().bottom ?? 0) - (panel?.getBoundingClientRect().bottom ?? 0);
       panel?.scrollBy(0, Math.max(0, hidden + 60)); // scrollIntoView would also move a phone's page
     }
   }

@@ -71,7 +71,7 @@ export class Disk {
     const log = fs.open(output, 'a');
     const streams = new Map([1, 2].map(descriptor => [descriptor, log]));
     let lastDescriptor = 2;
-    const find = (descriptor: number): Stream => streams.get(descriptor)!;
+    const find = (descriptor: number): Stream => streams.get(descriptor) ?? { fd: -1 };
     const calls: Record<string, (...values: never[]) => unknown> = {
       open: (path: string, flags: number, mode: number) => {
         streams.set(++lastDescriptor, fs.open(path, flags, mode));

@@ -50,7 +50,7 @@ export async function download(manifest: Manifest, onProgress: (done: number, to
     if (!cached[i]) {
       void cache?.put(urls[i], new Response(blob)).catch(() => undefined); // without room, the next visit downloads it
     }
-    return [name, blob.slice(0, blob.size, TYPES[name.split('.').pop()!])];
+    return [name, blob.slice(0, blob.size, TYPES[name.replace(/.*\./, '')])];
   };
   const files = Object.fromEntries(await Promise.all(FILES.map(load))) as Files;
   void cache?.keys().then(keys => keys.filter(({ url }) => !urls.includes(url)).forEach(key => void cache.delete(key)));

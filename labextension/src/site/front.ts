@@ -5,6 +5,8 @@ import { findObstacle } from './support';
 const obstacle = findObstacle();
 const button = document.querySelector('.front-links a[href^="play/"]');
 if (obstacle && button) {
-  button.parentElement?.after(Object.assign(document.createElement('p'), { className: 'front-obstacle', textContent: obstacle }));
+  button.parentElement?.after(
+    Object.assign(document.createElement('p'), { className: 'front-obstacle', textContent: obstacle })
+  );
   button.remove();
 }

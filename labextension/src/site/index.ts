@@ -7,7 +7,7 @@ import { formatFragment, LinkError, parseFragment, type Start } from './link';
 import type { Files, FromPython, ToPython } from './messages';
 import { Pace } from './pace';
 import { readProgress, writeProgress } from './saved-goals';
-import { Shell } from './shell';
+import { find, Shell } from './shell';
 import { findObstacle } from './support';
 
 /** Those of natslab/course/playground/site_page.py, beside the renderer's. */
@@ -112,7 +112,7 @@ async function main(): Promise<void> {
     return;
   }
   const start = parseFragment(location.hash.slice(1));
-  const manifest = JSON.parse(document.getElementById('manifest')!.textContent) as Manifest;
+  const manifest = JSON.parse(find('manifest').textContent) as Manifest;
   shell.showStarting();
   const files = await download(manifest, (done, total) => lifetime.signal.aborted || shell.showDownload(done, total));
   shell.showStarting();

@@ -20,7 +20,9 @@ const quote = (text: string): string => `“${text.length > 40 ? `${text.slice(0
 
 function checkSize(fragment: string, steps: number, remedy: string): void {
   if (fragment.length > MAX_LENGTH || steps > MAX_STEPS) {
-    throw new LinkError(`A link has room for ${MAX_STEPS} steps and ${MAX_LENGTH.toLocaleString('en')} characters. ${remedy}`);
+    throw new LinkError(
+      `A link has room for ${MAX_STEPS} steps and ${MAX_LENGTH.toLocaleString('en')} characters. ${remedy}`
+    );
   }
 }
 
@@ -34,7 +36,9 @@ export function parseFragment(fragment: string): Start {
     throw new LinkError('This link is incomplete: it should end with v=1. Copy all of it.');
   }
   if (isShared && fields.get('v') !== VERSION) {
-    throw new LinkError(`This link has the version ${quote(fields.get('v') ?? '')}, and this site reads version ${VERSION}.`);
+    throw new LinkError(
+      `This link has the version ${quote(fields.get('v') ?? '')}, and this site reads version ${VERSION}.`
+    );
   }
   for (const name of new Set(fields.keys())) {
     if (!(isShared ? ['v', 'servers', 'run'] : ['level']).includes(name)) {
@@ -57,7 +61,11 @@ export function parseFragment(fragment: string): Start {
 
 /** Return the fragment of a shared sandbox. Throws LinkError. */
 export function formatFragment({ servers, lines }: Script): string {
-  const fields = new URLSearchParams([['servers', String(servers)], ...lines.map(line => ['run', line]), ['v', VERSION]]);
+  const fields = new URLSearchParams([
+    ['servers', String(servers)],
+    ...lines.map(line => ['run', line]),
+    ['v', VERSION]
+  ]);
   const fragment = fields.toString().replaceAll('*', '%2A'); // Markdown would take it for emphasis
   checkSize(fragment, lines.length, 'Press Reset, and run only the commands that matter.');
   return fragment;

@@ -30,7 +30,8 @@ const importBlob = (blob: Blob): Promise<Record<string, unknown>> => import(URL.
 async function loadPython(files: Files): Promise<Pyodide> {
   const [loader, runtime] = await Promise.all([importBlob(files['pyodide.mjs']), importBlob(files['pyodide.asm.mjs'])]);
   // Pyodide takes these two files only from fetch.
-  globalThis.fetch = url => Promise.resolve(new Response(files[String(url as URL).endsWith('.wasm') ? 'python.wasm' : 'stdlib.zip']));
+  globalThis.fetch = url =>
+    Promise.resolve(new Response(files[String(url as URL).endsWith('.wasm') ? 'python.wasm' : 'stdlib.zip']));
   const loading = (loader.loadPyodide as (options: object) => Promise<Pyodide>)({
     indexURL: 'file:///',
     packageBaseUrl: 'file:///',
@@ -53,11 +54,15 @@ function unpack(fs: FileSystem, archive: ArrayBuffer): void {
   }
 }
 
-async function boot({ files, serverVersion, servers: count }: ToPython & { op: 'boot' }): Promise<(message: ToPython) => void> {
+async function boot({
+  files,
+  serverVersion,
+  servers: count
+}: ToPython & { op: 'boot' }): Promise<(message: ToPython) => void> {
   const module = WebAssembly.compileStreaming(new Response(files['server.wasm']));
   module.catch(fail);
   const servers = new Servers(files['server-worker.js'], module, clock);
-  servers.prepare(count);
+  servers.prepare(navigator.hardwareConcurrency > 2 ? count : 0); // two cores are busy with Python and its compiler
   clock.install();
   const python = await loadPython(files);
   Object.assign(globalThis, { python }); // for the browser's console, and for tests
@@ -66,9 +71,16 @@ async function boot({ files, serverVersion, servers: count }: ToPython & { op: '
   servers.onConfirm = pid => timekeeper.confirm(pid);
   const host = {
     serverVersion,
-    park: scheduler.park,
+    // Pyodide would turn a bare promise into a future of its own loop, which costs two more tasks.
+    park: (thread: number, delay: number) => ({ promise: scheduler.park(thread, delay) }),
     unpark: scheduler.unpark,
-    spawn: (run: Callable) => scheduler.spawn(() => run.callPromising().catch(fail).finally(() => run.destroy())),
+    spawn: (run: Callable) =>
+      scheduler.spawn(() =>
+        run
+          .callPromising()
+          .catch(fail)
+          .finally(() => run.destroy())
+      ),
     startServer: (pid: number, argv: string[], output: string, listener: Listener) =>
       servers.start(pid, argv, disk.connect(output), listener),
     send: servers.send,

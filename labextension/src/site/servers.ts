@@ -92,7 +92,11 @@ export class Servers {
   };
 
   kill = (pid: number): void => {
-    const [server, release] = this.running.get(pid)!;
+    const entry = this.running.get(pid);
+    if (!entry) {
+      return;
+    }
+    const [server, release] = entry;
     this.running.delete(pid);
     server.onMessage = null;
     server.worker.terminate();

@@ -1,10 +1,19 @@
 // The site's page around the playground; see website/live/page.html.
 
+import { createButton } from '../playground/elements';
 import { h, setText } from '../stage/dom';
 
 const RECORDING_DELAY = 700; // ms; a quicker download needs no entertainment
 
-const find = (id: string): HTMLElement => document.getElementById(id)!;
+/** Return one of the page's own elements. */
+export function find(id: string): HTMLElement {
+  const element = document.getElementById(id);
+  if (!element) {
+    throw new Error(`The page has no element ${id}`);
+  }
+  return element;
+}
+
 const toMegabytes = (bytes: number): string => (bytes / 1e6).toFixed(1);
 
 export class Shell {
@@ -38,9 +47,8 @@ export class Shell {
     this.host.hidden = this.bar.hidden = true;
     this.waiting.hidden = false;
     this.showNotice('');
-    const button = remedy && h('button', { type: 'button' }, remedy[0]);
-    button?.addEventListener('click', remedy![1]);
-    find('status').replaceChildren(h('span', { role: 'alert' }, text), ...(button ? [button] : []));
+    const buttons = remedy ? [createButton(remedy[0], '', remedy[1])] : [];
+    find('status').replaceChildren(h('span', { role: 'alert' }, text), ...buttons);
     this.showRecording();
   }
 

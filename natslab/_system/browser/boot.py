@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import gc
 import importlib
 import json
 import os
@@ -31,7 +32,7 @@ class _PyodideHost:
         self._worker.spawn(self._create_proxy(function))
 
     def park(self, thread: int, seconds: float) -> None:
-        self._run_sync(self._park(thread, 1000 * seconds))
+        self._run_sync(self._park(thread, 1000 * seconds).promise)
 
     def start_server(
         self, pid: int, argv: list[str], output: str, on_message: Callable[[str, int, Buffer | int], None]
@@ -82,7 +83,10 @@ def boot(worker: Any, module: str) -> Callable[[str], None]:
 
     def run() -> None:
         try:
+            gc.disable()  # importing makes many objects, and little garbage
             serve = importlib.import_module(module).serve
+            gc.freeze()
+            gc.enable()
             serve(lambda: json.loads(inbox.get()), lambda message: worker.post(json.dumps(message)))
         except Exception as error:
             worker.fail(f"{type(error).__name__}: {error}")

@@ -206,7 +206,7 @@ class Children:
     def start(
         self, argv: list[str], output: str, lock: int | None, env: dict[str, str] | None, cwd: str | None
     ) -> int:
-        """Start a server or one of natslab's modules, and return its pid. Raises OSError for anything else."""
+        """Start a server or one of natslab's modules; return its pid. Raises OSError for anything else."""
         kinds: dict[str, Any] = {SERVER: ServerProcess, PYTHON: PythonProcess}
         if argv[0] not in kinds:
             raise OSError(errno.ENOENT, os.strerror(errno.ENOENT), argv[0])

@@ -42,7 +42,7 @@ class Playground:
     """
 
     def __init__(self, level: LevelKey = 1, *, saved: SavedGoals | None = None, servers: int = 1) -> None:
-        """Start a level, or "sandbox" with a number of `servers`. Raises CommandError for an unknown level."""
+        """Start a level, or "sandbox" with this many `servers`. Raises CommandError for an unknown level."""
         self.console, self.saved = Console(), saved or SavedGoals()
         self._lock = threading.Lock()  # held during a control's command or a change of level
         self._is_paused = False

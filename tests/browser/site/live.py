@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from urllib.parse import urlencode
 
+import psutil
 from playwright.sync_api import Page, expect
 
 from natslab._system.files import lock_folder
@@ -91,6 +92,14 @@ def serving(folder):
             yield host
         finally:
             server.shutdown()
+
+
+def find_tab_process():
+    """Return the renderer process with the most memory, which is that of the playground."""
+    renderers = (
+        p for p in psutil.Process().children(recursive=True) if "--type=renderer" in str(p.cmdline())
+    )
+    return max(renderers, key=lambda process: process.memory_info().rss)
 
 
 def format_link(*lines, servers=1):

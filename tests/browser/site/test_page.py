@@ -141,7 +141,9 @@ def test_nothing_reaches_the_visitors_own_ports(visitor):
         with pytest.raises(AssertionError, match="ConnectionRefusedError"):
             visitor.run_python(f"import socket; socket.create_connection(('127.0.0.1', {port}))")
         # Even code that got past natslab's own limits is held by the page's policy.
-        escape = "url => import(`http://${url}/x.js`).then(() => 'loaded', () => typeof fetch + typeof WebSocket)"
+        escape = (
+            "url => import(`http://${url}/x.js`).then(() => 'loaded', () => typeof fetch + typeof WebSocket)"
+        )
         assert {worker.evaluate(escape, url) for worker in visitor.page.workers} == {"undefinedundefined"}
         trap.setblocking(False)
         with pytest.raises(BlockingIOError):
