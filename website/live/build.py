@@ -42,7 +42,7 @@ def build_files(cache: Path) -> dict[str, bytes]:
     entries = {}
     for name, (stored, content) in zip(loaded, _compress(cache / "zstd", node, loaded).items(), strict=True):
         files[url := f"files/{stored}"] = content
-        entries[name] = {"url": url, "size": len(content)}
+        entries[name] = {"url": url, "size": len(content), "fullSize": len(loaded[name])}
     manifest = {"serverVersion": tools.read_server_version(), "files": entries}
     return files | {"manifest.json": json.dumps(manifest).encode()}
 

@@ -7,7 +7,7 @@ import { FILES, type Files } from './messages';
 
 export interface Manifest {
   serverVersion: string;
-  files: Record<keyof Files, { url: string; size: number }>;
+  files: Record<keyof Files, { url: string; size: number; fullSize: number }>;
 }
 
 const TYPES: Record<string, string> = { wasm: 'application/wasm', js: 'text/javascript', mjs: 'text/javascript' };
@@ -47,6 +47,9 @@ export async function download(manifest: Manifest, onProgress: (done: number, to
   let done = 0;
   const load = async (name: keyof Files, i: number): Promise<[string, Blob]> => {
     const blob = cached[i] ?? (await fetchFile(urls[i], size => onProgress(Math.min((done += size), total), total)));
+    if (blob.size !== manifest.files[name].fullSize) {
+      throw new Error(`${name} has the wrong size`); // such as a proxy's login page, which must not be cached
+    }
     if (!cached[i]) {
       void cache?.put(urls[i], new Response(blob)).catch(() => undefined); // without room, the next visit downloads it
     }

@@ -14,6 +14,8 @@ import { findObstacle } from './support';
 type FromSitePage = { op: 'started' } | { op: 'progress'; text: string } | { op: 'failed'; error: string } | Update;
 
 const UNSAVED = 'This browser does not let the page store your goals, so they are lost when you close it.';
+const DISK_FULL = "The servers' disk of 256 MB is full, so they cannot store anything. Press Reset.";
+const MAX_SILENCE = 20; // seconds without a message from the worker, which reports every second
 
 const shell = new Shell();
 const lifetime = new AbortController();
@@ -23,9 +25,15 @@ function fail(reason: string): void {
   shell.showProblem(`The playground has failed. ${reason}`, ['Start again', () => location.reload()]);
 }
 
+function restartEmpty(): void {
+  history.replaceState(null, '', '#level=sandbox');
+  location.reload();
+}
+
 function share(script: Script): void {
   try {
     shell.showLink(new URL(`#${formatFragment(script)}`, location.href).href);
+    find('elections').hidden = script.servers === 1;
   } catch (error) {
     shell.showLink('', (error as LinkError).message);
   }
@@ -63,9 +71,11 @@ function run(files: Files, manifest: Manifest, start: Start): void {
     off: (_, listener) => listeners.delete(listener)
   };
   const pace = new Pace();
-  let [isStarted, isSaved] = [false, true];
+  let [isStarted, isSaved, silence] = [false, true, 0];
   const followVisibility = (): void => {
-    pace.reset();
+    if (document.hidden) {
+      pace.noteHidden();
+    }
     post({ op: 'pause', isPaused: document.hidden });
   };
   const handle = (message: FromSitePage): void => {
@@ -87,15 +97,28 @@ function run(files: Files, manifest: Manifest, start: Start): void {
     }
   };
   worker.onmessage = ({ data }: MessageEvent<FromPython>) => {
+    silence = 0;
     if (data.op === 'page') {
       settings.lostTime = data.lost / 1000;
       handle(JSON.parse(data.json) as FromSitePage);
     } else if (data.op === 'failed') {
       fail(data.reason);
     } else if (isStarted && !document.hidden) {
-      shell.showNotice(pace.describe(data.real, data.lost) || (isSaved ? '' : UNSAVED));
+      shell.showNotice(pace.describe(data.real, data.lost) || (data.isDiskFull ? DISK_FULL : isSaved ? '' : UNSAVED));
     }
   };
+  // It counts its own ticks, so that a computer's sleep is not taken for silence.
+  const watchdog = setInterval(() => {
+    silence = isStarted && !document.hidden ? silence + 1 : 0;
+    if (silence > MAX_SILENCE) {
+      lifetime.abort();
+      shell.showProblem(
+        `The playground did not answer for ${MAX_SILENCE} seconds, so it was stopped. A very large command can cause that.`,
+        ['Open an empty sandbox', restartEmpty]
+      );
+    }
+  }, 1000);
+  lifetime.signal.addEventListener('abort', () => clearInterval(watchdog));
   worker.onerror = event => fail(event.message || 'Its worker did not start.');
   lifetime.signal.addEventListener('abort', () => worker.terminate());
   shell.host.addEventListener('natslab:playground', serveRenderer);
@@ -114,7 +137,12 @@ async function main(): Promise<void> {
   const start = parseFragment(location.hash.slice(1));
   const manifest = JSON.parse(find('manifest').textContent) as Manifest;
   shell.showStarting();
-  const files = await download(manifest, (done, total) => lifetime.signal.aborted || shell.showDownload(done, total));
+  const files = await download(
+    manifest,
+    (done, total) => lifetime.signal.aborted || shell.showDownload(done, total)
+  ).catch((error: unknown) => {
+    throw new Error(`Its files could not be downloaded (${(error as Error).message}). Check your connection.`);
+  });
   shell.showStarting();
   run(files, manifest, start);
 }
@@ -123,6 +151,6 @@ main().catch((error: unknown) => {
   if (error instanceof LinkError) {
     shell.showProblem(`${error.message} Nothing was run.`, ['Open level 1', () => location.assign('#level=1')]);
   } else {
-    fail(`Its files could not be downloaded (${(error as Error).message}). Check your connection.`);
+    fail((error as Error).message);
   }
 });

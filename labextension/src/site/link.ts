@@ -44,6 +44,9 @@ export function parseFragment(fragment: string): Start {
     if (!(isShared ? ['v', 'servers', 'run'] : ['level']).includes(name)) {
       throw new LinkError(`This link has a part ${quote(name)} that the playground does not know.`);
     }
+    if (name !== 'run' && fields.getAll(name).length > 1) {
+      throw new LinkError(`This link has more than one ${quote(name)}.`);
+    }
   }
   if (!isShared) {
     const level = fields.get('level') ?? '1';

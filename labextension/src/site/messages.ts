@@ -25,7 +25,7 @@ export type ToPython =
 
 export type FromPython =
   | { op: 'page'; json: string; lost: number }
-  | { op: 'clock'; real: number; lost: number }
+  | { op: 'clock'; real: number; lost: number; isDiskFull: boolean }
   | { op: 'failed'; reason: string };
 
 /** A worker's global scope, which the types of a page lack. */

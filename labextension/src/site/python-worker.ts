@@ -23,7 +23,7 @@ const REPORT_PERIOD = 1000; // ms
 
 const clock = new Clock();
 const post = (message: FromPython): void => scope.postMessage(message);
-const fail = (reason: unknown): void => post({ op: 'failed', reason: String(reason) });
+const fail = (reason: unknown): void => post({ op: 'failed', reason: String((reason as Error).message || reason) });
 const importBlob = (blob: Blob): Promise<Record<string, unknown>> => import(URL.createObjectURL(blob));
 
 /** Start Python from files that the page has downloaded. */
@@ -90,7 +90,10 @@ async function boot({
   };
   const receive = python.pyimport('natslab._system.browser.boot').boot(host, 'natslab.course.playground.site_page');
   timekeeper.setPaused(false);
-  setInterval(() => post({ op: 'clock', real: realNow(), lost: timekeeper.lost }), REPORT_PERIOD);
+  setInterval(
+    () => post({ op: 'clock', real: realNow(), lost: timekeeper.lost, isDiskFull: disk.isFull() }),
+    REPORT_PERIOD
+  );
   return message => {
     if (message.op === 'page') {
       receive(message.json);

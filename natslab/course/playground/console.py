@@ -167,9 +167,7 @@ class Console:
                 entry.state, entry.output = "stopped", f"{entry.client_name} was killed."
         except ModuleNotFoundError as error:  # the site's playground has no compiled packages but one
             entry.state = "failed"
-            entry.output = (
-                f"This needs the package {error.name}, which is missing here. Run it in a notebook."
-            )
+            entry.output = f"This needs the package {error.name}, which is not installed here."
         except Exception as error:  # a bug in natslab must not leave the command running
             entry.state, entry.output = "failed", f"That failed with {type(error).__name__}. Reset the level."
             raise

@@ -61,7 +61,9 @@ _INTRO = (
     "An empty NATS of your own. Type a command below, or use a button to write one. In a stream, a dot shows "
     "its message's sequence number."
 )
-_SHARED_INTRO = "These commands run on NATS servers in your own browser. You can go on from where they end."
+_SHARED_INTRO = (
+    "These commands run on NATS servers in your own browser. You can continue from where they end."
+)
 
 
 class Sandbox(Game):

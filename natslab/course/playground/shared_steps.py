@@ -1,7 +1,7 @@
 """The steps of a link that shares a sandbox: write them from its entries, and run them in another.
 
-A step is a typed line, or `sleep SECONDS`. As in a shell, the next one does not wait for a line that ends
-with ` &`.
+A step is a typed line, `sleep SECONDS`, or `cancel LINE`, which presses Stop on an earlier line. As in a
+shell, the next step does not wait for a line that ends with ` &`.
 """
 
 from __future__ import annotations
@@ -12,35 +12,61 @@ import re
 import threading
 import time
 from collections.abc import Iterator, Sequence
+from typing import NamedTuple
 
 from natslab._util.escaping import one_line, shell_word
 from natslab.course.playground.cells import split_command
 from natslab.course.playground.console import Console, Entry
 from natslab.course.playground.panel import Step
-from natslab.course.playground.transcript import FAULTS, add_count, count_sent, is_paced
+from natslab.course.playground.transcript import FAULTS
 from natslab.runtime.lab import Lab
 
 MAX_SLEEP = 35  # seconds; a little more than the default ack wait
 BEAT = 0.8  # seconds after each command, in which the viewer can follow it
 MAX_OUTPUT = 1500  # characters
 
-_BACKGROUND = " &"
+_BACKGROUND, _CANCEL = " &", "cancel "
+_DURATION = re.compile(r"(?:^|[=: ])(?:[0-9.]+(?:ms|s|m))+$")
 _SLEEP = re.compile(r"sleep ([0-9]{1,9}(?:\.[0-9]{1,9})?)")
 
 
-def write_steps(entries: Sequence[Entry]) -> Iterator[str]:
-    """Yield the steps that repeat the commands which have run. A failure may be what the link is about."""
-    ran = [entry for entry in entries if entry.command]
-    for entry, following in itertools.zip_longest(ran, ran[1:]):
-        line, until = entry.command.raw_line, following.started if following else time.monotonic()
-        if entry.interrupter.is_interrupted and is_paced(entry):
-            line = " ".join(map(shell_word, add_count(split_command(line), count_sent(entry, math.inf))))
+class _Event(NamedTuple):
+    """A step of the author's, with `time.monotonic` values."""
+
+    began: float
+    ended: float
+    line: str
+    makes_time_matter: bool
+
+
+def _list_events(entries: Sequence[Entry]) -> Iterator[_Event]:
+    for entry, command in ((each, each.command) for each in entries if each.command):
+        words, line = split_command(command.raw_line), command.raw_line
+        if line.endswith("&"):
+            line = " ".join([*map(shell_word, words[:-1]), "'" + words[-1].replace("'", "'\\''") + "'"])
         ended = (entry.ended or math.inf) if entry.is_typed else entry.started
-        yield line + _BACKGROUND * (ended > until)
-        # An election, or an ack wait, decides what the next command finds.
-        is_timed = entry.command.verb in (*FAULTS, "consumer next")
-        if following and is_timed and (pause := min(MAX_SLEEP, round(until - ended - BEAT))) > 0:
-            yield f"sleep {pause}"
+        is_cancelled = entry.state == "stopped" and entry.interrupter.is_interrupted
+        is_timed = command.verb in (*FAULTS, "consumer next") or any(map(_DURATION.search, words))
+        yield _Event(entry.started, math.inf if is_cancelled else ended, line, is_timed)
+        if is_cancelled:
+            yield _Event(ended, ended, _CANCEL + line, False)
+
+
+def write_steps(entries: Sequence[Entry]) -> Iterator[str]:
+    """Yield the steps that repeat the commands which have run. A failure may be what the link is about.
+
+    The author's pauses are kept from the first step on after which time can change a result: a fault, a
+    delivery that may wait for its ack, a duration such as a maximum age, or a command that keeps running.
+    """
+    events, time_matters = sorted(_list_events(entries), key=lambda event: event.began), False
+    for event, following in itertools.zip_longest(events, events[1:]):
+        until = following.began if following else time.monotonic()
+        is_background = event.ended > until
+        yield event.line + _BACKGROUND * is_background
+        time_matters = time_matters or is_background or event.makes_time_matter
+        pause = min(MAX_SLEEP, round(until - (event.began if is_background else event.ended) - BEAT, 1))
+        if following and time_matters and pause > 0:
+            yield f"sleep {pause:g}"
 
 
 class Replay:
@@ -58,11 +84,23 @@ class Replay:
             if sleep := _SLEEP.fullmatch(line.strip()):
                 self._sleep(line, float(sleep[1]))
                 continue
-            entry = self._console.submit([line.removesuffix(_BACKGROUND)], self._lab, lambda _: None)
-            self._begun.append(entry)
-            if not line.endswith(_BACKGROUND):
-                entry.returned.wait()
+            if line.startswith(_CANCEL):
+                self._cancel(line)
+            else:
+                entry = self._console.submit([line.removesuffix(_BACKGROUND)], self._lab, lambda _: None)
+                self._begun.append(entry)
+                if not line.endswith(_BACKGROUND):
+                    entry.returned.wait()
             time.sleep(BEAT)
+
+    def _cancel(self, line: str) -> None:
+        wanted = line.removeprefix(_CANCEL) + _BACKGROUND
+        for earlier, entry in reversed(list(zip(self._lines, self._begun, strict=False))):
+            if earlier == wanted and isinstance(entry, Entry) and entry.is_running:
+                self._console.stop(entry.id)
+                self._begun.append(Step(text=one_line(line, 300), state="done"))
+                return
+        self._begun.append(Step(text=one_line(line, 300), state="failed", output="That is not running."))
 
     def _sleep(self, line: str, seconds: float) -> None:
         if seconds > MAX_SLEEP:

@@ -42,7 +42,10 @@ class _SharingPage(Page):
             return await super()._carry_out(request)
         entries = self._playground.console.list_entries()
         if len(entries) == MAX_ENTRIES:
-            raise CommandError("The first commands of this sandbox are forgotten.", "Press Reset.")
+            raise CommandError(
+                f"This cannot be shared, because only the latest {MAX_ENTRIES:,} commands are kept.",
+                "Press Reset, and run only the commands that matter.",
+            )
         if not (lines := list(write_steps(entries))):
             raise CommandError("There is nothing to share yet.", "Run a command first.")
         return {"servers": len(self._playground.lab.fleet.servers), "lines": lines}

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import time
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 from natslab.course.playground.cells import assemble_notebook, format_magic, split_command
@@ -22,7 +22,7 @@ def build_transcript(entries: list[Entry], servers: int) -> dict[str, Any]:
         "# Sandbox\n\nThese are your commands that succeeded. Run the cells in order. A command that keeps "
         "running, such as `sub`, does so in the background, and `%natslab down` stops everything."
     )
-    if any(map(is_paced, entries)):
+    if any(map(_is_paced, entries)):
         text += " A publisher with `--sleep` would block its cell, so its messages are sent without pauses."
     if len(entries) == MAX_ENTRIES:
         text += f" Only the latest {MAX_ENTRIES:,} commands were kept."
@@ -31,7 +31,7 @@ def build_transcript(entries: list[Entry], servers: int) -> dict[str, Any]:
     return assemble_notebook([*sections, ("", "%natslab view flow")])
 
 
-def is_paced(entry: Entry) -> bool:
+def _is_paced(entry: Entry) -> bool:
     """Return whether an entry is a publisher that pauses between its messages, and has sent some."""
     command = entry.command
     if command is None or command.verb != "publish" or not command.values.get("sleep"):
@@ -45,10 +45,10 @@ def _list_cells(entries: list[Entry], servers: int) -> Iterator[str]:
     clients, is_electing, is_down = {entry.client_name for entry in entries}, False, False
     for entry in (*entries, None):
         command = entry.command if entry else None
-        if entry and (command is None or (entry.state != "done" and not is_paced(entry))):
+        if entry and (command is None or (entry.state != "done" and not _is_paced(entry))):
             continue
         cells = [] if is_down else list(_catch_up(sent, entry.started if entry else time.monotonic()))
-        if entry and command and is_paced(entry):
+        if entry and command and _is_paced(entry):
             sent[entry] = 0
         elif command:
             cells.append(format_magic(split_command(command.raw_line)))
@@ -71,25 +71,15 @@ def _catch_up(sent: dict[Entry, int], now: float) -> Iterator[str]:
     """Yield a command for each publisher's messages that are due by `now`, and add them to `sent`."""
     for entry, before in sent.items():
         assert entry.command is not None
-        sent[entry] = count_sent(entry, now)
+        values, end = entry.command.values, min(now, entry.ended or now)
+        due = int((end - entry.started) / (values["sleep"] + (values["jitter"] or 0) / 2)) + 1
+        is_complete = entry.state == "done" and end == entry.ended
+        sent[entry] = values["count"] if is_complete else min(values["count"], due)
         if count := sent[entry] - before:
-            yield format_magic(add_count(_remove_pacing(split_command(entry.command.raw_line)), count))
-
-
-def count_sent(publisher: Entry, now: float) -> int:
-    """Return how many messages a paced publisher was due to send by a `time.monotonic` value."""
-    assert publisher.command is not None
-    values, end = publisher.command.values, min(now, publisher.ended or now)
-    due = int((end - publisher.started) / (values["sleep"] + (values["jitter"] or 0) / 2)) + 1
-    is_complete = publisher.state == "done" and end == publisher.ended
-    return int(values["count"] if is_complete else min(values["count"], due))
-
-
-def add_count(words: Iterable[str], count: int) -> list[str]:
-    """Return a command's words with `--count` as the last flag, which overrides an earlier one."""
-    command = list(words)
-    end_of_flags = command.index("--") if "--" in command else len(command)
-    return [*command[:end_of_flags], "--count", str(count), *command[end_of_flags:]]
+            root, verb, *words = _remove_pacing(split_command(entry.command.raw_line))
+            end_of_flags = words.index("--") if "--" in words else len(words)
+            words[end_of_flags:end_of_flags] = ["--count", str(count)]
+            yield format_magic([root, verb, *words])
 
 
 def _remove_pacing(words: list[str]) -> Iterator[str]:

@@ -11,6 +11,7 @@ from playwright.sync_api import expect
 
 from natslab.servers.process import binary
 from tests.browser.site.live import ORDER, SLOW, format_link, visiting
+from tests.kit.checkout import ROOT
 from website.live import tools
 
 pytestmark = pytest.mark.browser
@@ -83,6 +84,25 @@ def test_a_shared_link_repeats_the_sandbox_for_someone_else(visitor, browser, ho
         assert payload in steps[-1][1] and friend.page.url == link
 
 
+def test_a_link_of_version_1_still_runs(visitor):
+    steps = read_steps(visitor.open((ROOT / "tests/data/link-1.txt").read_text().strip()))
+    assert [state for state, _ in steps] == ["done", "stopped", *["done"] * 5]
+
+
+def test_a_page_that_stops_answering_offers_an_empty_sandbox(visitor):
+    [python] = visitor.open(format_link("status")).list_workers("python")
+    python.evaluate(f"setTimeout(() => ({STALL})(60000))")
+    visitor.button("Open an empty sandbox").click(timeout=SLOW)
+    expect(visitor.root.locator(".pg-examples")).to_be_visible(timeout=SLOW)
+
+
+def test_a_full_disk_is_reported(visitor):
+    visitor.open("level=sandbox").run_python("open('/tmp/filler', 'wb').truncate(250 * 10**6)")
+    visitor.type("nats stream add S --subjects s --defaults")
+    visitor.type("nats pub s '{{Random 10000 10000}}' --count 1500 -J")
+    expect(visitor.page.locator("#notice")).to_contain_text("256 MB", timeout=SLOW)
+
+
 def test_the_server_is_the_one_that_natslab_runs(visitor):
     [(_, report)] = read_steps(visitor.open(format_link("nats server info n1")))
     assert binary.version() in report and tools.read_server_version() == binary.version()
@@ -101,6 +121,7 @@ def test_a_link_can_freeze_restart_and_cut_off_the_servers_of_a_cluster(visitor)
     ("fragment", "cause"),
     [
         ("level=9", "“9”"),
+        ("level=1&level=2", "“level”"),
         ("servers=1&run=nats+pub+a", "v=1"),
         ("run=nats+pub+a&v=2", "“2”"),
         ("servers=2&run=status&v=1", "“2”"),
@@ -124,8 +145,9 @@ def test_a_browser_without_stack_switching_is_told_why(visitor):
     assert not visitor.page.workers
 
 
-def test_a_failed_download_can_be_repeated(visitor):
-    visitor.page.route("**/*server.wasm*", lambda route: route.abort(), times=1)
+@pytest.mark.parametrize("answer", [lambda route: route.abort(), lambda route: route.fulfill(body="Log in")])
+def test_a_failed_download_can_be_repeated(visitor, answer):
+    visitor.page.route("**/*server.wasm*", answer, times=1)
     visitor.go("level=2")
     visitor.button("Start again").click()
     expect(visitor.root).to_have_attribute("data-level", "2", timeout=SLOW)
@@ -211,8 +233,7 @@ def test_no_time_passes_in_a_hidden_tab_or_during_a_stall(visitor):
         interrupt(5000)
         passed = python.evaluate("performance.now()") - began
         assert passed < 1000 * (time.monotonic() - real) - 4000
-        if interrupt is not hide:
-            expect(visitor.page.locator("#notice")).not_to_be_empty()
+        expect(visitor.page.locator("#notice")).not_to_be_empty()
         visitor.wait(lambda packed=packed: visitor.count("packed") > packed + 3)
         expect(visitor.page.locator("#notice")).to_be_empty()
         assert abs(server.evaluate("Date.now()") - python.evaluate("Date.now()")) < 500
