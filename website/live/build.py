@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import hashlib
 import json
 import tempfile
@@ -11,8 +12,10 @@ from string import Template
 
 from docutils.nodes import make_id
 
+from natslab.course.lessons.lessons import match_lessons
 from natslab.course.playground.levels import LEVELS
 from natslab.course.playground.page import load_stylesheets
+from natslab.errors import CommandError
 from website.live import licences, packages, tools
 
 FOLDER = "play"  # in the site
@@ -80,7 +83,8 @@ def _link_lessons(lessons: list[str]) -> dict[str, str]:
     urls = {"": "../docs/lessons.html"}
     for rule in (rule for level in LEVELS for rule in level.rules):
         prefix, _, heading = rule.lesson.partition("#")
-        for name in (name for name in lessons if name.startswith(f"{prefix}-")):
+        with contextlib.suppress(CommandError):  # a site with other lessons links to their list
+            name = match_lessons(prefix, lessons)[0]
             urls[rule.lesson] = f"../notebooks/{Path(name).stem}.html#{make_id(heading)}"
     return urls
 

@@ -118,5 +118,7 @@ class Replay:
 
 def _describe(entry: Entry) -> Step:
     line = entry.build_line()
-    output = line.output[:MAX_OUTPUT] + "…" * (len(line.output) > MAX_OUTPUT)
+    is_confirmation = line.state == "done" and not (line.is_answer or entry.job)
+    output = line.output.lstrip().partition("\n")[0] if is_confirmation else line.output
+    output = output[:MAX_OUTPUT] + "…" * (len(output) > MAX_OUTPUT)
     return Step(text=one_line(line.text, 300), state=line.state, output=output.strip("\n"))

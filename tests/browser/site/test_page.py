@@ -9,6 +9,7 @@ import nbformat
 import pytest
 from playwright.sync_api import expect
 
+from natslab.course.playground.levels import LEVELS
 from natslab.servers.process import binary
 from tests.browser.site.live import ORDER, SLOW, format_link, visiting
 from tests.kit.checkout import ROOT
@@ -52,6 +53,8 @@ def test_an_election_meets_its_goal_which_a_second_visit_has_without_a_download(
     packed = visitor.count("packed")
     visitor.wait(lambda: visitor.count("packed") > packed + 1)
     assert find_leader(visitor) != leader and visitor.count("lost") == 0
+    linked = visitor.page.locator("#lessons a").evaluate_all("links => links.map(a => a.dataset.lesson)")
+    assert set(linked) == {"", *(rule.lesson for level in LEVELS for rule in level.rules)}
     goal(visitor, 1).click()
     with visitor.page.context.expect_event("request", lambda request: "notebooks/24-" in request.url):
         visitor.root.locator(".pg-note .pg-link").click()
