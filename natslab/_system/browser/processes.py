@@ -7,6 +7,7 @@ import errno
 import importlib
 import itertools
 import os
+import signal
 import socket
 import subprocess
 from collections.abc import Callable
@@ -14,7 +15,6 @@ from typing import Any
 
 from natslab._system.browser import network, threads
 from natslab._system.browser.host import Buffer, get_host
-from natslab._system.signals import Signal
 
 SERVER = "/usr/bin/nats-server"
 PYTHON = "/usr/bin/python"  # its arguments are a module, and those of the module's `main`
@@ -22,13 +22,15 @@ PYTHON = "/usr/bin/python"  # its arguments are a module, and those of the modul
 _pids = itertools.count(100)
 _connection_ids = itertools.count(1)  # those that a server opens are negative
 _SIGNAL_OPS = {
-    Signal.SIGTERM: "terminate",
-    Signal.SIGINT: "interrupt",
-    Signal.SIGHUP: "reload",
-    Signal.SIGUSR2: "lame duck",
-    Signal.SIGSTOP: "freeze",
-    Signal.SIGCONT: "thaw",
+    "SIGTERM": "terminate",
+    "SIGINT": "interrupt",
+    "SIGHUP": "reload",
+    "SIGUSR2": "lame duck",
+    "SIGSTOP": "freeze",
+    "SIGCONT": "thaw",
 }
+_SIGNAL_EVENTS = {"SIGSTOP": "stopped", "SIGCONT": "continued"}
+_SIGKILL = 9
 
 
 class _ServerEnd:
@@ -79,10 +81,10 @@ class ServerProcess:
 
     def signal(self, number: int) -> None:
         """Send it a signal."""
-        if number == Signal.SIGKILL:
+        if number == _SIGKILL:
             self._end(-number)
         else:
-            get_host().send(self.pid, _SIGNAL_OPS[Signal(number)], 0, 0)
+            get_host().send(self.pid, _SIGNAL_OPS[signal.Signals(number).name], 0, 0)
 
     def _receive(self, op: str, number: int, value: Buffer | int) -> None:
         if not isinstance(value, int):
@@ -225,8 +227,8 @@ class Children:
         if (process := self._processes.get(pid)) is None:
             return False
         process.signal(number)
-        if number in (Signal.SIGSTOP, Signal.SIGCONT):
-            self._report({"event": "stopped" if number == Signal.SIGSTOP else "continued", "pid": pid})
+        if event := _SIGNAL_EVENTS.get(signal.Signals(number).name):
+            self._report({"event": event, "pid": pid})
         return True
 
     def signal_group(self, pid: int, number: int) -> bool:
@@ -236,7 +238,7 @@ class Children:
     def kill_all(self) -> None:
         """Kill all children."""
         for process in tuple(self._processes.values()):
-            process.signal(Signal.SIGKILL)
+            process.signal(_SIGKILL)
 
     def serve(self, handle: Callable[[bytes], None]) -> None:
         """Pass standard input to `handle` until the parent closes it."""

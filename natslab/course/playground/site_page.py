@@ -10,6 +10,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from natslab._util.files import write_atomic
 from natslab.course.lessons import progress
 from natslab.course.playground.console import MAX_ENTRIES, format_error
 from natslab.course.playground.page import Page
@@ -28,7 +29,7 @@ class _PageGoals(SavedGoals):
     def __init__(self, text: str, send: Callable[[Message], None]) -> None:
         super().__init__()
         self._file, self._send = Path(tempfile.mkdtemp(), progress.FILE), send
-        self._file.write_text(text, "utf-8", "replace")
+        write_atomic(self._file, text.encode(errors="replace"))
         self.attach(lambda: self._file.parent)
 
     def _add(self, record: progress.Record) -> None:

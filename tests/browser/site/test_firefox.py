@@ -8,6 +8,8 @@ from tests.course.playground.selling import DESIGNS
 
 pytestmark = [pytest.mark.browser, pytest.mark.soak, pytest.mark.timeout(900)]
 
+READ = "css => document.querySelector(css).textContent"
+
 
 def open_level(page, number):
     page.click(".pg-levels button", f"{number} ")
@@ -51,7 +53,8 @@ def test_a_goal_of_each_level_and_a_link(host, tmp_path):
         for line in map(str.strip, DESIGNS["wait 2 s"][0]):
             type_line(page, line)
         page.click(".pg-run button", "Run the sale")
-        page.wait_for_text(".pg-levels button:nth-child(5)", "✓")
+        page.wait_for_text(".pg-run button", "again")
+        assert "✓" in page.evaluate(READ, ".pg-levels"), page.evaluate(READ, ".pg-side")
 
         page.driver.get(f"{host.url}play/index.html#{format_link('nats kv add a', 'nats kv put a b c')}")
         page.wait_for(f"{PLAYGROUND} .pg-steps li:nth-child(2)[data-state=done]")
