@@ -165,6 +165,7 @@ class Visitor:
         field.fill(line)
         field.press("Enter")
         expect(self.root.locator(".pg-strip code")).to_have_text(line)
+        expect(self.root.locator(".pg-strip")).not_to_have_attribute("data-state", "running", timeout=SLOW)
 
     def count(self, label):
         return int(self.root.locator(f'[data-count="{label}"] b').text_content())

@@ -77,7 +77,6 @@ def test_a_shared_link_repeats_the_sandbox_for_someone_else(visitor, browser, ho
     visitor.open("level=sandbox")
     for line in [*lines[:2], "nats context ls", *lines[2:]]:
         visitor.type(line)
-        expect(visitor.root.locator(".pg-strip")).not_to_have_attribute("data-state", "running")
     visitor.button("Share").click()
     link = visitor.page.get_by_role("textbox", name="The link").input_value()
     with visiting(browser, host) as friend:
