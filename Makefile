@@ -32,6 +32,8 @@ run_targets = failed=; for target in $(1); do began=$$(date +%s); \
   $(MAKE) --no-print-directory $$target || failed="$$failed $$target"; \
   echo "make $$target took $$(($$(date +%s) - began)) s."; done
 report_targets = test -z "$$failed" || { echo "These targets failed:$$failed"; exit 1; }
+# Its first build needs both cores for two minutes, which would starve a browser test beside it.
+BUILD_LIVE_PLAYGROUND = $(BIN)/python -m tests.browser.site.live
 list_missing = $(BIN)/python -m tests.plugins.missing_programs
 
 # Kernels start three times as fast from compiled files.
@@ -157,10 +159,12 @@ notebooks: lessons nbval  ## run lessons and nbval, and try the lessons' tasks a
 	$(PYTEST) -q -n $(WORKERS) --maxschedchunk 1 -m 'not soak' tests/notebooks
 
 features: $(STAMP) $(NODE_MODULES)  ## run one browser test for each feature that a learner meets
+	@$(BUILD_LIVE_PLAYGROUND)
 	$(PYTEST) $(IN_GATE) -n $(BROWSERS) $(BY_FILE) -m 'gate and not soak' tests/browser
 
 browser: $(STAMP)  ## run the tests in JupyterLab and Chromium
 	@$(list_missing) | grep -q '^ *chromium:' || $(MAKE) --no-print-directory $(COLAB)/.installed $(NODE_MODULES)
+	@$(BUILD_LIVE_PLAYGROUND)
 	$(PYTEST) -n $(BROWSERS) $(BY_FILE) -m 'not soak' tests/browser
 
 # Every process writes a file of its own. Tracing slows tests down, so the report also follows a failure.

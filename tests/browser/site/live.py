@@ -21,7 +21,7 @@ from natslab._system.files import lock_folder
 from tests.browser.reader import LAPTOP
 from tests.kit.checkout import ROOT
 from tests.kit.waiting import wait_until
-from website.live import build
+from website.live import build, tools
 
 CACHE = ROOT / "build/site-cache/live"
 PATH = "/some/where/"
@@ -208,3 +208,7 @@ def visiting(browser, host, size=LAPTOP, **options):
         finally:
             print(*visitor.problems, sep="\n")
         assert not visitor.problems
+
+
+if __name__ == "__main__" and not tools.list_missing():
+    build.build_files(CACHE)

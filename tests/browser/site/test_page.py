@@ -15,7 +15,7 @@ from tests.browser.site.live import ORDER, SLOW, format_link, visiting
 from tests.kit.checkout import ROOT
 from website.live import tools
 
-pytestmark = pytest.mark.browser
+pytestmark = [pytest.mark.browser, pytest.mark.timeout(900)]  # the first test may have to build the page
 
 STREAM = "nats stream add ORDERS --subjects 'orders.>' --replicas 3 --defaults"
 SET_HIDDEN = """isHidden => {
