@@ -156,8 +156,7 @@ class RawClient:
         self.send(b"PING\r\n")
         self._pong = False
         while not self._pong:
-            self.next_buffered()
-            if not self._pong:
+            if self.next_buffered() is None and not self._pong:
                 self._fill()
 
     def _fill(self) -> None:
