@@ -57,7 +57,7 @@ def run(program: str, *arguments: str | Path, cwd: Path = HERE, **variables: str
 
 
 def build_once(folder: Path, inputs: Iterable[Path | str], build: Callable[[Path], object]) -> Path:
-    """Return `folder`, after `build` has filled it anew unless it was built from these files and texts."""
+    """Return `folder`, and first rebuild it with `build` if these files or texts have changed."""
     digest = hashlib.sha256()
     for each in inputs:
         digest.update(f"{each}\0".encode() + (each.read_bytes() if isinstance(each, Path) else b""))

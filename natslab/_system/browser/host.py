@@ -1,4 +1,4 @@
-"""What the Python worker's JavaScript offers; see labextension/src/site/python-worker.ts."""
+"""The interface of the Python worker's JavaScript; see labextension/src/site/python-worker.ts."""
 
 from __future__ import annotations
 
