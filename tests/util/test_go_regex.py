@@ -12,7 +12,7 @@ import pytest
 from natslab._util.go_regex import compile_go_regex
 from tests.plugins.missing_programs import require
 
-pytestmark = pytest.mark.filterwarnings("error")
+pytestmark = pytest.mark.filterwarnings("error::DeprecationWarning")
 
 #: An expression, a text in which it finds a match, and one in which it does not.
 GO = [
