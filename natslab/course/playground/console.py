@@ -43,6 +43,7 @@ class Entry:
     command: Command | None = None  # None if it was refused, or is code
     is_typed: bool = False
     is_answer: bool = False
+    is_step: bool = False  # of a shared link, whose list shows its result
     job: Handle | None = None  # that the command has left running
     started: float = field(default_factory=time.monotonic)
     ended: float | None = None
@@ -95,15 +96,17 @@ class Console:
 
     def list_lines(self) -> list[Line]:
         """Return the running entries and the latest one, for a page. Call this on natslab's loop."""
-        entries = dict.fromkeys([*self.list_running(), *self.list_entries()[-1:]])
-        return [entry.build_line() for entry in entries]
+        latest = [entry for entry in self.list_entries()[-1:] if not entry.is_step]
+        return [entry.build_line() for entry in dict.fromkeys([*self.list_running(), *latest])]
 
-    def submit(self, lines: Sequence[str], lab: Lab, check: Callable[[Command], None]) -> Entry:
+    def submit(
+        self, lines: Sequence[str], lab: Lab, check: Callable[[Command], None], *, is_step: bool = False
+    ) -> Entry:
         """Run untrusted lines in the background, one after the other until one fails; return the first entry.
 
         `check` may refuse a command with a NatslabError. No error is raised: it becomes the entry's output.
         """
-        first, era = self._prepare(lines[0], lab, check), self._era
+        first, era = self._prepare(lines[0], lab, check, is_step), self._era
 
         def run_all() -> None:
             IS_UNTRUSTED.set(True)
@@ -111,16 +114,16 @@ class Console:
             for line in lines[1:]:
                 if entry.state != "done" or era != self._era:
                     return
-                entry = self._run(self._prepare(line, lab, check), lab)
+                entry = self._run(self._prepare(line, lab, check, is_step), lab)
 
         threading.Thread(target=run_all, name="natslab command line", daemon=True).start()
         return first
 
-    def _prepare(self, line: str, lab: Lab, check: Callable[[Command], None]) -> Entry:
+    def _prepare(self, line: str, lab: Lab, check: Callable[[Command], None], is_step: bool) -> Entry:
         """Add an entry for a typed line. It has a command unless that is refused, or the line is `help`."""
         is_long = len(line) > command_rules.MAX_LINE
         text = mask_credentials(line[: command_rules.MAX_LINE].strip())
-        entry = Entry(next(self._ids), one_line(text, 80 if is_long else 9999), is_typed=True)
+        entry = Entry(next(self._ids), one_line(text, 80 if is_long else 9999), is_typed=True, is_step=is_step)
         text = text.encode(errors="replace").decode()  # a lone surrogate could not be sent to the page
         if not is_long and (not self.history or self.history[-1] != text):
             self.history.append(text)

@@ -87,7 +87,8 @@ class Replay:
             if line.startswith(_CANCEL):
                 self._cancel(line)
             else:
-                entry = self._console.submit([line.removesuffix(_BACKGROUND)], self._lab, lambda _: None)
+                typed = line.removesuffix(_BACKGROUND)
+                entry = self._console.submit([typed], self._lab, lambda _: None, is_step=True)
                 self._begun.append(entry)
                 if not line.endswith(_BACKGROUND):
                     entry.returned.wait()

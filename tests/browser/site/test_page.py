@@ -84,6 +84,7 @@ def test_a_shared_link_repeats_the_sandbox_for_someone_else(visitor, browser, ho
         assert friend.root.locator(".pg-steps code").all_text_contents() == lines
         assert [state for state, _ in steps] == ["done", "done", "failed", "done"]
         assert payload in steps[-1][1] and friend.page.url == link
+        expect(friend.root.get_by_text(payload).locator("visible=true")).to_have_count(2)  # command, result
 
 
 def test_a_link_of_version_1_still_runs(visitor):
