@@ -72,6 +72,12 @@ class Command:
     def __repr__(self) -> str:
         return f"<command {self.line}>"
 
+    @property
+    def has_duration(self) -> bool:
+        """Whether the user has given one of its own flags or arguments that take a duration."""
+        verb, given = self._parsed.verb, self._parsed.explicit
+        return verb is not None and any(p.type.name == "duration" for p in verb.params if p.name in given)
+
     def run(self) -> Any:
         """Run the command in the current session, wait for it, and return its result. Nothing is printed.
 

@@ -80,6 +80,7 @@ export interface Step {
 export interface Script {
   servers: number;
   lines: string[];
+  is_shortened?: boolean; // a pause of its author was longer than a link allows
 }
 
 export interface Panel {

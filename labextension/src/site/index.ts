@@ -14,7 +14,7 @@ import { findObstacle } from './support';
 type FromSitePage = { op: 'started' } | { op: 'progress'; text: string } | { op: 'failed'; error: string } | Update;
 
 const UNSAVED = 'This browser does not let the page store your goals, so they are lost when you close it.';
-const DISK_FULL = "The servers' disk of 256 MB is full, so they cannot store anything. Press Reset.";
+const DISK_FULL = "The servers' disk of 256 MB is full, so they cannot store anything. Reload the page to start again.";
 const MAX_SILENCE = 20; // seconds without a message from the worker, which reports every second
 
 const shell = new Shell();
@@ -34,6 +34,7 @@ function share(script: Script): void {
   try {
     shell.showLink(new URL(`#${formatFragment(script)}`, location.href).href);
     find('elections').hidden = script.servers === 1;
+    find('shortened').hidden = !script.is_shortened;
   } catch (error) {
     shell.showLink('', (error as LinkError).message);
   }
@@ -114,7 +115,7 @@ function run(files: Files, manifest: Manifest, start: Start): void {
       lifetime.abort();
       shell.showProblem(
         `The playground did not answer for ${MAX_SILENCE} seconds, so it was stopped. A very large command can cause that.`,
-        ['Open an empty sandbox', restartEmpty]
+        start.script ? ['Open an empty sandbox', restartEmpty] : ['Start again', () => location.reload()]
       );
     }
   }, 1000);

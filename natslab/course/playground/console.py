@@ -123,7 +123,9 @@ class Console:
         """Add an entry for a typed line. It has a command unless that is refused, or the line is `help`."""
         is_long = len(line) > command_rules.MAX_LINE
         text = mask_credentials(line[: command_rules.MAX_LINE].strip())
-        entry = Entry(next(self._ids), one_line(text, 80 if is_long else 9999), is_typed=True, is_step=is_step)
+        entry = Entry(
+            next(self._ids), one_line(text, 80 if is_long else 9999), is_typed=True, is_step=is_step
+        )
         text = text.encode(errors="replace").decode()  # a lone surrogate could not be sent to the page
         if not is_long and (not self.history or self.history[-1] != text):
             self.history.append(text)

@@ -26,7 +26,8 @@ BEAT = 0.8  # seconds after each command, in which the viewer can follow it
 MAX_OUTPUT = 1500  # characters
 
 _BACKGROUND, _CANCEL = " &", "cancel "
-_DURATION = re.compile(r"(?:^|[=: ])(?:[0-9.]+(?:ms|s|m))+$")
+_TIMED_VERBS = (*FAULTS, "consumer next", "consumer pause")
+_TIMED_HEADER = re.compile(r"\bNats-(?:TTL|Schedule)\b", re.IGNORECASE)
 _SLEEP = re.compile(r"sleep ([0-9]{1,9}(?:\.[0-9]{1,9})?)")
 
 
@@ -46,7 +47,8 @@ def _list_events(entries: Sequence[Entry]) -> Iterator[_Event]:
             line = " ".join([*map(shell_word, words[:-1]), "'" + words[-1].replace("'", "'\\''") + "'"])
         ended = (entry.ended or math.inf) if entry.is_typed else entry.started
         is_cancelled = entry.state == "stopped" and entry.interrupter.is_interrupted
-        is_timed = command.verb in (*FAULTS, "consumer next") or any(map(_DURATION.search, words))
+        has_duration = command.has_duration or _TIMED_HEADER.search(line) is not None
+        is_timed = has_duration or command.verb in _TIMED_VERBS or entry.job is not None
         yield _Event(entry.started, math.inf if is_cancelled else ended, line, is_timed)
         if is_cancelled:
             yield _Event(ended, ended, _CANCEL + line, False)

@@ -17,7 +17,7 @@ from natslab.course.playground.page import Page
 from natslab.course.playground.playground import Playground
 from natslab.course.playground.sandbox import Sandbox
 from natslab.course.playground.saved_goals import SavedGoals
-from natslab.course.playground.shared_steps import write_steps
+from natslab.course.playground.shared_steps import MAX_SLEEP, write_steps
 from natslab.errors import CommandError, NatslabError
 
 Message = dict[str, Any]
@@ -49,7 +49,8 @@ class _SharingPage(Page):
             )
         if not (lines := list(write_steps(entries))):
             raise CommandError("There is nothing to share yet.", "Run a command first.")
-        return {"servers": len(self._playground.lab.fleet.servers), "lines": lines}
+        servers = len(self._playground.lab.fleet.servers)
+        return {"servers": servers, "lines": lines, "is_shortened": f"sleep {MAX_SLEEP}" in lines}
 
 
 def serve(receive: Callable[[], Message], send: Callable[[Message], None]) -> None:

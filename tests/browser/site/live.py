@@ -81,6 +81,12 @@ def serving(folder):
         def copyfile(self, source, target):
             host.sent.append((self.path, target.write(source.read())))
 
+        def end_headers(self):
+            self.send_header(
+                "Cache-Control", "no-store"
+            )  # so that only the page's own cache saves a download
+            super().end_headers()
+
         def log_message(self, *_):
             pass
 

@@ -112,7 +112,17 @@ def test_the_server_is_the_one_that_natslab_runs(visitor):
 
 
 def test_a_link_can_freeze_restart_and_cut_off_the_servers_of_a_cluster(visitor):
-    faults = "freeze n2", "thaw n2", "term n3", "restart n3", "cut n1 n2", "heal", "sleep 36", "sleep 1"
+    faults = (
+        "freeze n2",
+        "thaw n2",
+        "nats server info n2",
+        "term n3",
+        "restart n3",
+        "cut n1 n2",
+        "heal",
+        "sleep 36",
+        "sleep 1",
+    )
     publish = "nats pub orders.new x --count 3 -J"
     lines = STREAM, publish, *faults, "natslab wait leader ORDERS", "nats stream subjects ORDERS --json"
     steps = read_steps(visitor.open(format_link(*lines, servers=3)))

@@ -25,9 +25,27 @@ def test_pauses_are_left_out_until_time_can_matter():
     assert list(write_steps(entries)) == [*lines[:4], "sleep 4", LIST, f"sleep {MAX_SLEEP}", LIST]
 
 
-@pytest.mark.parametrize("line", ["natslab kill n1", "nats consumer next S c"])
-def test_the_pause_after_a_fault_or_a_delivery_is_kept(line):
+@pytest.mark.parametrize(
+    "line",
+    [
+        "natslab kill n1",
+        "nats consumer next S c",
+        "nats consumer pause S c 5",
+        "nats consumer add S c --wait 5",
+        "nats stream edit S --max-age 1h",
+        "nats kv add k --ttl 5",
+        "nats kv create k a b --ttl 5",
+        "nats pub a x -H 'Nats-TTL: 5'",
+    ],
+)
+def test_the_pause_after_a_fault_a_delivery_or_a_duration_is_kept(line):
     assert list(write_steps([ran(line, 1, 1.2), ran(LIST, 8, 8.1)])) == [line, "sleep 6", LIST]
+
+
+def test_the_pause_after_a_worker_has_started_is_kept():
+    worker = ran("nats consumer sub S c --no-ack", 1, 1.2)
+    worker.job = object()
+    assert list(write_steps([worker, ran(LIST, 33, 33.1)]))[1] == "sleep 31"
 
 
 def test_a_command_runs_in_the_background_until_it_is_stopped_or_for_ever():
