@@ -34,6 +34,7 @@ run_targets = failed=; for target in $(1); do began=$$(date +%s); \
 report_targets = test -z "$$failed" || { echo "These targets failed:$$failed"; exit 1; }
 # Its first build needs both cores for two minutes, which would starve a browser test beside it.
 BUILD_LIVE_PLAYGROUND = $(BIN)/python -m tests.browser.site.live
+SOAK_PARTS = $(BIN)/python -m tests.plugins.soak_parts
 list_missing = $(BIN)/python -m tests.plugins.missing_programs
 
 # Kernels start three times as fast from compiled files.
@@ -180,15 +181,19 @@ format: $(STAMP) $(LINT_MODULES)  ## format the code, and apply the linters' fix
 	$(BIN)/ruff check --fix .
 	$(WITH_NODE) node labextension/lint/check.mjs --fix
 
+soak: $(STAMP)  ## run the long versions of the tests, in parts of up to an hour; soak-servers, for one, runs one part
+	@$(call run_targets,$$($(SOAK_PARTS) | sed 's/[^ ]*/soak-&/g')); $(list_missing); $(report_targets)
+
 # Without npm there is no proxy, and the JupyterHub test is skipped.
-soak: $(COLAB)/.installed $(NODE_MODULES)  ## run the long versions of the tests: several hours
+soak-%: $(COLAB)/.installed $(NODE_MODULES)
+	@$(SOAK_PARTS) $* >/dev/null
 	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6' $(SELENIUM)
 	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
-	NATSLAB_SOAK=1 $(PYTEST) -n $(WORKERS) --maxschedchunk 1 -m soak --timeout 900 tests --ignore=tests/browser \
-	  --ignore=tests/notebooks/test_binder.py --ignore=tests/windows
-	NATSLAB_SOAK=1 $(PYTEST) -n $(BROWSERS) -m soak --timeout 900 tests/browser
-	$(MAKE) binder
-	$(MAKE) windows
+	@case $* in site|hour) $(BUILD_LIVE_PLAYGROUND);; esac
+	NATSLAB_SOAK=$* $(PYTEST) -q -m soak --timeout 900 --maxschedchunk 1 --junitxml=build/junit/$@.xml $$($(SOAK_PARTS) $*)
+
+soak-binder: binder ;
+soak-windows: windows ;
 
 # The tests of JupyterLab share the network namespace with Wine.
 windows: $(STAMP)  ## run the course on Windows, under Wine; needs root; T='-k 53-' selects lessons

@@ -37,6 +37,7 @@ pytest_plugins = [
     "tests.plugins.quick_children",
     "tests.plugins.shared_rewriting",
     "tests.plugins.short_gc_pauses",
+    "tests.plugins.soak_parts",
     "tests.plugins.utf8_files",
 ]
 

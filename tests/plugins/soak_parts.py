@@ -1,0 +1,81 @@
+"""Divide the tests that are marked `soak` into parts of at most an hour on two cores.
+
+`make soak-NAME` runs one part, by setting NATSLAB_SOAK to its name. A test belongs to the part with the
+longest prefix of its path. `python -m tests.plugins.soak_parts` lists the names, and with a name it prints that
+part's arguments for pytest.
+"""
+
+import os
+import sys
+from pathlib import Path
+from typing import NamedTuple
+
+import pytest
+
+TESTS = Path(__file__).parents[1]
+
+
+class Part(NamedTuple):
+    prefixes: str  # of paths below tests/, separated by spaces
+    workers: int = 5  # most tests wait for servers, but a browser or a compiler needs a core
+    share: slice = slice(None)  # of those tests, if several parts have the same prefixes
+
+
+def divide(name, count, prefixes, workers=5):
+    return {f"{name}-{i + 1}": Part(prefixes, workers, slice(i, None, count)) for i in range(count)}
+
+
+REST = "servers"
+PARTS = {
+    REST: Part(""),
+    "random-runs": Part("chaos/ replays/ tape/ why/test_outcome_runs.py"),
+    "languages": Part("course/lessons/ tools/ why/", 3),
+    "real-tools": Part("real_cli/ real_tools/ operations/", 3),
+    "installation": Part("test_", 2),
+    "course": Part("course/"),
+    "challenges": Part("course/challenges/", 3),
+    "playground": Part("course/playground/", 3),
+    "lessons": Part("notebooks/"),
+    "explorations": Part("notebooks/test_explorations.py", 2),
+    **divide("repeats", 2, "notebooks/test_repeating.py"),
+    **divide("reading-pace", 2, "notebooks/test_reading_pace.py", 4),
+    "browser": Part("browser/", 2),
+    "browser-lessons": Part("browser/test_reading.py browser/test_colab_packages.py", 2),
+    "site": Part("browser/site/ browser/test_site.py", 2),
+    "hour": Part("course/playground/test_hour.py browser/site/test_hour.py", 2),
+}
+#: These have make targets of their own, because they need an environment of their own.
+OWN_TARGETS = {"binder": Part("notebooks/test_binder.py"), "windows": Part("windows/")}
+
+
+def find_parts(file):
+    """Return the names of the parts that share a file's tests."""
+    path = file.relative_to(TESTS).as_posix()
+    matches = [
+        (len(prefix), name)
+        for name, part in (PARTS | OWN_TARGETS).items()
+        for prefix in part.prefixes.split(" ")
+        if path.startswith(prefix)
+    ]
+    return [name for length, name in matches if length == max(matches)[0]]
+
+
+@pytest.hookimpl(trylast=True)  # after -m has left out the other tests
+def pytest_collection_modifyitems(items):
+    if part := PARTS.get(os.environ.get("NATSLAB_SOAK", "")):
+        items[:] = items[part.share]
+
+
+def main(name=None):
+    if name is None:
+        print(*PARTS, *OWN_TARGETS)
+    elif name not in PARTS:
+        sys.exit(f"There is no part {name}. The parts are: {', '.join([*PARTS, *OWN_TARGETS])}.")
+    else:
+        files = [file for file in sorted(TESTS.rglob("test_*.py")) if not file.is_relative_to(TESTS / "data")]
+        own = [file.relative_to(TESTS.parent) for file in files if name in find_parts(file)]
+        print("-n", PARTS[name].workers, *own)
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])
