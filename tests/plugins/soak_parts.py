@@ -1,8 +1,8 @@
 """Divide the tests that are marked `soak` into parts of at most an hour on two cores.
 
 `make soak-NAME` runs one part, by setting NATSLAB_SOAK to its name. A test belongs to the part with the
-longest prefix of its path. `python -m tests.plugins.soak_parts` lists the names, and with a name it prints that
-part's arguments for pytest.
+longest prefix of its path. `python -m tests.plugins.soak_parts` lists the names, and with a name it prints
+that part's arguments for pytest.
 """
 
 import os
