@@ -5,7 +5,22 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 
-from natslab.tape.event import Ack, Deliver, Drop, Event, Leader, Link, Many, Pub, Server, Snap, Store, Sub
+from natslab._util.server_roles import ROLE
+from natslab.tape.event import (
+    Ack,
+    Deliver,
+    Drop,
+    Event,
+    Leader,
+    Link,
+    Many,
+    Mark,
+    Pub,
+    Server,
+    Snap,
+    Store,
+    Sub,
+)
 from natslab.why.answers import Answer
 from natslab.why.history import INBOXES
 
@@ -22,7 +37,9 @@ def choose_view(events: Sequence[Event], answers: Sequence[Answer] = ()) -> tupl
         if answer.remedy and answer.remedy.view:
             return _limit_to_stream(answer.remedy.view, answer.stream)
     if any(isinstance(e, Link | Server) and e.state not in ("starting", "up", "open") for e in events):
-        return ("topology",)
+        faults = (event.text for event in events if isinstance(event, Mark) and event.what == "fault")
+        roles = ROLE.findall(" ".join(faults))
+        return ("raft", *filter(None, roles[-1][1:])) if roles else ("topology",)
     if any(isinstance(event, Leader) for event in events):
         for event in reversed(events):
             if isinstance(event, Snap) and (asked := _STEP_DOWN.fullmatch(str(event.data.get("subject")))):

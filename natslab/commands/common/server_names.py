@@ -6,10 +6,10 @@ between runs, so a command passes such a line to `mark_varying`, and notebook te
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
+from natslab._util.server_roles import ROLE
 from natslab._util.text import available_hint, command, join_names
 from natslab.commands.common.quorum import explain_no_leader
 from natslab.errors import CommandError, NobodyLeads
@@ -20,8 +20,6 @@ if TYPE_CHECKING:
 
 #: The help text for a server argument.
 SERVER_HELP = "a server name, leader(STREAM), leader(STREAM,CONSUMER), follower(STREAM), or meta"
-
-_ROLE = re.compile(r"(leader|follower)\(\s*([^\s,()]+)\s*(?:,\s*([^\s,()]+)\s*)?\)", re.IGNORECASE)
 
 
 @dataclass(frozen=True)
@@ -104,7 +102,7 @@ def _resolve_server(spec: str, lab: Lab) -> ServerRef:
         return ServerRef(lab.server(spec), spec)
     if spec.lower() == "meta":
         return ServerRef(lab.server(lab.leader()), "the meta leader")
-    match = _ROLE.fullmatch(spec.strip())
+    match = ROLE.fullmatch(spec.strip())
     if match is None:
         raise CommandError(f"{spec!r} is not a valid way to specify a server.", f"Use {SERVER_HELP}.")
     role, stream, consumer = match[1].lower(), match[2], match[3]
