@@ -34,7 +34,7 @@ run_targets = failed=; for target in $(1); do began=$$(date +%s); \
 report_targets = test -z "$$failed" || { echo "These targets failed:$$failed"; exit 1; }
 # Its first build needs both cores for two minutes, which would starve a browser test beside it.
 BUILD_LIVE_PLAYGROUND = $(BIN)/python -m tests.browser.site.live
-SOAK_PARTS = $(BIN)/python -m tests.plugins.soak_parts
+SOAK_PARTS = $(BIN)/python -m tests.soak_parts
 list_missing = $(BIN)/python -m tests.plugins.missing_programs
 
 # Kernels start three times as fast from compiled files.
@@ -182,7 +182,7 @@ format: $(STAMP) $(LINT_MODULES)  ## format the code, and apply the linters' fix
 	$(WITH_NODE) node labextension/lint/check.mjs --fix
 
 soak: $(STAMP)  ## run the long versions of the tests, in parts of up to an hour; soak-servers, for one, runs one part
-	@$(call run_targets,$$($(SOAK_PARTS) | sed 's/[^ ]*/soak-&/g')); $(list_missing); $(report_targets)
+	@$(call run_targets,$$($(SOAK_PARTS))); $(list_missing); $(report_targets)
 
 # Without npm there is no proxy, and the JupyterHub test is skipped.
 soak-%: $(COLAB)/.installed $(NODE_MODULES)
@@ -220,9 +220,11 @@ LESSONS :=
 JOBS :=
 REUSE :=
 REPOSITORY :=
-site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons; REPOSITORY=URL links to Binder; PLAYGROUND=0 leaves out the live playground
+SITE :=
+site: $(STAMP)  ## build the web site into build/site; LESSONS=00,03 records only those lessons; REPOSITORY=URL and SITE=URL add links; PLAYGROUND=0 leaves out the live playground
 	$(BIN)/python -m website $(if $(LESSONS),--lessons "$$LESSONS") $(if $(JOBS),--jobs "$$JOBS") \
-	  $(if $(filter 1,$(REUSE)),--reuse) $(if $(filter 0,$(PLAYGROUND)),--no-playground) $(if $(REPOSITORY),--repository "$$REPOSITORY")
+	  $(if $(filter 1,$(REUSE)),--reuse) $(if $(filter 0,$(PLAYGROUND)),--no-playground) \
+	  $(if $(REPOSITORY),--repository "$$REPOSITORY") $(if $(SITE),--site "$$SITE")
 
 snapshots: $(STAMP)  ## update the snapshots after an intended change
 	$(PYTEST) -q -n $(WORKERS) $(BY_FILE) -m 'not soak' --snapshot-update $(or $(T),$(SERVER_TESTS))
@@ -233,9 +235,9 @@ book: $(STAMP)  ## generate notebooks/ from the lessons' sources
 pictures: $(STAMP)  ## store the outputs of the lessons that changed, and the images in the docs; T=24, T=raft or T=views forces some
 	$(BIN)/python -m tests.browser.pictures $(T)
 
-build: $(STAMP)  ## build the wheel and the source distribution into dist/
+build: $(STAMP)  ## build the wheel and the source distribution into dist/; REPOSITORY=URL and SITE=URL add links
 	rm -rf dist natslab/labextension natslab/drawing/static/*.js  # these may be development builds
-	$(BIN)/python -m build
+	NATSLAB_REPOSITORY=$(if $(REPOSITORY),"$$REPOSITORY") NATSLAB_SITE_URL=$(if $(SITE),"$$SITE") $(BIN)/python -m build
 
 clean:  ## remove .venv and all build output
 	rm -rf $(VENV) $(VENV)-oldest $(COLAB) .venv-windows dist build natslab/labextension natslab/drawing/static/*.js labextension/lib \

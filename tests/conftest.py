@@ -37,8 +37,8 @@ pytest_plugins = [
     "tests.plugins.quick_children",
     "tests.plugins.shared_rewriting",
     "tests.plugins.short_gc_pauses",
-    "tests.plugins.soak_parts",
     "tests.plugins.utf8_files",
+    "tests.soak_parts",
 ]
 
 # By default Hypothesis fails a test when one example takes 200 ms, as any may on a busy machine.

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import email
 import json
 import os
 import re
@@ -106,7 +107,8 @@ def project(tmp_path, monkeypatch):
     write_files(tmp_path, *hatch_build.BUNDLES, f"{hatch_build.EXTENSION}/package.json")
     for name in ("pyproject.toml", "hatch_build.py", "README.md", "LICENSE", "natslab/__init__.py"):
         shutil.copy(ROOT / name, tmp_path / name)
-    shutil.copytree(ROOT / "natslab" / "_compat", tmp_path / "natslab" / "_compat")
+    for name in ("natslab/_compat", "website"):
+        shutil.copytree(ROOT / name, tmp_path / name)
     return tmp_path
 
 
@@ -146,3 +148,48 @@ def test_files_that_lessons_write_are_not_packaged(project):
     with zipfile.ZipFile(wheel) as zipped, tarfile.open(sdist) as tarred:
         for names in zipped.namelist(), tarred.getnames():
             assert {name.partition("/notebooks/")[2] for name in names} - {""} == course
+
+
+def build_metadata(project, monkeypatch, repository, site):
+    """Return the metadata of a wheel that is built from the sdist, as `make build` does it."""
+    with monkeypatch.context() as patch:
+        patch.setenv("NATSLAB_REPOSITORY", repository)
+        patch.setenv("NATSLAB_SITE_URL", site)
+        (sdist,) = SdistBuilder(str(project)).build()
+    with tarfile.open(sdist) as tarred:
+        tarred.extractall(project / "unpacked", filter="data")
+    (wheel,) = WheelBuilder(str(next((project / "unpacked").iterdir()))).build(versions=["standard"])
+    with zipfile.ZipFile(wheel) as zipped:
+        (name,) = (name for name in zipped.namelist() if name.endswith("/METADATA"))
+        return email.message_from_string(zipped.read(name).decode())
+
+
+REPOSITORY, SITE = "https://github.com/owner/name", "https://owner.test/"
+
+
+@pytest.mark.parametrize(
+    ("repository", "site", "quick_start", "labels"),
+    [
+        ("", "", "", set()),
+        ("https://git.test/name", "", "", {"Source"}),
+        (REPOSITORY, "", f"{REPOSITORY}/blob/HEAD/docs/quick-start.md", {"Source", "Issues"}),
+        ("", "https://me:hunter2@owner.test", f"{SITE}docs/quick-start.html", {"Homepage", "Documentation"}),
+        (REPOSITORY, SITE, f"{SITE}docs/quick-start.html", {"Source", "Issues", "Homepage", "Documentation"}),
+    ],
+)
+def test_the_description_links_only_to_the_given_addresses(
+    project, monkeypatch, repository, site, quick_start, labels
+):
+    metadata = build_metadata(project, monkeypatch, repository, site)
+    text = metadata.get_payload()
+    links = re.findall(r'(?:\]\(|src=")([^)"]+)', text)
+    known = (*filter(None, [repository]), *[SITE] * bool(site))
+    assert [link for link in links if not link.startswith(known)] == []
+    assert [link for link in links if "quick-start" in link][:1] == [quick_start] * bool(quick_start)
+    assert {url.partition(",")[0] for url in metadata.get_all("Project-URL", [])} == labels
+    assert "%nats pub" in text and "<!--" not in text and "hunter2" not in str(metadata.items()) + text
+
+
+def test_a_bad_address_stops_the_build(project, monkeypatch):
+    with pytest.raises(SystemExit, match="REPOSITORY=https://"):
+        build_metadata(project, monkeypatch, "owner/name", "")

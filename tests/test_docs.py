@@ -24,7 +24,7 @@ from natslab.course.lessons import reference as course_reference
 from natslab.course.lessons.editions import AUTHOR_TAGS
 from natslab.errors import CommandError
 from natslab.views import _contract as views
-from tests import manual
+from tests import manual, soak_parts
 from tests.extend import examples
 from tests.manual import ROOT, blocks
 
@@ -91,6 +91,7 @@ def test_every_link_resolves(page: Path) -> None:
 @each_page
 def test_documented_make_targets_exist(page: Path) -> None:
     targets = set(re.findall(r"^([\w-]+):", text_of(ROOT / "Makefile"), re.MULTILINE))
+    targets |= {f"soak-{name}" for name in soak_parts.PARTS | soak_parts.OWN_TARGETS}
     assert set(re.findall(r"(?:`|^)make ([\w-]+)", text_of(page), re.MULTILINE)) <= targets
 
 

@@ -11,12 +11,13 @@ from bs4 import BeautifulSoup
 from click.testing import CliRunner
 
 from tests.kit.front_page import build_front_page
+from tests.manual import ROOT
 from tests.test_site import read_page
 from website import playground_recording
 from website.__main__ import main
+from website.addresses import Repository
 from website.line_breaks import add_line_breaks
 from website.playground_recording import load_story
-from website.repository import Repository
 
 BINDER = "https://mybinder.org/v2/"
 
@@ -24,7 +25,10 @@ BINDER = "https://mybinder.org/v2/"
 @pytest.fixture(scope="module")
 def root(tmp_path_factory: pytest.TempPathFactory) -> Path:
     root = tmp_path_factory.mktemp("front")
-    done = build_front_page(root, "--repository", "https://someone:hunter2@github.com/owner/name.git")
+    repository, site = (
+        f"https://someone:hunter2@{x}" for x in ("github.com/owner/name.git", "owner.test/name")
+    )
+    done = build_front_page(root, "--repository", repository, "--site", site)
     assert "hunter2" not in done.stdout + done.stderr
     return root
 
@@ -81,18 +85,26 @@ def test_links_to_the_repository_exist_only_with_its_address(root: Path) -> None
     def list_buttons() -> list[str]:
         return [link["href"] for link in read_page(root, "index.html").select(".front-links a")]
 
+    def read_preview() -> dict[str, str]:
+        tags = read_page(root, "index.html").select("meta[property]")
+        return {tag["property"]: tag["content"] for tag in tags}
+
+    tagline = read_page(root, "index.html").select_one("article p").text
+    assert read_preview()["og:description"] == tagline
+    assert read_preview()["og:image"] == "https://owner.test/name/_images/playground.png"
     local = ["notebooks/80-news.html", "docs/installation.html"]
     assert list_buttons() == [f"{BINDER}gh/owner/name/HEAD", *local]
     article = read_page(root, "index.html").article
     assert article.pre.text.startswith("git clone --depth 1 https://github.com/owner/name\ncd name\nmake lab")
     assert article.img is None, "the recording replaces the GIF"
+    assert not article.select("ul"), "the buttons replace the list of ways to start"
     lesson = read_page(root, "notebooks/80-news.html").select_one(".lesson-note a")
     assert lesson["href"] == f"{BINDER}gh/owner/name/HEAD?urlpath=lab/tree/notebooks/80-news.ipynb"
     assert not re.search("someone|hunter2", read_all())
 
     recording = (root / "build/site-cache/playground.json").read_bytes()
     assert "REPOSITORY=" in build_front_page(root, "--reuse").stdout
-    assert list_buttons() == local
+    assert list_buttons() == local and "og:image" not in read_preview()
     assert not re.search("mybinder|owner/name", read_all())
     assert (root / "build/site-cache/playground.json").read_bytes() == recording
 
@@ -133,9 +145,25 @@ def test_bad_address_is_refused_before_any_work(address: str, tmp_path: Path) ->
     assert "hunter2" not in result.output and not list(tmp_path.iterdir())
 
 
+@pytest.mark.parametrize(
+    "address", ["example.org", "https://example.org/index.html", "https://a.org/?x=hunter2"]
+)
+def test_bad_address_of_the_site_is_refused(address: str, tmp_path: Path) -> None:
+    result = CliRunner().invoke(main, ["--root", str(tmp_path), "--site", address])
+    assert result.exit_code == 1 and "SITE=https://" in result.output and "hunter2" not in result.output
+
+
+def test_installation_commands_are_complete_with_an_address() -> None:
+    page = (ROOT / "docs/installation.md").read_text(encoding="utf-8")
+    text = Repository("example.org", "name").complete_commands(page)
+    assert text.split("```")[1] == "\ngit clone --depth 1 https://example.org/name\ncd name\nmake lab\n"
+    assert "SOURCE" not in text
+    assert text.count('@ git+https://example.org/name"') == page.count("@ $SOURCE") > 0
+
+
 def test_clone_command_follows_a_sentence_without_a_code_block() -> None:
     code = "\n\nThen:\n\n```\n# In a clone\n```\n"
-    text = Repository("example.org", "name").add_clone_commands(f"In a\nclone, run `make lab`.{code}")
+    text = Repository("example.org", "name").complete_commands(f"In a\nclone, run `make lab`.{code}")
     url = "https://example.org/name"
     assert text == f"In a [clone]({url}) (`git clone --depth 1 {url}`), run `make lab`.{code}"
 

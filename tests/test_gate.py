@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests import soak_parts
 from tests.kit.checkout import ROOT
 
 pytestmark = pytest.mark.slow
@@ -61,3 +62,15 @@ def test_every_lesson_runs_with_its_replays(runs):
 def test_the_book_runs(runs):
     (run,) = (run for run in runs if collects(run, Path("notebooks/00-meet-the-lab.ipynb")))
     assert run.nbval and run.expression == "True"
+
+
+def test_the_parts_of_the_soak_have_every_test_once():
+    files = [
+        file for file in (ROOT / "tests").rglob("test_*.py") if file.parts[len(ROOT.parts) + 1] != "data"
+    ]
+    parts = soak_parts.PARTS | soak_parts.OWN_TARGETS
+    tests, used = list(range(12)), set()
+    for file in files:
+        used.update(names := soak_parts.find_parts(file))
+        assert sorted(test for name in names for test in tests[parts[name].share]) == tests, file
+    assert used == set(parts)

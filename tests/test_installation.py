@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 
+import natslab
 from tests.kit.checkout import ROOT, copy_checkout
 
 PAGE = (ROOT / "docs/installation.md").read_text(encoding="utf-8")
@@ -138,6 +139,13 @@ def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_
     run("make .venv/.installed-lab; grep -rq just-pulled .venv/share/jupyter/labextensions", clone, env)
     assert not (clone / "labextension/node_modules").exists()
     assert int(subprocess.check_output(["du", "-sk", clone]).split()[0]) * 1024 < 450e6
+
+
+@pytest.mark.soak
+def test_a_release_passes_its_check_only_under_its_own_tag(env, tmp_path):
+    checkout = copy_checkout(tmp_path / "checkout")
+    subprocess.run([sys.executable, "-m", "build"], cwd=checkout, check=True)
+    run(f"! .ci/check-release v0.0.1 && .ci/check-release v{natslab.__version__}", checkout, env)
 
 
 @pytest.mark.live

@@ -1,4 +1,4 @@
-"""A plain install works with the oldest and the newest nats-py, pytest and Python that it accepts."""
+"""A plain install works with the oldest and newest nats-py and pytest, and each Python that it names."""
 
 import os
 import re
@@ -13,6 +13,7 @@ from tests.kit.checkout import ROOT, copy_checkout
 
 PAGE = (ROOT / "docs/installation.md").read_text(encoding="utf-8")
 OLDEST = dict(re.findall(r"\| (\S+) \| `>=([\d.]+)", PAGE))
+PYTHONS = re.findall(r"Python :: (3\.\d+)", (ROOT / "pyproject.toml").read_text(encoding="utf-8"))
 #: The versions before and after each change in nats-py that natslab allows for.
 BETWEEN = ["2.8.0", "2.9.0", "2.12.0", "2.14.0", "2.15.0", "2.16.0"]
 
@@ -83,7 +84,10 @@ def test_project_keeps_an_older_nats_py(nats_py, oldest_python, wheel, isolated,
 
 
 @pytest.mark.soak
-def test_project_passes_with_the_newest_versions(wheel, isolated, tmp_path):
-    python = create_environment(tmp_path / "env")
+@pytest.mark.parametrize("version", [*PYTHONS[1:], pytest.param("", id="newest")])
+def test_project_and_lesson_pass_with_a_later_python(version, wheel, isolated, tmp_path):
+    python = create_environment(tmp_path / "env", version)
     install(python, wheel, "pytest")
     run_project(python, tmp_path)
+    install(python, f"{wheel}[ci]")
+    run(python, "-m", "natslab", "test", "00-meet-the-lab.ipynb", cwd=tmp_path)

@@ -11,12 +11,12 @@ from sphinx.cmd.build import build_main
 
 from natslab.course.lessons.lessons import match_lessons
 from natslab.errors import CommandError, NatslabError
-from website import front_page, links, search, sources
+from website import front_page, links, previews, search, sources
+from website.addresses import AddressError, Repository, parse_both
 from website.live import build as live
 from website.live import tools
 from website.playground_recording import Story, load_story, record_story, save_story
 from website.recordings import RecordingCache
-from website.repository import Repository
 
 HERE = Path(__file__).parent
 
@@ -34,23 +34,28 @@ _NO_REPOSITORY = (
     "--playground/--no-playground", default=True, help="Build the playground that runs in a browser."
 )
 @click.option("--repository", "address", default="", help="The public address, for Binder and `git clone`.")
+@click.option("--site", "site_address", default="", help="The site's own public address, for link previews.")
 @click.option(
     "--root",
     type=click.Path(exists=True, file_okay=False, resolve_path=True, path_type=Path),
     default=HERE.parent,
     help="The folder with README.md, docs and natslab/notebooks.",
 )
-def main(lessons: str, reuse: bool, jobs: int, playground: bool, address: str, root: Path) -> None:
+def main(
+    lessons: str, reuse: bool, jobs: int, playground: bool, address: str, site_address: str, root: Path
+) -> None:
     """Build the site in build/site, recording whatever is not in build/site-cache."""
     cache, site = root / "build" / "site-cache", root / "build" / "site"
     recordings = RecordingCache(cache, reuse)
     try:
-        repository = Repository.parse(address) if address else None
+        repository, site_url = parse_both(address, site_address)
         for line in recordings.update(_select_lessons(root / sources.LESSONS, lessons), jobs):
             click.echo(line)
         story = _get_story(root, cache / "playground.json", reuse)
         live_files = _build_playground(cache / "live") if playground and story else {}
-        _build_site(root, site, recordings, story, repository, live_files)
+        _build_site(root, site, recordings, story, repository, site_url, live_files)
+    except AddressError as e:
+        raise click.ClickException(str(e)) from None
     except NatslabError as e:
         raise click.ClickException(f"{e.message}\n{e.hint}") from None
     click.echo(f"The site is ready: {site / 'index.html'}")
@@ -98,6 +103,7 @@ def _build_site(
     recordings: RecordingCache,
     story: Story | None,
     repository: Repository | None,
+    site_url: str,
     live_files: dict[str, bytes],
 ) -> None:
     """Build and check the pages, then replace the folder `site` with them.
@@ -119,6 +125,7 @@ def _build_site(
         if story and live_files:
             lessons = [path.name for path in (root / sources.LESSONS).glob("*.ipynb")]
             live.write_folder(pages, live_files, lessons, front_page.render_standalone(story))
+        previews.add_to_pages(pages, site_url)
         if problems := list(links.find_problems(pages)):
             raise CommandError("\n".join(["The site has broken links:", *problems]), "Fix or remove them.")
         if site.exists():

@@ -14,7 +14,7 @@ from website.line_breaks import add_line_breaks
 
 project = html_title = "natslab"
 release = version = natslab.__version__
-extensions = ["myst_parser", "sphinx.ext.autodoc"]
+extensions = ["myst_parser", "sphinx.ext.autodoc", "sphinx_copybutton"]
 exclude_patterns = [sources.COPIED]
 
 # Pages are written for GitHub: its anchors, its images, and `--flag` without a typographic dash.
@@ -23,6 +23,8 @@ myst_enable_extensions = ["attrs_block", "deflist", "html_image", "strikethrough
 smartquotes = False
 highlight_language = "text"
 suppress_warnings = ["misc.highlighting_failure"]  # examples may be fragments
+
+copybutton_selector = "article div.highlight pre"
 
 autodoc_member_order = "bysource"
 python_maximum_signature_line_length = 90

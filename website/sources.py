@@ -13,10 +13,10 @@ from natslab.course.lessons.outline import Lesson, build_outline
 from natslab.errors import CommandError
 from natslab.playback import html_page
 from website import api, front_page
+from website.addresses import Repository, replace_blocks
 from website.lesson_page import LessonPage
 from website.playground_recording import Story
 from website.recordings import RecordingCache
-from website.repository import Repository
 
 LESSONS = "natslab/notebooks"  # their sources; the book in notebooks/ has their pictures
 COPIED = "_copied"  # the project's folder of files that go into the site unchanged
@@ -62,10 +62,11 @@ def _project_files(
 
     def read_page(name: str) -> str:
         text = (root / name).read_text(encoding="utf-8")
-        return repository.add_clone_commands(text) if repository else text
+        return repository.complete_commands(text) if repository else text
 
     readme = read_page("README.md")
     manual = _list_manual(root, readme)
+    readme = replace_blocks(readme, "only in the repository")
     for name in manual:
         yield name, read_page(name)
     for image in root.glob("*/images/*"):
@@ -87,13 +88,13 @@ def _project_files(
     reference = api.build_pages()
     yield from (chapters | reference).items()
     if story:
+        binder_url = repository.build_binder_url() if repository else ""
         links = {
             "Play in your browser": front_page.PLAYGROUND if is_live else "",
-            "Open in Binder" if is_live else "Try it live": repository.build_binder_url()
-            if repository
-            else "",
-            "First lesson": f"notebooks/{lessons[0].file}" if lessons else "",
+            "Try it live": "" if is_live else binder_url,
+            "Read the book": f"notebooks/{lessons[0].file}" if lessons else "",
             "Install": _INSTALLATION_PAGE if _INSTALLATION_PAGE in manual else "",
+            "Open in Binder": binder_url if is_live else "",
         }
         readme = front_page.build_page(readme, story, {text: url for text, url in links.items() if url})
         yield f"{COPIED}/{front_page.SCRIPT}", front_page.build_script(story)

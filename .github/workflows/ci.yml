@@ -6,7 +6,7 @@ on:
   pull_request:
   schedule:
     - cron: "43 1 * * *" # make test-all
-    - cron: "17 3 * * 0" # make soak, which includes the oldest and the newest nats-py, pytest and Python
+    - cron: "17 3 * * 0" # the parts of make soak, side by side
 
 permissions:
   contents: read
@@ -16,15 +16,40 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
-  test:
+  targets:
     runs-on: ubuntu-latest
-    timeout-minutes: ${{ github.event_name == 'schedule' && 360 || 90 }}
+    timeout-minutes: 5
+    outputs:
+      names: ${{ steps.list.outputs.names }}
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - id: list
+        env:
+          SCHEDULE: ${{ github.event.schedule }}
+        run: |
+          case $SCHEDULE in
+            "") names=gate ;;
+            "17 3 * * 0") names=$(python3 tests/soak_parts.py) ;;
+            *) names=test-all ;;
+          esac
+          echo "names=$(jq -cn '$ARGS.positional' --args $names)" >> "$GITHUB_OUTPUT"
+
+  test:
+    needs: targets
+    strategy:
+      fail-fast: false
+      matrix:
+        target: ${{ fromJSON(needs.targets.outputs.names) }}
+    runs-on: ubuntu-latest
+    timeout-minutes: ${{ github.event_name == 'schedule' && 120 || 90 }}
     # .ci/run installs Debian's packages, as root.
     container:
       image: python:3.11-bookworm
       # --init reaps the processes that tests orphan on purpose; Chromium needs the shared memory.
-      # In make soak, Wine runs in namespaces of its own.
-      options: --init --shm-size=1g ${{ github.event.schedule == '17 3 * * 0' && '--privileged' || '' }}
+      # Wine runs in namespaces of its own.
+      options: --init --shm-size=1g ${{ matrix.target == 'soak-windows' && '--privileged' || '' }}
     steps:
       - uses: actions/checkout@v4
         with:
@@ -39,7 +64,7 @@ jobs:
           init-shell: none
       # Tests list the repository's files, and the checkout belongs to another user.
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: .ci/run ${{ github.event.schedule == '17 3 * * 0' && 'soak' || github.event.schedule && 'test-all' || 'gate' }}
+      - run: .ci/run ${{ matrix.target }}
 
   laptop:
     strategy:

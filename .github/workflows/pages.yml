@@ -44,8 +44,9 @@ jobs:
           path: build/site-cache
           key: site-${{ github.sha }}
           restore-keys: site-
-      - run: make site REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"
+      - run: make site REPOSITORY="$GITHUB_SERVER_URL/$GITHUB_REPOSITORY" SITE="$SITE"
         env:
+          SITE: ${{ vars.SITE }}
           # Otherwise the cells that need a missing program would be published, and cached, as skipped.
           NATSLAB_REQUIRE_PEERS: "1"
       - uses: actions/upload-pages-artifact@v3

@@ -26,7 +26,7 @@ from natslab.course.book.files import read_illustrated, write_book
 from natslab.course.lessons.lessons import shipped
 from tests import manual
 from tests.browser.animation import animation
-from tests.browser.jupyter import FLAGS, LESSONS, close_notebook, open_notebook, running
+from tests.browser.jupyter import FLAGS, LESSONS, PANE_KEY, close_notebook, open_notebook, running
 from tests.browser.playground.tab import SLOW, visit
 from tests.kit.checkout import ROOT
 from tests.kit.sample_programs import documented_exploration
@@ -181,6 +181,39 @@ def playground(browser: Browser, target: Path) -> None:
         tab.root.screenshot(path=target)
 
 
+#: The images of docs/quick-start.md: each one's first and last cell, its view, and its height in pixels.
+QUICK_START = {
+    "send": (0, 1, "flow", 340),
+    "why": (2, 2, "routing", 380),
+    "stream": (3, 4, "flow", 490),
+    "kill": (5, 6, "raft", 570),
+}
+
+
+def quick_start(browser: Browser, target: Path) -> None:
+    """Run the quick start with Shift+Enter, and save a screenshot of each step, named after `target`."""
+    cells = [cell.strip() for cell in manual.blocks(ROOT / "docs/quick-start.md")]
+    with tempfile.TemporaryDirectory() as folder, running(Path(folder)) as jupyter:
+        jupyter.put("first.ipynb", [""])
+        notebook = open_notebook(browser, jupyter, "first.ipynb", width=1240, height=700)
+        page = notebook.page
+        page.evaluate(f"{PANE_KEY} = ''")
+        for name, (first, last, view, height) in QUICK_START.items():
+            for i in range(first, last + 1):
+                notebook.cell(i).locator(".cm-content").click()
+                page.keyboard.insert_text(cells[i])
+                page.keyboard.press("Shift+Enter")
+                notebook.cell(i).locator(".jp-InputPrompt", has_text=f"[{i + 1}]").wait_for(timeout=SLOW)
+            page.locator(f".natslab-pane .nl[data-view={view}]").wait_for(timeout=SLOW)
+            page.wait_for_timeout(8000)  # let the animation finish
+            notebook.cell(first).evaluate("cell => cell.scrollIntoView()")
+            page.mouse.move(0, 0)
+            page.wait_for_timeout(500)
+            area = page.locator("#jp-main-dock-panel").bounding_box() | {"height": height}
+            page.screenshot(path=target.with_name(target.name.replace("*", name)), clip=area)
+        close_notebook(notebook)
+
+
 def views(images: list[tuple[Path, list[str]]]) -> None:
     """Regenerate these images of docs/views.md from their cells."""
     with tempfile.TemporaryDirectory() as folder:
@@ -203,6 +236,7 @@ def take_screenshots(wanted: list[str]) -> int:
         workbench: "workbench.png",
         animation: "playground.gif",
         playground: "playground.png",
+        quick_start: "quick-start-*.png",
     }
     chosen = [take for take in images if not wanted or take.__name__ in wanted]
     if not chosen:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import subprocess
 from pathlib import Path
 
@@ -21,12 +22,16 @@ _TABLE = """
 def build_front_page(root: Path, *options: str) -> subprocess.CompletedProcess[str]:
     """Write the small repository into `root` unless it is there, and build its site."""
     if not (root / "README.md").exists():
-        top = (ROOT / "README.md").read_text(encoding="utf-8").partition("\n## ")[0]
+        top = "\n## ".join((ROOT / "README.md").read_text(encoding="utf-8").split("\n## ")[:2])
+        top = top.replace("docs/playground.md", "docs/guide.md")
         (root / "README.md").write_text(top + _TABLE, encoding="utf-8")
         for folder in ("docs", "natslab/notebooks"):
             (root / folder).mkdir(parents=True)
         for name in ("installation", "lessons", "guide", "glossary"):
             (root / f"docs/{name}.md").write_text(f"# {name}\n", encoding="utf-8")
+        (root / "docs/images").mkdir()
+        shutil.copy(ROOT / "docs/images/playground.png", root / "docs/images")
+        (root / "docs/guide.md").write_text("# guide\n\n![](images/playground.png)\n", encoding="utf-8")
         write_skeleton(root / "natslab/notebooks/80-news")
     done = build(root, "--lessons", "none", "--no-playground", *options)
     assert done.returncode == 0, done.stdout + done.stderr

@@ -1,8 +1,8 @@
 """Divide the tests that are marked `soak` into parts of at most an hour on two cores.
 
 `make soak-NAME` runs one part, by setting NATSLAB_SOAK to its name. A test belongs to the part with the
-longest prefix of its path. `python -m tests.plugins.soak_parts` lists the names, and with a name it prints
-that part's arguments for pytest.
+longest prefix of its path. `python -m tests.soak_parts` lists the make targets, and with a name it prints
+that part's arguments for pytest. CI does the former before it has installed anything.
 """
 
 import os
@@ -10,9 +10,7 @@ import sys
 from pathlib import Path
 from typing import NamedTuple
 
-import pytest
-
-TESTS = Path(__file__).parents[1]
+TESTS = Path(__file__).parent
 
 
 class Part(NamedTuple):
@@ -25,9 +23,8 @@ def divide(name, count, prefixes, workers=5):
     return {f"{name}-{i + 1}": Part(prefixes, workers, slice(i, None, count)) for i in range(count)}
 
 
-REST = "servers"
 PARTS = {
-    REST: Part(""),
+    "servers": Part(""),  # whatever no other part has
     "random-runs": Part("chaos/ replays/ tape/ why/test_outcome_runs.py"),
     "languages": Part("course/lessons/ tools/ why/", 3),
     "real-tools": Part("real_cli/ real_tools/ operations/", 3),
@@ -60,15 +57,14 @@ def find_parts(file):
     return [name for length, name in matches if length == max(matches)[0]]
 
 
-@pytest.hookimpl(trylast=True)  # after -m has left out the other tests
 def pytest_collection_modifyitems(items):
     if part := PARTS.get(os.environ.get("NATSLAB_SOAK", "")):
-        items[:] = items[part.share]
+        items[:] = [item for item in items if item.get_closest_marker("soak")][part.share]
 
 
 def main(name=None):
     if name is None:
-        print(*PARTS, *OWN_TARGETS)
+        print(*(f"soak-{name}" for name in PARTS | OWN_TARGETS))
     elif name not in PARTS:
         sys.exit(f"There is no part {name}. The parts are: {', '.join([*PARTS, *OWN_TARGETS])}.")
     else:
