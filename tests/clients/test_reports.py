@@ -33,8 +33,8 @@ MISSING = {
     "2.12.8": set(),
     "2.11.11": {"StreamConfig.allow_msg_schedules"},
     "2.10.26": {
-        "ApiStats.level", "ClusterInfo.leader_since", "ConsumerInfo.paused", "ConsumerInfo.priority_groups",
-        "PriorityGroup.group", "StreamConfig.allow_msg_ttl",
+        "ApiStats.level", "ClusterInfo.leader_since", "ClusterInfo.traffic_account", "ConsumerInfo.paused",
+        "ConsumerInfo.priority_groups", "PriorityGroup.group", "StreamConfig.allow_msg_ttl",
     },
 }  # fmt: skip
 ACCOUNTS = f"""system_account: SYS, accounts {{

@@ -493,14 +493,15 @@ def test_supercluster_meta_group_messages_are_recorded_once() -> None:
             (snap,) = [s.data for s in lab.all(Snap, what="group") if s.data["group"] == group]
             await agree(lab, group, set(snap["peers"]))
             await asyncio.sleep(3)
-            leader, head = lab.leader("_meta_"), lab.tape.head
+            # An answer is unknown if its request crossed before the source began to listen.
+            leader, head, unknown = lab.leader("_meta_"), lab.tape.head, lab.raft.tracker.unknown
             await asyncio.sleep(5)
             for other in servers - {leader}:
                 for a, b in ((leader, other), (other, leader)):
                     assert 4 <= len(lab.all(Raft, head, group="_meta_", a=a, b=b)) <= 6
             assert_replies_follow_requests(lab.all(Raft))
             assert all(e.rpc for e in lab.all(Raft, head, what="appended"))
-            assert lab.raft.tracker.unknown == 0
+            assert lab.raft.tracker.unknown == unknown
 
     run(go())
 
