@@ -69,6 +69,16 @@ def test_story_plays_on_the_first_screen_and_repeats(visit: Callable[..., Page],
     assert has_moving_dot and len(heights) == 1
 
 
+@pytest.mark.gate
+def test_a_button_copies_a_code_block(visit: Callable[..., Page]) -> None:
+    page = visit(permissions=["clipboard-read", "clipboard-write"])
+    page.locator("div.highlight", has_text="%load_ext").get_by_role("button").click()
+    assert (
+        page.evaluate("navigator.clipboard.readText()")
+        == "%load_ext natslab\n%nats sub 'orders.>' --as billing"
+    )
+
+
 def test_pause_holds_the_picture_at_any_width(visit: Callable[..., Page]) -> None:
     page = visit(viewport=LAPTOP)
     page.locator(".front-step").nth(1).click()
