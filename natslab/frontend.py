@@ -18,6 +18,8 @@ from natslab.loop import run
 T = TypeVar("T")
 
 PROGRESS_DELAY = 1.5  # seconds before progress is shown
+#: In a request's metadata: whether a live pane is open or may open; see labextension/src/pane/plugin.ts.
+PANE_KEY = "natslab_pane"
 
 
 @dataclass(frozen=True)

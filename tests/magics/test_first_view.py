@@ -2,7 +2,7 @@
 
 import pytest
 
-from natslab.magics.cell_commands import PANE_KEY
+from natslab.frontend import PANE_KEY
 from natslab.playback.view import MIME
 from tests.kit.waiting import TIMEOUT
 from tests.magics.test_obstacles import LOAD, start_kernel

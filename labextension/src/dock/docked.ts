@@ -51,7 +51,8 @@ export interface Invitation extends Placeholder {
 type Message =
   | { op: 'stage'; esm: string; css: string }
   | { op: 'sorry'; what: string; hint: string }
-  | { op: 'fresh'; tape: number }
+  | { op: 'fresh'; tape: number; is_shared?: boolean }
+  | { op: 'shared'; title: string }
   | { op: 'cue'; view: string; of: string[]; needed: boolean }
   | { op: string };
 
@@ -62,6 +63,9 @@ export class DockedView extends Widget {
   /** The start time of the lab that it shows; 0 without one. */
   tape = 0;
   readonly tapeChanged = new Signal<this, void>(this);
+  /** The title of the teacher's view, while a pane shows that in place of the lab. */
+  sharedTitle: string | null = null;
+  readonly sharedChanged = new Signal<this, void>(this);
   /** Emitted when the kernel suggests a view for a pane; it is `needed` if a cell refers to it. */
   readonly cued = new Signal<this, { view: string; of: string[]; needed: boolean }>(this);
 
@@ -152,11 +156,19 @@ export class DockedView extends Widget {
     }
   }
 
-  /** Ask the kernel for the view in `docking` if that has changed, unless its reply to an earlier request is pending. */
+  /** Leave the teacher's view for the user's own lab. */
+  unfollow(): void {
+    if (this.comm && !this.comm.isDisposed) {
+      enableSubshell(this.comm);
+      this.comm.send({ op: 'unfollow' });
+    }
+  }
+
+  /** Ask the kernel for the view in `docking` if that has changed, unless its reply to an earlier request is pending or the teacher's view is shown. */
   private requestView(): void {
     const { view, of } = this.docking;
     const wanted = JSON.stringify([view, of, this.original]);
-    if (wanted !== this.requested && !this.switching && this.comm && !this.comm.isDisposed) {
+    if (wanted !== this.requested && !this.switching && this.sharedTitle === null && this.comm && !this.comm.isDisposed) {
       [this.requested, this.switching] = [wanted, true];
       enableSubshell(this.comm);
       this.comm.send({ op: 'show', view, of, original: this.original });
@@ -167,6 +179,13 @@ export class DockedView extends Widget {
     if (tape !== this.tape) {
       this.tape = tape;
       this.tapeChanged.emit();
+    }
+  }
+
+  private setShared(title: string | null): void {
+    if (title !== this.sharedTitle) {
+      this.sharedTitle = title;
+      this.sharedChanged.emit();
     }
   }
 
@@ -230,7 +249,7 @@ export class DockedView extends Widget {
       }
     };
     [this.requested, this.switching] = [JSON.stringify([view, filters, '']), true];
-    runInBackground(openComm(comm, kernel, { view, of: filters, attached, client, pane: !!this.invite, cells: this.followsCells }));
+    runInBackground(openComm(comm, kernel, { view, of: filters, attached, client, pane: !!this.invite, cells: this.followsCells, shared: true }));
   }
 
   /** Handle a kernel message: store the stage's code, show a refusal, start a new stage, or pass it to the stage. */
@@ -242,6 +261,7 @@ export class DockedView extends Widget {
       this.stageLifetime?.abort();
       [this.model, this.switching] = [null, false];
       this.failure = { problem: message.what, advice: message.hint };
+      this.setShared(null);
       this.requestView();
       this.updatePlaceholder();
     } else if (message.op === 'cue' && 'view' in message) {
@@ -249,8 +269,11 @@ export class DockedView extends Widget {
         this.services.reveal(this);
       }
       this.cued.emit(message);
+    } else if (message.op === 'shared' && 'title' in message) {
+      this.setShared(message.title);
     } else if (message.op === 'fresh') {
       [this.model, this.failure, this.switching] = [null, null, false];
+      this.setShared('is_shared' in message ? (this.sharedTitle ?? '') : null);
       this.setTape('tape' in message ? message.tape : 0);
       this.requestView();
       runInBackground(this.startStage(comm));
@@ -294,6 +317,7 @@ export class DockedView extends Widget {
     this.stageLifetime?.abort();
     this.stageLifetime = this.model = this.comm = this.failure = this.pendingReplay = null;
     this.setTape(0);
+    this.setShared(null);
     if (comm && kernel) {
       closeComm(comm, kernel);
     }

@@ -14,7 +14,7 @@ import { roleOf } from '../lesson/roles';
 import { natsIcon } from '../panel/icons';
 import { ranAsExpected } from '../panel/progress';
 import { cellsOf, describeCell } from '../resume/run';
-import { h } from '../stage/dom';
+import { h, printable } from '../stage/dom';
 import { asksForDetail, cueAt, findStart, isExperiment, selectionLeads, type Cue } from './cues';
 import type { PictureInfo } from './picture-info';
 import { hasOriginalRun, RunSwitch } from './runs';
@@ -23,7 +23,7 @@ import { lastPictureOf } from './strip';
 const FIRST_CUE: Cue = { view: 'flow', of: [], detail: false };
 const OLDER_FIRST_CUE: Cue = { ...FIRST_CUE, view: 'routing' }; // for a kernel whose natslab has no flow view
 
-/** Shows the view that belongs to the current place in one lesson, unless the learner has picked another. */
+/** Shows the view that belongs to the current place in one lesson, unless the learner has picked another or follows a teacher's view. */
 export class LessonPane extends Panel {
   lesson: NotebookPanel | null = null;
   /** Emitted when it is shown or hidden, or gets another lesson or lab. */
@@ -32,6 +32,7 @@ export class LessonPane extends Panel {
   private cue: Cue | null = null;
   private part: Cue | null = null; // the view of a part on which the user has clicked
   private back: HTMLElement;
+  private sharedLabel = h('strong', { role: 'status' });
   private followsCells = false; // the kernel chooses the view, instead of the notebook's pictures
   private queue: Cell[] = []; // the cells that are running or waiting, in order
   private lastRun: Cell | null = null;
@@ -64,6 +65,12 @@ export class LessonPane extends Panel {
     this.runs = new RunSwitch(services.trans, cellId => this.view?.showOriginal(cellId));
     this.addWidget(this.runs);
     this.addWidget(new Widget({ node: h('div', { class: 'natslab-pane-picker' }, this.back, this.picker) }));
+    const unfollow = h('button', { type: 'button' }, services.trans.__('\u2190 My lab'));
+    unfollow.addEventListener('click', () => {
+      this.view?.unfollow();
+      this.node.focus();
+    });
+    this.addWidget(new Widget({ node: h('div', { class: 'natslab-pane-picker natslab-pane-shared' }, unfollow, this.sharedLabel) }));
     services.links.kernelsChanged.connect(this.onKernelChanged, this);
     NotebookActions.executionScheduled.connect((_, { notebook, cell }) => notebook === this.lesson?.content && this.onScheduled(cell), this);
     NotebookActions.executed.connect((_, { notebook, cell, success }) => notebook === this.lesson?.content && this.onExecuted(cell, success), this);
@@ -114,6 +121,8 @@ export class LessonPane extends Panel {
       }
       this.changed.emit();
     });
+    this.view.sharedChanged.connect(this.labelSharedView, this);
+    this.labelSharedView();
     this.view.renamed.connect(setTitle);
     this.addWidget(this.view);
     this.showCue(cue);
@@ -153,6 +162,13 @@ export class LessonPane extends Panel {
   /** The views that the kernel has; none until it has reported them. */
   private get views(): { name: string; title: string }[] {
     return (this.lesson && this.services.links.linkFor(this.lesson)?.state?.views_there) || [];
+  }
+
+  /** Replace the pane's controls by the name of the teacher's view and the way back, while it shows that view. */
+  private labelSharedView(): void {
+    const title = this.view?.sharedTitle ?? null;
+    this.toggleClass('natslab-shows-shared', title !== null);
+    this.sharedLabel.textContent = title === null ? '' : this.services.trans.__("Teacher's view \u00b7 %1", printable(title));
   }
 
   /** Show a part's own view, until the user goes back or the notebook needs another. */

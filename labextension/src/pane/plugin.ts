@@ -22,7 +22,7 @@ import { paneHosts, PictureStrip } from './strip';
 
 const SVG_MIME = 'image/svg+xml';
 const CLOSED_KEY = 'natslab:pane-closed';
-const PANE_KEY = 'natslab_pane'; // see natslab/magics/cell_commands.py
+const PANE_KEY = 'natslab_pane'; // see natslab/frontend.py
 const MIN_WINDOW_WIDTH = 1100; // pixels; in a narrower window, pictures stay in the notebook
 export const SIDEBAR_WINDOW_WIDTH = 1700; // from which there is room for the sidebar too
 const PANE_SHARE = 0.43; // of the width that the lesson had
@@ -34,10 +34,13 @@ function hasOwnView(widget: Widget): boolean {
   return widget instanceof NotebookPanel && isOrdinary(widget) && cellsOf(widget).some(cell => cell.cell_type === 'code' && opensView(sourceOf(cell)));
 }
 
-/** Return whether a notebook opens the pane by itself: a lesson with pictures, or another that has a lab and no view or picture of its own. */
+/** Return whether a notebook opens the pane by itself: one that follows a teacher's view, a lesson with pictures, or another that has a lab and no view or picture of its own. */
 function needsPane(panel: NotebookPanel | null, links: KernelLinks): panel is NotebookPanel {
   if (!panel || panel.isDisposed) {
     return false;
+  }
+  if (links.linkFor(panel)?.state?.follows_class) {
+    return true;
   }
   if (!isOrdinary(panel)) {
     return hasPictures(panel);
@@ -231,13 +234,13 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
         runInBackground(followCurrent());
       }
     });
-    let hadLab = false;
+    let [hadLab, hadClass] = [false, false];
     links.activeChanged.connect(() => {
-      const hasLab = hasTarget(links.active?.state);
-      if (hasLab && !hadLab) {
+      const [hasLab, hasClass] = [hasTarget(links.active?.state), !!links.active?.state?.follows_class];
+      if ((hasLab && !hadLab) || (hasClass && !hadClass)) {
         runInBackground(followCurrent());
       }
-      hadLab = hasLab;
+      [hadLab, hadClass] = [hasLab, hasClass];
     });
     runInBackground(followCurrent());
 

@@ -139,6 +139,7 @@ export interface Snapshot {
   verdict?: Verdict; // only for an attached NATS
   every?: number; // seconds between the reports of an attached NATS
   fault?: string;
+  follows_class?: boolean; // a pane would show the teacher's view
   views_there: { name: string; title: string }[]; // the views that can be opened
   servers: Truncated<ServerRow>;
   links: Truncated<LinkRow>;

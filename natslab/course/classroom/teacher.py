@@ -6,6 +6,8 @@ import time
 from collections.abc import Callable
 from pathlib import Path
 
+from msgspec.structs import replace
+
 from natslab.course.classroom import broker, ticket
 from natslab.course.classroom.member import UNREACHABLE, Member, wait_until
 from natslab.course.classroom.protocol import (
@@ -86,8 +88,11 @@ class Teacher(Member):
         if heartbeat:
             await self._send(FROM_TEACHER, Heartbeat())
         if self._draw is not None:
-            before, self._shown = self._shown, Picture(self._shown.since, self._draw())
-            if heartbeat or self._shown != before:
+            before, scene = self._shown.scene, self._draw()
+            self._shown = Picture(self._shown.since, scene)
+            if before and scene:
+                before = replace(before, now=scene.now)  # the passing of time is no change
+            if heartbeat or scene != before:
                 await self._send(FROM_TEACHER, self._shown)
 
     async def show(self, draw: Callable[[], Scene | None]) -> None:

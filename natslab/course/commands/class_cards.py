@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import re
 import shlex
+import time
 from html import escape
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from natslab import frontend
 from natslab._util.escaping import one_line
 from natslab._util.text import pluralize
 from natslab.commands.common.card import Card, heading_html, inline_markdown
@@ -19,12 +21,15 @@ from natslab.course.commands.lessons import lesson_folder
 from natslab.course.lessons.bets import Bet
 from natslab.drawing.scene import Scene
 from natslab.drawing.svg import to_svg, unknown_classes
+from natslab.playback.followed_view import FollowedView
 
 if TYPE_CHECKING:
     from natslab.playback.card import CardWidget
 
 NAME_PLACEHOLDER = "YOUR-NAME"
 VOTES_ACTION = "\tvotes"  # no option begins with a tab
+FOLLOW_ACTION = "\tfollow"
+_PANE_WAIT = 3.0  # seconds for which a learner's card leaves a new picture to a pane that is still opening
 _MAX_NAMES = 24  # of a larger class, the card lists names only on request
 
 
@@ -36,10 +41,38 @@ class ClassCard(Card):
         self.member = member
         self._drawn: tuple[Scene | None, str] = None, ""
         self._overview = Overview(lesson_folder().absolute())
+        self._followed = self._session.state(FollowedView)
+        self._expects_pane = False
+        self._shown_since: float | None = None  # when this card began to show the teacher's view
 
     def say(self, what: str) -> None:
-        """Show or hide the names behind a number on the teacher's card."""
-        self._overview.toggle(what)
+        """Follow the teacher's view, or show or hide the names behind a number on the teacher's card."""
+        if what == FOLLOW_ACTION:
+            self.follow()
+        else:
+            self._overview.toggle(what)
+
+    def follow(self) -> None:
+        """Show the teacher's view in the live pane, or else on this card, and on no other card."""
+        self._followed.source = self._drawable_scene
+        if self._followed.update not in self.member.ticks:
+            self.member.ticks.add(self._followed.update)
+
+    def _draw(self) -> tuple[Scene | None, str]:
+        """Return the teacher's scene, if any, and its SVG, which is "" if it cannot be drawn.
+
+        The result is cached until the scene changes.
+        """
+        scene = self.member.scene if isinstance(self.member, Learner) and not self.member.over else None
+        drawn = self._drawn
+        if scene != drawn[0]:
+            drawn = self._drawn = scene, _to_safe_svg(scene) if scene else ""
+        return drawn
+
+    def _drawable_scene(self) -> Scene | None:
+        """Return the teacher's scene; None if there is none, or it cannot be drawn."""
+        scene, svg = self._draw()
+        return scene if svg else None
 
     @property
     def line(self) -> str:
@@ -81,35 +114,57 @@ class ClassCard(Card):
         """Return the HTML of the teacher's card: the join command, who has joined, and their progress."""
         people = teacher.roster.people()
         state = pluralize(len(people), "learner") if teacher.client.is_connected else "connecting"
-        error = teacher.roster_file.error
+        error, code = teacher.roster_file.error, escape(teacher.ticket.code)
+        line = escape(self.line).replace(f" {code} ", f" <span>{code}</span> ")
+        line = line.replace(NAME_PLACEHOLDER, f"<span>{NAME_PLACEHOLDER}</span>")
         return (
             f"{heading_html('Class', state)}"
             '<p class="nl-soft">To join, run this in a lesson, or in a notebook in the same folder:</p>'
-            f'<pre class="nl-join">{escape(self.line)}</pre>'
+            f'<pre class="nl-join">{line}</pre>'
             + (f"<p>{_names_html(list(people))}</p>" if 0 < len(people) <= _MAX_NAMES else "")
             + (f"<p>The votes cannot be stored ({escape(error)}), so keep this kernel.</p>" if error else "")
             + self._overview.html(people)
         )
 
     def _learner_html(self, learner: Learner) -> str:
-        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's picture.
-
-        The drawn picture is cached until the scene changes.
-        """
+        """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's view."""
         state = (
             self.text()
             if learner.connected
             else "Waiting for the teacher. Your votes and progress will be sent when the connection is back."
         )
         pushed = f"<p>The teacher ran <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
-        if (scene := learner.scene) != self._drawn[0]:
-            self._drawn = scene, _picture_html(scene) if scene else ""
         head = heading_html("Class", _names_html([learner.ticket.name]))
-        return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._drawn[1]}'
+        return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._view_html(learner)}'
+
+    def _view_html(self, learner: Learner) -> str:
+        """Return the HTML for the teacher's view: a button to follow it, where it is, or its picture."""
+        is_following = self._followed.source == self._drawable_scene
+        scene, svg = self._draw() if is_following else (learner.scene, "")
+        if scene is None or not is_following:
+            self._shown_since = None
+        if scene is None:
+            return '<p class="nl-row">The teacher is not sharing a view.</p>' if is_following else ""
+        if not is_following:
+            button = f'<button data-say="{FOLLOW_ACTION}">Follow the teacher\'s view</button>'
+            return "" if self._followed.panes else f'<p class="nl-row">{button}</p>'
+        if not svg:
+            return (
+                "<p>This version of natslab cannot draw the teacher's picture. Install the version that "
+                "the teacher uses.</p>"
+            )
+        since = self._shown_since = self._shown_since or time.monotonic()
+        if self._followed.panes or (self._expects_pane and time.monotonic() - since < _PANE_WAIT):
+            return '<p class="nl-row">The live pane shows the teacher\'s view.</p>'
+        heading = heading_html("Teacher's view")
+        return f'<div class="nl-proof" aria-live="off">{heading}{svg}</div>'
 
     def widget(self) -> CardWidget:
         """Return the card's widget; on first use, also arrange to redraw it on each tick of the class."""
         if self._widget is None:
+            from natslab.playback.card import running_cell_metadata
+
+            self._expects_pane = bool(running_cell_metadata().get(frontend.PANE_KEY))
             self.member.ticks.add(self.again)
         return super().widget()
 
@@ -131,8 +186,8 @@ def _names_html(names: list[str]) -> str:
     return " · ".join(escape(one_line(name)) for name in names)
 
 
-def _picture_html(scene: Scene) -> str:
-    """Return the teacher's scene as HTML with an SVG, or a notice if it cannot be drawn.
+def _to_safe_svg(scene: Scene) -> str:
+    """Return the teacher's scene as an SVG for a card, or "" if it cannot be drawn.
 
     The scene is untrusted, so it is drawn locally with its text escaped, and only if all its classes are
     known.
@@ -140,15 +195,9 @@ def _picture_html(scene: Scene) -> str:
     try:
         svg = "" if unknown_classes(scene) else to_svg(scene)
     except (ValueError, LookupError, ArithmeticError):
-        svg = ""
-    if not svg:
-        return (
-            "<p>This version of natslab cannot draw the teacher's picture. Install the version that "
-            "the teacher uses.</p>"
-        )
+        return ""
     # Without its own class and stylesheet, the SVG takes the card's theme.
-    svg = re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
-    return f'<div class="nl-proof" aria-live="off">{heading_html("From the teacher")}{svg}</div>'
+    return re.sub(r'(?s)(?<=^<svg) class="natslab"|<style>.*?</style>', "", svg)
 
 
 class Poll:

@@ -22,6 +22,7 @@ from natslab.commands.common.results import Rows, Text
 from natslab.commands.run import parse
 from natslab.course.classroom import protocol, ticket
 from natslab.course.classroom.credentials import class_code
+from natslab.course.classroom.learner import Learner
 from natslab.course.classroom.member import wait_until
 from natslab.course.classroom.protocol import FAULTS, MAX_NAME_LENGTH, Fault
 from natslab.course.classroom.remote import parse_servers
@@ -29,7 +30,7 @@ from natslab.course.classroom.teacher import Teacher
 from natslab.course.classroom.ticket import Ticket
 from natslab.course.commands import attendance, class_server
 from natslab.course.commands.class_cards import NAME_PLACEHOLDER, ClassCard
-from natslab.drawing.scene import Scene
+from natslab.drawing.scene import NARROW, Scene
 from natslab.errors import CommandError, LabError
 from natslab.loop import run
 from natslab.runtime.lab import Lab
@@ -209,11 +210,15 @@ def join(context: Context, address: str, code: str, name: tuple[str, ...], tlsca
 def status(context: Context) -> ClassCard:
     """Show a live status panel for the class.
 
-    Learners see the teacher's shared view, and the teacher sees who has finished a task and who is stuck.
+    Learners see the teacher's shared view, in the live pane if there is one. The teacher sees who has
+    finished a task and who is stuck.
     """
     if (member := attendance.current_member()) is None:
         raise LabError("You have not joined a class from this folder.", _COPY_HINT)
-    return ClassCard(member)
+    card = ClassCard(member)
+    if isinstance(member, Learner):
+        card.follow()
+    return card
 
 
 @CLASS.verb("show", example="%natslab class show topology", records="")
@@ -237,18 +242,16 @@ def show(context: Context, view: str, of: tuple[str, ...]) -> Text:
 def _current_scene(lab: Lab | None, view: str, filters: tuple[str, ...]) -> Scene | None:
     """Return the scene of a lab's view at the tape's cursor, or None without a lab.
 
-    The view of an attached NATS is never shared. The view is opened if necessary, and the scene's `now` is 0,
-    so that equal pictures compare equal.
+    The view of an attached NATS is never shared. The view is opened if necessary. The scene has the narrow
+    layout, which fits a learner's pane or cell without shrinking.
     """
     if lab is None:
         return None
     cursor = lab.tape.cursor
     now = None if cursor.mode == "paused" else cursor.t
-    scene = lab.view(view, *filters).player.scene(
-        cursor.n, now=now, mode=cursor.mode, selection=cursor.selection
+    return lab.view(view, *filters).player.scene(
+        cursor.n, now=now, mode=cursor.mode, selection=cursor.selection, width=NARROW
     )
-    scene.now = 0.0  # or an unchanged picture would be sent again each time
-    return scene
 
 
 @CLASS.verb("push", example="%natslab class push kill n2", records="", help=f"Faults: {join_names(FAULTS)}.")

@@ -6,10 +6,13 @@ for the next one of that name. The current target of commands affects only a les
     kernel -> browser   stage {esm, css}        this natslab's renderer, sent once
                         sorry {what, hint}      why there is no picture
                         fresh {tape}            another lab or view: the renderer starts again
+                        shared {title}          the pane now has the teacher's view, or another of them;
+                                                until "sorry", or a "fresh" without `is_shared`
                         cue {view, of, needed}  the view that a pane should ask for
                         and the frames of playback/stage_protocol.py
     browser -> kernel   show {view, of}         a lesson's pane needs another view; with `original`, that
                                                 of a cell's unedited run
+                        unfollow                the user leaves the teacher's view
                         and the renderer's messages
 """
 
@@ -25,6 +28,7 @@ from natslab.drawing.svg import STATIC
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop
 from natslab.magics.panel.comms import comm_data
+from natslab.playback.followed_view import FollowedView, FollowedViewSender
 from natslab.playback.html_page import stylesheet
 from natslab.playback.stage_protocol import FrameSender
 from natslab.playback.view import View
@@ -60,7 +64,7 @@ class DockedView:
         self._attached = attached  # the attached NATS's name; "" for the lab
         self._on_end = on_end
         self._lab: Lab | Attached | None = None
-        self._sender: FrameSender | None = None
+        self._sender: FrameSender | FollowedViewSender | None = None
         self._renderer_sent = False
         self._last_error = ""
         comm.on_msg(lambda m: self._on_message(comm_data(m)))
@@ -94,13 +98,18 @@ class DockedView:
                 self._send({"op": "sorry", "what": e.what, "hint": e.hint})
             return
         self._stop_frames()
-        self._lab, self._last_error = lab, ""
+        self._lab = lab
+        self._start_frames(view.frames(self._send), tape=lab.tape.started)
+
+    def _start_frames(self, sender: FrameSender | FollowedViewSender, **fields: object) -> None:
+        """Use a new frame sender, and send "fresh" with these fields."""
+        self._last_error = ""
         if not self._renderer_sent:
             self._renderer_sent = True
             esm = (STATIC / "stage.js").read_text(encoding="utf-8")
             self._send({"op": "stage", "esm": esm, "css": stylesheet()})
-        self._sender = view.frames(self._send)  # first, because the page replies on another thread
-        self._send({"op": "fresh", "tape": lab.tape.started})
+        self._sender = sender  # first, because the page replies on another thread
+        self._send({"op": "fresh", **fields})
 
     def _open_view(self, lab: Lab | Attached) -> View:
         """Return the view to show for the target. Raises CommandError for an unknown one."""
@@ -147,19 +156,41 @@ class LessonPane(DockedView):
     """The view beside a notebook. It shows the current target of commands, or else the last one.
 
     With `follows_cells`, the kernel chooses its view after each cell; otherwise the lesson's pictures do.
+    While `followed` has a scene, it shows that instead.
     """
 
     def __init__(
-        self, *arguments: Any, latest_target: Callable[[], Lab | Attached | None], follows_cells: bool = False
+        self,
+        *arguments: Any,
+        latest_target: Callable[[], Lab | Attached | None],
+        follows_cells: bool = False,
+        followed: FollowedView | None = None,
     ) -> None:
         super().__init__(*arguments)
         self.latest_target, self.follows_cells = latest_target, follows_cells
         self._original = ""  # the id of the cell whose unedited run it shows
+        self._followed = followed
+        self._shared_title: str | None = None  # of the teacher's view, as sent to the page
 
     @property
     def key(self) -> tuple[str, ...]:
         """The client ID alone, because the pane changes its view."""
         return (self._client,)
+
+    def update_target(self) -> None:
+        """Show the teacher's view while the user follows one, and otherwise the view of the target."""
+        is_shared = isinstance(self._sender, FollowedViewSender)
+        if self._followed is None or (scene := self._followed.scene) is None:
+            if is_shared:
+                self._stop_frames()
+            super().update_target()
+            return
+        if not is_shared:
+            self._stop_frames()
+            self._start_frames(FollowedViewSender(self._followed, self._send), tape=0, is_shared=True)
+        if not is_shared or scene.title != self._shared_title:
+            self._shared_title = scene.title
+            self._send({"op": "shared", "title": scene.title})
 
     def cue(self, view: tuple[str, ...], is_needed: bool = False) -> None:
         """Suggest a view's name and filters to the page. One that `is_needed` replaces the user's."""
@@ -168,6 +199,8 @@ class LessonPane(DockedView):
     def _on_message(self, message: dict[str, Any]) -> None:
         if message.get("op") == "show":
             loop().post(self._show, *requested_view(message), str(message.get("original", "")))
+        elif message.get("op") == "unfollow" and self._followed is not None:
+            loop().post(self._followed.stop)
         else:
             super()._on_message(message)
 

@@ -42,6 +42,7 @@ from natslab.magics.panel.comms import comm_data
 from natslab.magics.panel.docked import DockedView, LessonPane, requested_view
 from natslab.magics.panel.following import CellFollower
 from natslab.magics.panel.inspect import inspect_entity
+from natslab.playback.followed_view import FollowedView
 from natslab.playback.presence import PRESENCE
 from natslab.runtime.attached import Attached
 from natslab.runtime.lab import Lab
@@ -82,6 +83,7 @@ class PanelSession:
         self._panels: dict[str, Panel] = {}
         self._docked: dict[tuple[str, ...], DockedView] = {}
         self._follower = CellFollower()
+        self._followed = DEFAULT_SESSION.state(FollowedView)
         self._last_target: Lab | Attached | None = None
         self._seq = 0
         self._dirty = asyncio.Event()
@@ -124,7 +126,13 @@ class PanelSession:
         attached = str(data.get("attached", ""))[:100]
         arguments = comm, view, filters, attached, client or str(comm.comm_id), self._remove_docked
         docked = (
-            LessonPane(*arguments, latest_target=self._pane_target, follows_cells=bool(data.get("cells")))
+            LessonPane(
+                *arguments,
+                latest_target=self._pane_target,
+                follows_cells=bool(data.get("cells")),
+                # An older workbench would not label the view as the teacher's.
+                followed=self._followed if data.get("shared") else None,
+            )
             if data.get("pane")
             else DockedView(*arguments)
         )
@@ -142,13 +150,15 @@ class PanelSession:
 
     @property
     def has_pane(self) -> bool:
-        """Whether a page shows a live pane."""
-        return bool(self._list_panes())
+        """Whether a page shows a live pane, with the user's own lab rather than a teacher's view."""
+        return bool(self._list_panes()) and not self._followed.panes
 
     def show_in_pane(self, view: tuple[str, ...]) -> bool:
         """Switch the live panes to a view's name and filters, and return whether there is one."""
         self._follower.cancel()
-        for pane in (panes := self._list_panes()):
+        if (panes := self._list_panes()) and self._followed.panes:
+            loop().post(self._followed.stop)
+        for pane in panes:
             loop().post(pane.cue, view, True)
         return bool(panes)
 
@@ -208,11 +218,12 @@ class PanelSession:
         self._start_following()
 
     def _start_following(self) -> None:
-        """Start listening for changes of the target and of the added views, unless that has been done."""
+        """Start listening for changes of the target, the added views and the followed view, once."""
         if not self._unsubscribes:
             self._unsubscribes = [
                 DEFAULT_SESSION.on_target_change(lambda: loop().post(self._on_target_change)),
                 plugins.VIEWS.changed.add(lambda name: loop().post(self._on_views_change)),
+                self._followed.changed.add(self._on_followed_change),
             ]
             self._on_views_change()
 
@@ -221,6 +232,12 @@ class PanelSession:
         if self._catalogue:  # otherwise the plugins may still be loading, and the loop must not wait for them
             self._catalogue = snapshot.catalogue()
         self._on_target_change()
+
+    def _on_followed_change(self) -> None:
+        """Switch the panes to or from the teacher's view, and request a snapshot, which may open a pane."""
+        for pane in self._list_panes():
+            pane.update_target()
+        self._dirty.set()
 
     def _broadcast(self, message: Mapping[str, Any]) -> None:
         """Send a message to every panel."""
@@ -316,6 +333,7 @@ class PanelSession:
                 for target in (DEFAULT_SESSION.lab, DEFAULT_SESSION.attached)
                 if target is not None
             ],
+            **({"follows_class": True} if self._followed.scene else {}),
             **(source.snapshot() if source is not None else {"lab": None}),
         }
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import socket
 import time
@@ -20,9 +21,10 @@ from natslab.course.commands.class_cards import VOTES_ACTION, ClassCard
 from natslab.course.commands.interference import find_interference
 from natslab.course.lessons import bets
 from natslab.drawing.pen import label
-from natslab.drawing.scene import Scene
+from natslab.drawing.scene import Action, Circle, Group, Scene
 from natslab.errors import LabError, NatslabError
 from natslab.loop import loop, run
+from natslab.playback.followed_view import FollowedView, FollowedViewSender
 from natslab.runtime.session import current_session
 from natslab.servers.process.ports import free_port
 from tests.course.classroom.conftest import BET
@@ -116,6 +118,7 @@ def test_learner_runs_only_faults_and_only_on_a_lab(teacher, join, tmp_path):
 @pytest.mark.slow
 def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     card = ClassCard(join("A"))
+    card.follow()
     scene = Scene(view="v", title="<img>", height=130, marks=[label('"><img>', 0, 0, "<img>")])
     run(teacher.show(lambda: scene))
     assert "<img" not in until(lambda: "<svg" in (page := card.html(True)) and page)
@@ -123,11 +126,29 @@ def test_shared_view_is_escaped_and_newest_teacher_wins(teacher, join, vote):
     loop().submit(second.attend())
     run(second.show(lambda: Scene(view="v", title="", height=1, marks=[label("k", 0, 0, "", "jp-Dialog")])))
     until(lambda: "cannot draw" in card.html(True) and teacher._draw is None)
+    until(lambda: current_session().state(FollowedView).scene is None)  # nor does a pane get it
     run(teacher._broker.stop())  # one of the two teachers rebinds the port
     vote(card.member, "5")
     until(lambda: all(one.roster.tally(bets.parse_bet("copies", BET)).voted for one in (teacher, second)))
     run(Member.leave(second))
     until(lambda: teacher.over)
+
+
+@pytest.mark.slow
+def test_pane_gets_the_teachers_view_without_commands(teacher, join):
+    ClassCard(join("A")).follow()
+    kill = [Action("natslab kill n1", "Kill")]
+    server = Circle(key="server", x=0, y=0, r=9, classes="menu", actions=kill, opens=["raft"], at=7)
+    marks = [Group(key="all", marks=[server]), Group(key="kill", marks=[], classes="button", actions=kill)]
+    run(teacher.show(lambda: Scene(view="v", title="", height=130, marks=marks, controls=kill)))
+    followed, frames = current_session().state(FollowedView), []
+    until(lambda: followed.scene)
+    with contextlib.closing(FollowedViewSender(followed, frames.append)) as sender:
+        sender.receive({"op": "hello", "stage": "pane"})
+        scene = until(lambda: frames)[0]["scene"]
+    (group,) = scene["marks"]
+    assert group["marks"] == [{"kind": "circle", "key": "server", "x": 0, "y": 0, "r": 9}]
+    assert scene["controls"] == []
 
 
 @pytest.mark.parametrize(

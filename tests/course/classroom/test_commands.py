@@ -6,6 +6,7 @@ import pytest
 
 from natslab.course.classroom.protocol import MAX_NAME_LENGTH
 from natslab.course.commands import attendance
+from natslab.drawing.scene import NARROW
 from natslab.errors import LabError
 from tests.kit.foreign import until
 from tests.kit.ports import closed_port
@@ -53,6 +54,8 @@ def test_learners_see_the_teachers_view_until_it_is_turned_off(teacher, join, la
     learner = join("A")
     go("natslab class show topology")
     until(lambda: learner.scene is not None)
-    assert learner.scene.view == "topology"
+    assert (learner.scene.view, learner.scene.width) == ("topology", NARROW)
+    began = learner.scene.now
+    until(lambda: (scene := learner.scene) and scene.now > began)  # or a view's timers would stand still
     go("natslab class show off")
     until(lambda: learner.scene is None)
