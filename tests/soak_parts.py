@@ -59,7 +59,9 @@ def find_parts(file):
 
 def pytest_collection_modifyitems(items):
     if part := PARTS.get(os.environ.get("NATSLAB_SOAK", "")):
-        items[:] = [item for item in items if item.get_closest_marker("soak")][part.share]
+        long = [item for item in items if item.get_closest_marker("soak")]
+        others = set(long) - set(long[part.share])
+        items[:] = [item for item in items if item not in others]
 
 
 def main(name=None):
