@@ -150,6 +150,30 @@ def test_a_wider_filter_does_not_bring_skipped_messages_back():
     assert story.totals.stored == 4
 
 
+def test_a_report_that_overtakes_a_stored_message_does_not_bring_a_skipped_one_back():
+    story = Story(2, filter_subject="a")
+    story.store("a", "b")
+    story.deliver(1)
+    story.answer("ack", 1)
+    story.configs["billing"] = {"filter_subject": "*"}
+    story.report(1, 1, num_pending=0)
+    story.report(1, 1, num_pending=1)
+    story.store("a", first=3)
+    assert story.statuses(2, 3) == ["", "stored"] and story.totals.stored == 1
+
+
+def test_an_evicted_message_that_the_server_lists_as_pending_for_a_while_is_never_shown_as_acked():
+    story = Story(2, stream={"retention": "workqueue"})
+    story.deliver(1)
+    story.drop("max_msgs_per_subject", 1)
+    story.wait(5)
+    story.file(0, 1, [1])
+    assert story.cells == {1: "flight"}
+    story.wait(5)
+    story.file(1, 1)
+    assert story.cells == {1: "removed"}
+
+
 def test_the_servers_counts_stand_in_for_events_that_were_not_seen():
     story = Story(stream={"storage": "memory"})
     story.report(0, 4, 2, num_pending=3)

@@ -7,7 +7,7 @@ from typing import Any
 
 from natslab.tape.event import LOST, Ack, Conn, Deliver, Drop, Event, Leader, Link, Server, Snap, Store
 from natslab.tape.ledger.records import MIN_TRACKED, NEW_LIFE, REMOVAL_LAG, Entry, Ledger, Stream
-from natslab.tape.ledger.report import apply_report, expect_rollback, remove_purged
+from natslab.tape.ledger.report import apply_report, expect_rollback, remove_purged, restore_passed
 from natslab.tape.ledger.settle import (
     ack_preceding,
     ensure_consumer,
@@ -85,6 +85,8 @@ def _on_store(ledger: Ledger, event: Store) -> None:
     # A publisher does not know whether its subject was mapped.
     if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
         _set_subject(ledger, stream, event.seq, event.subject)
+        if stream._has_new_filter:
+            restore_passed(ledger, stream.name)
 
 
 def _on_drop(ledger: Ledger, event: Drop) -> None:

@@ -77,6 +77,7 @@ class Cell(msgspec.Struct, omit_defaults=True, gc=False):
     guessed: bool = False  # the state is inferred from counters; the cause was not observed
     _acked: int = 0  # the attempt whose ack was seen last
     _acked_by: str = ""
+    _has_left: bool = False  # its message left the stream unacked, although the server may still wait for it
 
     @property
     def last(self) -> Attempt | None:
@@ -142,6 +143,7 @@ class Consumer(msgspec.Struct, omit_defaults=True):
     _reported_floor: int = 0
     _reported_dseq: int = 0
     _passed: int = 0  # the last sequence that it has read with an earlier filter
+    _most_passed: int = 0  # the highest estimate of that
     _is_unconfirmed: bool = False  # no current report has followed its leader's restart or election
     _has_rolled_back: bool = False
     _is_fast: bool = False  # not every delivery and ack has an event
@@ -255,6 +257,7 @@ class Stream(msgspec.Struct, omit_defaults=True):
 
     says = _alias("reported_messages")
     says_t = _alias("reported_at")
+    _has_new_filter: bool = False  # a consumer's filter has changed
 
     @property
     def messages(self) -> int:

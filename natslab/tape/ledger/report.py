@@ -106,8 +106,10 @@ def _on_consumer_report(ledger: Ledger, event: Snap, report: ConsumerReport) -> 
     if not consumer.first and not floor.consumer_seq and floor.stream_seq:
         # Until the first ack, the floor is just before the consumer's first sequence.
         consumer.first = floor.stream_seq + 1
-    if (consumer.reported and consumer.filters != filters) or consumer._passed > consumer.delivered:
-        _find_passed(ledger, consumer, report.num_pending)
+    if (consumer.reported and consumer.filters != filters) or consumer._most_passed > consumer.delivered:
+        consumer._passed = _find_passed(ledger, consumer, report.num_pending)
+        consumer._most_passed = max(consumer._most_passed, consumer._passed)
+        ledger.streams[stream]._has_new_filter = True
     consumer.reported = {
         "pending": report.num_ack_pending,
         "redelivered": report.num_redelivered,
@@ -142,8 +144,16 @@ def _reopen_below_floor(ledger: Ledger, consumer: Consumer) -> None:
         _reopen(consumer, cell)
 
 
-def _find_passed(ledger: Ledger, consumer: Consumer, num_pending: int) -> None:
-    """Record how far a consumer had read when its filter changed.
+def restore_passed(ledger: Ledger, stream: str) -> None:
+    """Correct how far a stream's consumers have read, if their reports overtook the newest stored message."""
+    for consumer in ledger.of_stream(stream):
+        if consumer._most_passed > max(consumer._passed, consumer.delivered):
+            estimate = _find_passed(ledger, consumer, consumer.reported["stored"])
+            consumer._passed = min(consumer._most_passed, estimate)
+
+
+def _find_passed(ledger: Ledger, consumer: Consumer, num_pending: int) -> int:
+    """Return how far a consumer had read when its filter changed.
 
     It does not return to messages that the old filter skipped, and only num_pending shows which those are.
     """
@@ -151,7 +161,7 @@ def _find_passed(ledger: Ledger, consumer: Consumer, num_pending: int) -> None:
     wanted = (
         seq for seq, subject in stream.subjects.items() if stream.holds(seq) and consumer.wants(subject)
     )
-    consumer._passed = max([consumer.delivered, *sorted(wanted, reverse=True)[num_pending:]])
+    return max([consumer.delivered, *sorted(wanted, reverse=True)[num_pending:]])
 
 
 def _set_leader(consumer: Consumer, server: str) -> None:
@@ -229,7 +239,8 @@ def _roll_back(ledger: Ledger, consumer: Consumer, dseq: int, delivered: int) ->
         set_state(consumer, gone, "gone")
     consumer.runs = [[a, min(b, delivered)] for a, b in consumer.runs if a <= delivered]
     consumer.dseq, consumer.delivered, consumer.accounted = dseq, delivered, dseq
-    consumer.file_dseq, consumer._passed = min(consumer.file_dseq, dseq), min(consumer._passed, delivered)
+    consumer.file_dseq = min(consumer.file_dseq, dseq)
+    consumer._most_passed = consumer._passed = min(consumer._passed, delivered)
     consumer.first, consumer.skipped_to, consumer.resumes = (
         min(seq, delivered + 1) for seq in (consumer.first, consumer.skipped_to, consumer.resumes)
     )
@@ -459,6 +470,7 @@ def _on_reset(ledger: Ledger, event: Snap, report: Reset) -> None:
         delivered=seq - 1,
         resumes=seq,
         _passed=min(old._passed, seq - 1),
+        _most_passed=min(old._passed, seq - 1),
         changed=max(old.changed, event.t),
         runs=[],
         disputed={},

@@ -212,8 +212,13 @@ def ack_preceding(ledger: Ledger, consumer: Consumer, event: Ack) -> None:
 def settle(consumer: Consumer, cell: Cell, t: float, *, guessed: bool) -> None:
     """Mark a cell as acked at time `t`, or as terminated if `guessed` and a +TERM was seen for it.
 
+    No ack is guessed for a message that is known to have left its stream without one.
+
     Also store `guessed` in the cell, end its open attempt, and update the consumer's pending count.
     """
+    if guessed and cell._has_left:
+        mark_removed(consumer, cell, t)
+        return
     # Outdated reports can make a term look lost, although it did reach the server.
     end = (
         "terminated" if guessed and cell.last is not None and cell.last.wire.startswith("+TERM") else "acked"
@@ -230,7 +235,7 @@ def mark_removed(consumer: Consumer, cell: Cell, t: float) -> None:
     Also update the consumer's pending count, and drop the sequence from its `disputed`.
     """
     set_state(consumer, cell, "removed")
-    cell.guessed, cell.t = False, max(cell.t, t)
+    cell.guessed, cell._has_left, cell.t = False, True, max(cell.t, t)
     if cell.last is not None and cell.last.end in ("", "acked"):
         cell.last.end, cell.last.ended = "removed", t
     consumer.disputed.pop(cell.seq, None)
