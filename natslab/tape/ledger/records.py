@@ -254,10 +254,10 @@ class Stream(msgspec.Struct, omit_defaults=True):
     reported_at: float = -1.0
     active: float = 0.0  # tape seconds of the newest event
     dropped: float = LONG_AGO  # tape seconds of the newest removal
+    _has_new_filter: bool = False  # a consumer's filter has changed
 
     says = _alias("reported_messages")
     says_t = _alias("reported_at")
-    _has_new_filter: bool = False  # a consumer's filter has changed
 
     @property
     def messages(self) -> int:
