@@ -114,9 +114,9 @@ class ClassCard(Card):
         """Return the HTML of the teacher's card: the join command, who has joined, and their progress."""
         people = teacher.roster.people()
         state = pluralize(len(people), "learner") if teacher.client.is_connected else "connecting"
-        error, code = teacher.roster_file.error, escape(teacher.ticket.code)
-        line = escape(self.line).replace(f" {code} ", f" <span>{code}</span> ")
-        line = line.replace(NAME_PLACEHOLDER, f"<span>{NAME_PLACEHOLDER}</span>")
+        error, line = teacher.roster_file.error, escape(self.line)
+        for word in (teacher.ticket.code, NAME_PLACEHOLDER):  # a browser would wrap them at a hyphen
+            line = line.replace(word, f'<span style="white-space:nowrap">{word}</span>')
         return (
             f"{heading_html('Class', state)}"
             '<p class="nl-soft">To join, run this in a lesson, or in a notebook in the same folder:</p>'
