@@ -8,6 +8,7 @@ import { followAttention } from './attention';
 import { Board } from './board';
 import { CommandLine } from './command-line';
 import { Connection, type Interruption } from './connection';
+import { downloadNotebook } from './download';
 import { createButton } from './elements';
 import { Ending } from './ending';
 import { Results } from './results';
@@ -258,8 +259,7 @@ export class Page {
     const { result: notebook } = await this.request({ action: 'notebook' });
     const stem = this.level === 'sandbox' ? 'sandbox' : 'shop';
     if (notebook && !this.askHost({ action: 'notebook', notebook, stem })) {
-      const href = `data:application/x-ipynb+json,${encodeURIComponent(JSON.stringify(notebook, null, 1))}`;
-      h('a', { href, download: `${stem}.ipynb` }).click();
+      downloadNotebook(notebook, `${stem}.ipynb`);
     }
   }
 
