@@ -105,7 +105,8 @@ class Repository:
         def complete(match: re.Match[str]) -> str:
             if not match["clone"]:
                 return match[0]
-            rest = f"{match['opening']}{command}\ncd {folder}\n" if match["opening"] else f" (`{command}`)"
-            return f"In a [{match['clone']}]({self.url}){rest}"
+            if match["opening"]:
+                return f"From [the repository]({self.url}){match['opening']}{command}\ncd {folder}\n"
+            return f"In a [{match['clone']}]({self.url}) (`{command}`)"
 
         return _CODE_OR_PHRASE.sub(complete, text)
