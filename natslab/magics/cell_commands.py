@@ -11,13 +11,13 @@ from natslab._util.escaping import one_line
 from natslab.magics import display
 
 if TYPE_CHECKING:
+    from natslab.commands.jobs.job import Handle
     from natslab.commands.run import Command
     from natslab.magics.job_card import JobCard
     from natslab.runtime.lab import Lab
 
 STARTED = "Started a local nats-server. It stops with this kernel."
 VIEW_REMARK = "This live view follows your commands. To show it in another cell, run: %natslab view flow"
-PANE_KEY = "natslab_pane"  # in a request's metadata; see labextension/src/pane/plugin.ts
 
 _OWN_VIEW = re.compile(r"(?m)^[^#\n]*\bnatslab +(?:view|picture)\b")
 
@@ -30,28 +30,40 @@ class CellCommands:
     is_lesson: returns whether the notebook is a lesson, which starts the lab that it needs itself.
     has_widgets: returns whether a user reads the output in a notebook.
     get_request: returns the running cell's execute request.
+    is_solution: returns whether the cell with this id is where a learner solves a lesson's task.
     """
 
     def __init__(
-        self, is_lesson: Callable[[], bool], has_widgets: Callable[[], bool], get_request: Callable[[], Any]
+        self,
+        is_lesson: Callable[[], bool],
+        has_widgets: Callable[[], bool],
+        get_request: Callable[[], Any],
+        is_solution: Callable[[str], bool],
     ) -> None:
+        self._is_solution = is_solution
         self._is_lesson, self._has_widgets, self._get_request = is_lesson, has_widgets, get_request
         self._viewed: Lab | None = None  # the lab whose view stands in for the pane
         self._view_cell, self._view_request = "", ""  # the ids of the cell and the run that showed it
         self._new: list[tuple[str, JobCard]] = []  # of the running cell, each with its command's name
+        self._attempted: list[tuple[str, Handle]] = []  # likewise its jobs, if it solves a task
         self._has_replaced = False  # the running cell has stopped a job of its earlier run
-        self._shown: dict[tuple[str, str], list[JobCard]] = {}  # by the cell's id and the command's name
+        #: The jobs that another run of their cell replaces, by the cell's id and the command's name.
+        self._replaceable: dict[tuple[str, str], list[Handle]] = {}
 
     def run(self, command: Command) -> Any:
-        """Run a command and return its result. It replaces the jobs that its cell showed for that command."""
+        """Run a command and return its result. It replaces the jobs that its cell showed for that command.
+
+        In a task's solution, it also replaces those that were assigned to a variable.
+        """
         from natslab import frontend
         from natslab.commands.jobs.job import Handle
         from natslab.commands.jobs.watching import Watching
         from natslab.magics.job_card import JobCard
 
         # The cell's earlier output is gone, and with it the button that stops them.
-        cards = [] if command._is_dry else self._shown.pop((frontend.find_cell_id(), command.verb), [])
-        replaced = [card.job.stop() for card in cards if not card.job.ended]
+        cell_id = frontend.find_cell_id()
+        earlier = [] if command._is_dry else self._replaceable.pop((cell_id, command.verb), [])
+        replaced = [job.stop() for job in earlier if not job.ended]
         self._has_replaced |= bool(replaced)
         result = self._run_with_lab(command)
         if self._viewed is not None:
@@ -59,6 +71,8 @@ class CellCommands:
         is_job = isinstance(result, Handle) and not isinstance(
             result, Watching
         )  # that updates its own output
+        if is_job and not result.ended and cell_id and self._is_solution(cell_id):
+            self._attempted.append((command.verb, result))
         if is_job and not (result.ended or result.shown_as_json) and self._has_widgets():
             card = JobCard(result, "This replaces the job that the cell started before." if replaced else "")
             result._add_card = card.add_to
@@ -90,7 +104,7 @@ class CellCommands:
 
         request, lab = self._get_request(), DEFAULT_SESSION.lab
         self._viewed = None
-        if lab is None or not self._has_widgets() or (request.get("metadata") or {}).get(PANE_KEY):
+        if lab is None or not self._has_widgets() or (request.get("metadata") or {}).get(frontend.PANE_KEY):
             return
         if not _OWN_VIEW.search(request["content"]["code"]):
             from natslab.playback.view import ReplayView
@@ -117,17 +131,22 @@ class CellCommands:
             self._show_view()
 
     def finish_cell(self, execution: Any) -> None:
-        """Remember the cards that a cell has shown. `execution` is IPython's ExecutionResult, or None."""
+        """Remember the jobs that a cell's next run replaces. `execution` is its ExecutionResult, or None."""
         cell_id = getattr(execution and execution.info, "cell_id", None)
         new, self._new = self._new, []
+        attempted, self._attempted = self._attempted, []
         if self._has_replaced and not any(card.is_shown and card.remark for _, card in new):
-            print("Note: the job that this cell started before was stopped.", file=sys.stderr)
+            if attempted:  # the red of stderr would make a corrected solution look wrong
+                display.show_remark("This replaces the jobs of your earlier attempt.", is_aside=True)
+            else:
+                print("Note: the job that this cell started before was stopped.", file=sys.stderr)
         self._has_replaced = False
-        for key in [key for key in self._shown if key[0] == cell_id]:  # the cell no longer has that command
-            for job in (card.job for card in self._shown.pop(key) if not card.job.ended):
+        for key in [key for key in self._replaceable if key[0] == cell_id]:  # it no longer has that command
+            for job in (job for job in self._replaceable.pop(key) if not job.ended):
                 note = f"Note: {one_line(job.name)} is still running. To stop it, run: %natslab stop {job.id}"
                 print(note, file=sys.stderr)
-        for verb, card in new:
+        for _, card in new:
             card.job._add_card = None  # other cells show the job as it is when they run
-            if cell_id and card.is_shown:
-                self._shown.setdefault((cell_id, verb), []).append(card)
+        if cell_id:
+            for verb, job in attempted or [(verb, card.job) for verb, card in new if card.is_shown]:
+                self._replaceable.setdefault((cell_id, verb), []).append(job)

@@ -13,6 +13,7 @@ import sys
 import threading
 from collections import ChainMap
 from collections.abc import Callable, Mapping
+from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
 from IPython.core.magic import needs_local_scope, no_var_expand
@@ -44,6 +45,11 @@ _IMPORT_TIMEOUT = 10.0  # seconds that a cell waits for the background imports; 
 _BOOK_REMARK = (
     "This edition of the lesson is made for JupyterLab with natslab's extension. Without it, you may prefer "
     "the book, which is the folder notebooks/ in natslab's repository."
+)
+_VS_CODE_REMARK = (
+    "VS Code shows the cells that this lesson hides, including the answers to its questions. To take the "
+    'lesson in JupyterLab, run "natslab lab" in a terminal. In VS Code, you may prefer the book, which is '
+    "the folder notebooks/ in natslab's repository."
 )
 
 
@@ -234,7 +240,7 @@ class Loaded:
         self.rewinds = RewindHook(shell, self._connect_when_imported)
         self._hints = ObstacleHints(self._wait_for_warm_up, self._is_lesson)
         self._conclusions = ConclusionWatcher(self._is_lesson)
-        self.commands = CellCommands(self._is_lesson, self._has_widgets, self._get_request)
+        self.commands = CellCommands(self._is_lesson, self._has_widgets, self._get_request, self._is_solution)
         self._imported = threading.Event()  # set when the warm-up thread has finished its imports
 
     def install(self) -> None:
@@ -281,6 +287,24 @@ class Loaded:
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
             self._hints.start_cell(running.info)
+        if self._is_lesson_in_vs_code():
+            self._has_suggested_book = True
+            display.show_remark(_VS_CODE_REMARK, is_aside=True)
+
+    def _is_lesson_in_vs_code(self) -> bool:
+        """Return whether VS Code has named this kernel's notebook, and that is a learner's copy."""
+        path = self.ip.user_ns.get("__vsc_ipynb_file__")
+        if not isinstance(path, str):
+            return False
+        self._wait_for_warm_up()
+        from natslab.course.lessons import notebook_file
+        from natslab.course.lessons.lesson_cells import ORIGINALS_KEY
+
+        try:
+            metadata = notebook_file.read(Path(path))["metadata"]
+        except (OSError, ValueError):  # a remote kernel does not have the file
+            return False
+        return ORIGINALS_KEY in metadata.get("natslab", {})
 
     def _record_error(self, result: Any) -> None:
         """Store or clear the error of the cell in IPython's ExecutionResult, for `Session.cell_errors`."""
@@ -313,6 +337,12 @@ class Loaded:
         """Return whether this kernel's notebook is a lesson."""
         guide = self.rewinds.load_guide()
         return guide is not None and guide.lesson.is_lesson
+
+    def _is_solution(self, cell_id: str) -> bool:
+        """Return whether this is the id of a cell in which a learner solves a task of the lesson."""
+        guide = self.rewinds.load_guide()
+        cell = guide.lesson.cells.get(cell_id) if guide and guide.lesson.is_lesson else None
+        return cell is not None and cell.role == "solution"
 
     def _explain_timeout(self, error: TimeoutError) -> None:
         """Add the line that waited, and what is known of the lab, to a cell's error."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+import os
 import sys
 from typing import Any
 
@@ -27,9 +28,10 @@ class ProgressLine:
         )
 
     def is_interactive(self) -> bool:
-        """Return whether a user is watching: there is no kernel, or the kernel allows stdin."""
+        """Return whether a user is watching: there is no kernel, it allows stdin, or Voila started it."""
         kernel = getattr(self._ip, "kernel", None)
-        return kernel is None or bool(getattr(kernel, "_allow_stdin", False))
+        # Voila runs the cells as a test runner does. It sets this variable in each of its kernels.
+        return kernel is None or bool(getattr(kernel, "_allow_stdin", False)) or "VOILA_PREHEAT" in os.environ
 
     def __call__(self, text: str) -> None:
         """Show `text` in place of the previous message; "" removes it.

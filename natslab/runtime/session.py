@@ -10,6 +10,7 @@ This module must stay quick to import: every terminal command loads it.
 from __future__ import annotations
 
 import contextlib
+import sys
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Coroutine, Iterator, Mapping
@@ -103,6 +104,7 @@ class Session:
                 else "To switch to the lab, run: %natslab use lab",
             )
         if self.lab is None:
+            marimo = sys.modules.get("marimo")  # it has no magics
             hint = (
                 command(
                     "Start one with `%natslab up`. To switch to the attached system instead, run: "
@@ -110,6 +112,8 @@ class Session:
                     self.attached.name,
                 )
                 if self.attached
+                else "To start one, call natslab.Lab.up()."
+                if marimo and marimo.running_in_notebook()
                 else "To start one, run: %natslab up"
             )
             raise LabError("There is no lab running in this kernel.", hint)._because("no lab")

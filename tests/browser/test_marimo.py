@@ -23,8 +23,18 @@ app = marimo.App()
 @app.cell
 def _():
     import natslab
+    try:
+        natslab.current()
+    except natslab.LabError as error:
+        hint = error.hint
     lab = natslab.Lab.up()
-    return (lab,)
+    return hint, lab
+
+
+@app.cell
+def _(hint):
+    import marimo as mo
+    mo.Html(f"<p id='hint'>{hint}</p>")
 
 
 @app.cell
@@ -79,6 +89,7 @@ def test_views_in_marimo(browser: Browser, tmp_path: Path) -> None:
         routing = page.locator(".natslab.nl[data-view='routing']")
         topology = page.locator(".natslab.nl[data-view='topology']")
         expect(routing.locator("[data-key='sentence']")).to_contain_text("orders.new")
+        expect(page.locator("#hint")).to_contain_text("natslab.Lab.up()")
         for view in (routing, topology):
             expect(view).to_have_class(re.compile(r"\bdark\b"))
         five = page.locator(".nl-card").get_by_role("button", name="5", exact=True)

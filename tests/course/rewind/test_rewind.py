@@ -117,6 +117,17 @@ def test_an_edit_starts_clean_and_holds_until_the_end_of_its_section(learner):
     assert shown.endswith("3 3\n") and "range(5)" in shown
 
 
+def test_a_corrected_solution_replaces_only_the_jobs_of_its_earlier_run(learner):
+    # The first attempt also runs the skipped cells, which start the job `audit`.
+    for subject, variable in ("wrong", "first"), ("right", "second"):
+        assert not learner.front_end.run("70-gap", f"{variable} = %nats sub {subject} --as kitchen").error
+    learner.own("assert second.name == 'kitchen' and first.ended and not second.ended")
+    learner.own("assert not audit.ended")
+    for variable in "first", "second":
+        learner.own(f"{variable} = %nats sub news")
+    learner.own("assert not first.ended")
+
+
 def test_a_rewind_leaves_out_the_proofs_of_a_deleted_experiment_until_it_is_back(learner):
     path = learner.folder / NAME
     notebook = json.loads(path.read_text())
