@@ -6,7 +6,8 @@ import textwrap
 from html import escape
 from pathlib import Path
 
-from bs4 import BeautifulSoup, SoupStrainer
+from bs4 import BeautifulSoup
+from bs4.filter import SoupStrainer
 
 IMAGE = "_images/playground.png"  # Sphinx copies it there for docs/playground.md
 MAX_DESCRIPTION = 200  # characters
