@@ -36,9 +36,10 @@ _MAX_NAMES = 24  # of a larger class, the card lists names only on request
 class ClassCard(Card):
     """The card of a live class. The join code, names and picture are not saved with the notebook."""
 
-    def __init__(self, member: Teacher | Learner) -> None:
+    def __init__(self, member: Teacher | Learner, *, is_status: bool = False) -> None:
         super().__init__()
         self.member = member
+        self._is_status = is_status  # the card that joined has already said what the teacher sees
         self._drawn: tuple[Scene | None, str] = None, ""
         self._overview = Overview(lesson_folder().absolute())
         self._followed = self._session.state(FollowedView)
@@ -128,14 +129,15 @@ class ClassCard(Card):
 
     def _learner_html(self, learner: Learner) -> str:
         """Return the HTML of a learner's card: status, the last pushed fault, and the teacher's view."""
-        state = (
-            self.text()
-            if learner.connected
-            else "Waiting for the teacher. Your votes and progress will be sent when the connection is back."
-        )
+        state = "" if self._is_status else self.text()
+        if not learner.connected:
+            state = (
+                "Waiting for the teacher. Your votes and progress will be sent when the connection is back."
+            )
+        state = state and f'<p class="nl-soft">{state}</p>'
         pushed = f"<p>The teacher ran <code>%{escape(learner.pushed)}</code></p>" if learner.pushed else ""
         head = heading_html("Class", _names_html([learner.ticket.name]))
-        return f'{head}<p class="nl-soft">{state}</p>{pushed}{self._view_html(learner)}'
+        return f"{head}{state}{pushed}{self._view_html(learner)}"
 
     def _view_html(self, learner: Learner) -> str:
         """Return the HTML for the teacher's view: a button to follow it, where it is, or its picture."""

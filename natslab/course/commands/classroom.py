@@ -215,7 +215,7 @@ def status(context: Context) -> ClassCard:
     """
     if (member := attendance.current_member()) is None:
         raise LabError("You have not joined a class from this folder.", _COPY_HINT)
-    card = ClassCard(member)
+    card = ClassCard(member, is_status=True)
     if isinstance(member, Learner):
         card.follow()
     return card

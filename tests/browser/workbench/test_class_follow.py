@@ -81,6 +81,7 @@ def test_pane_shows_the_teachers_view_until_either_side_stops(laptop, join):
     expect_own()
     learner.run(2)
     expect_teachers("topology")
+    expect(page.locator(".nl-card", has_text="never your code")).to_have_count(1)
     learner.run(3)
     go("js stream add ORDERS --subjects orders.* --replicas 3 --defaults")
     go("natslab class show raft")
