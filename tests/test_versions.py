@@ -1,6 +1,5 @@
 """A plain install works with the oldest and newest nats-py and pytest, and each Python that it names."""
 
-import os
 import re
 import shutil
 import subprocess
@@ -51,7 +50,7 @@ def create_environment(folder, python_version=""):
 @pytest.fixture(scope="module")
 def wheel(tmp_path_factory):
     folder = copy_checkout(tmp_path_factory.mktemp("checkout"))
-    run(sys.executable, "-m", "build", "-nw", cwd=folder, env=os.environ | {"NATSLAB_SKIP_JS": "1"})
+    run(sys.executable, "-m", "build", "--wheel", cwd=folder)
     return next(folder.glob("dist/*.whl"))
 
 
