@@ -236,9 +236,12 @@ book: $(STAMP)  ## generate notebooks/ from the lessons' sources
 pictures: $(STAMP)  ## store the outputs of the lessons that changed, and the images in the docs; T=24, T=raft or T=views forces some
 	$(BIN)/python -m tests.browser.pictures $(T)
 
+build: export NATSLAB_REPOSITORY = $(REPOSITORY)
+build: export NATSLAB_SITE_URL = $(SITE)
 build: $(STAMP)  ## build the wheel and the source distribution into dist/; REPOSITORY=URL and SITE=URL add links
+	@$(BIN)/python -m hatchling metadata >/dev/null  # a bad address must not cost the browser code
 	rm -rf dist natslab/labextension natslab/drawing/static/*.js  # these may be development builds
-	NATSLAB_REPOSITORY=$(if $(REPOSITORY),"$$REPOSITORY") NATSLAB_SITE_URL=$(if $(SITE),"$$SITE") $(BIN)/python -m build
+	$(BIN)/python -m build
 
 clean:  ## remove .venv and all build output
 	rm -rf $(VENV) $(VENV)-oldest $(COLAB) .venv-windows dist build natslab/labextension natslab/drawing/static/*.js labextension/lib \
