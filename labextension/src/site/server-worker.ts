@@ -17,14 +17,15 @@ const clock = new Clock();
 const post = createOutbox(batch => scope.postMessage(batch));
 const files = new ServerFiles(post);
 const goProcess = (globalThis as unknown as { process: object }).process;
-let deliver: ((...message: Message) => void) | null = null; // null until Go's main runs, and after its end
+let deliver: ((...message: Message) => void) | null = null; // null until Go's main runs
 let isFrozen = false;
+let hasExited = false;
 let backlog: Message[] = [];
 
 async function boot(module: WebAssembly.Module): Promise<void> {
   const go = new Go();
   go.exit = code => {
-    deliver = null;
+    hasExited = true;
     clock.hold(true);
     post('exit', code, 0);
   };
@@ -55,6 +56,8 @@ function handle(message: Message): void {
     clock.followRemote(value as Grant);
     files.isFull = number > 0;
     post('clock', 0, 0);
+  } else if (hasExited) {
+    return; // Go would throw, even for the reply to one of its last requests
   } else if (op === 'boot') {
     boot(value as WebAssembly.Module).catch((error: unknown) => reportError(error));
   } else if (op === 'freeze' || op === 'thaw') {

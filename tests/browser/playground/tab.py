@@ -32,7 +32,8 @@ def list_kernels(jupyter):
 
 def forget_goals(jupyter):
     """Remove the goals that earlier tests have met from the progress files."""
-    for folder in (jupyter.docs, jupyter.docs.parent / "data/natslab/playground"):
+    # Another test may have left a folder of lessons, which the playground then uses.
+    for folder in (jupyter.docs, *jupyter.docs.glob("*/"), jupyter.docs.parent / "data/natslab/playground"):
         if (path := folder / progress.FILE).is_file():
             lines = path.read_text(encoding="utf-8").splitlines(keepends=True)
             path.write_text(
