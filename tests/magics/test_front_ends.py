@@ -1,4 +1,4 @@
-"""What a kernel does differently for VS Code and Voila, which it recognises by what they set."""
+"""A kernel recognises VS Code and Voila by the variables that they set, and adapts its output."""
 
 import json
 
