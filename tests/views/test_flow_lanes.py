@@ -89,6 +89,18 @@ def test_a_travelling_dot_passes_above_the_stored_ones():
     assert way[-1] == (keyed(scene)["msg/S/3"].x, stored.y)
 
 
+def test_headline_of_a_running_system_returns_to_its_wiring_after_a_command():
+    system = System().connect("billing", "orders.*").connect("audit", "orders.*").connect("spy", "notes")
+    system.connect("shop").connect("you").publish("orders.eu", "billing", "audit")
+    system.kill("audit").publish("orders.eu", "billing", by="you", after=20)
+    system.publish("notes", "spy", by="you", after=3)
+    assert mentions(flow.describe(system.state, EMBEDDED)[0], "You", "spy")
+    system.publish("orders.eu", "billing", after=10)
+    headline = flow.describe(system.state, EMBEDDED)[0]
+    assert mentions(headline, "shop", "billing")
+    assert not any(name in headline for name in ("you", "audit", "spy"))
+
+
 def test_headline_names_only_the_latest_exchange():
     system = System()
     system.publish("news", "reader", by="editor")

@@ -7,6 +7,7 @@ from msgspec.structs import replace
 from natslab._util.subjects import overlaps
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import short_name, shorten
+from natslab.tape.observations.observation import is_user
 from natslab.views._consumer_rows import count_progress, list_consumers
 from natslab.views._contract import Table, describe_outage
 from natslab.views._unobserved import REMEDY
@@ -365,7 +366,12 @@ def _has_share(client: Client, channel: Channel, options: Options) -> bool:
 
 def _describe_wiring(state: State, options: Options, channels: list[Channel]) -> str:
     """Return where the messages of a system's only sender are going at present; "" if nowhere."""
-    senders = [c for c in state.clients.values() if not c.status and count_messages([c], channels, True)]
+    latest = {n: max(c.senders[n].t for c in channels if n in c.senders) for c in channels for n in c.senders}
+    # A command's message has the headline for a moment, but it is not part of the wiring.
+    past = {name for name, t in latest.items() if is_user(name) and t < max(latest.values()) - READING_TIME}
+    channels = [c for c in channels if not c.senders or c.senders.keys() - past]
+    present = [c for c in state.clients.values() if not c.status and c.name not in past]
+    senders = [client for client in present if count_messages([client], channels, True)]
     receivers = [
         client
         for client in state.clients.values()
