@@ -162,6 +162,21 @@ def test_a_report_that_overtakes_a_stored_message_does_not_bring_a_skipped_one_b
     assert story.statuses(2, 3) == ["", "stored"] and story.totals.stored == 1
 
 
+def test_a_later_message_does_not_bring_back_the_estimate_of_an_outdated_report():
+    story = Story(2, filter_subject="a")
+    story.store("a", "b")
+    story.deliver(1)
+    story.answer("ack", 1)
+    story.configs["billing"] = {"filter_subject": "*"}
+    story.store("a", first=3)
+    story.report(1, 1, num_pending=0)
+    story.wait(5)
+    story.report(1, 1, num_pending=1)
+    story.wait(5)
+    story.store("a", first=4)
+    assert story.statuses(2, 3, 4) == ["", "stored", "stored"] and story.totals.stored == 2
+
+
 def test_an_evicted_message_that_the_server_lists_as_pending_for_a_while_is_never_shown_as_acked():
     story = Story(2, stream={"retention": "workqueue"})
     story.deliver(1)

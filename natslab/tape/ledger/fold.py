@@ -86,7 +86,7 @@ def _on_store(ledger: Ledger, event: Store) -> None:
     if event.subject and (event.seq not in stream.subjects if event.client else event.count == 1):
         _set_subject(ledger, stream, event.seq, event.subject)
         if stream._has_new_filter:
-            restore_passed(ledger, stream.name)
+            restore_passed(ledger, stream.name, event.t)
 
 
 def _on_drop(ledger: Ledger, event: Drop) -> None:

@@ -144,9 +144,11 @@ def _reopen_below_floor(ledger: Ledger, consumer: Consumer) -> None:
         _reopen(consumer, cell)
 
 
-def restore_passed(ledger: Ledger, stream: str) -> None:
-    """Correct how far a stream's consumers have read, if their reports overtook the newest stored message."""
+def restore_passed(ledger: Ledger, stream: str, t: float) -> None:
+    """Correct how far a stream's consumers have read, if their reports overtook a message stored at `t`."""
     for consumer in ledger.of_stream(stream):
+        if t - consumer.reported_at >= LAG:  # the report did not count this message, so its estimate stands
+            consumer._most_passed = consumer._passed
         if consumer._most_passed > max(consumer._passed, consumer.delivered):
             estimate = _find_passed(ledger, consumer, consumer.reported["stored"])
             consumer._passed = min(consumer._most_passed, estimate)
