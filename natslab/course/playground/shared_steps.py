@@ -27,7 +27,8 @@ MAX_OUTPUT = 1500  # characters
 
 _BACKGROUND, _CANCEL = " &", "cancel "
 _TIMED_VERBS = (*FAULTS, "consumer next", "consumer pause")
-_TIMED_HEADER = re.compile(r"\bNats-(?:TTL|Schedule)\b", re.IGNORECASE)
+#: The headers and flags that set a timer, although they are not parsed as durations.
+_TIMER = re.compile(r"\bNats-(?:TTL|Schedule)\b| --(?:schedule|pause)\b", re.IGNORECASE)
 _SLEEP = re.compile(r"sleep ([0-9]{1,9}(?:\.[0-9]{1,9})?)")
 
 
@@ -47,7 +48,7 @@ def _list_events(entries: Sequence[Entry]) -> Iterator[_Event]:
             line = " ".join([*map(shell_word, words[:-1]), "'" + words[-1].replace("'", "'\\''") + "'"])
         ended = (entry.ended or math.inf) if entry.is_typed else entry.started
         is_cancelled = entry.state == "stopped" and entry.interrupter.is_interrupted
-        has_duration = command.has_duration or _TIMED_HEADER.search(line) is not None
+        has_duration = command.has_duration or _TIMER.search(line) is not None
         is_timed = has_duration or command.verb in _TIMED_VERBS or entry.job is not None
         yield _Event(entry.started, math.inf if is_cancelled else ended, line, is_timed)
         if is_cancelled:

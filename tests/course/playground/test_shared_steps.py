@@ -33,6 +33,8 @@ def test_pauses_are_left_out_until_time_can_matter():
         "nats consumer pause S c 5",
         "nats consumer add S c --wait 5",
         "nats stream edit S --max-age 1h",
+        "nats consumer add S c --pause 5s",
+        "nats pub a x --schedule-after 5s --schedule-dest b",
         "nats kv add k --ttl 5",
         "nats kv create k a b --ttl 5",
         "nats pub a x -H 'Nats-TTL: 5'",
