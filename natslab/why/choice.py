@@ -37,7 +37,7 @@ def choose_view(events: Sequence[Event], answers: Sequence[Answer] = ()) -> tupl
         if answer.remedy and answer.remedy.view:
             return _limit_to_stream(answer.remedy.view, answer.stream)
     if any(isinstance(e, Link | Server) and e.state not in ("starting", "up", "open") for e in events):
-        faults = (event.text for event in events if isinstance(event, Mark) and event.what == "fault")
+        faults = (e.text for e in events if isinstance(e, Mark) and e.what == "fault" and e.ok)
         roles = ROLE.findall(" ".join(faults))
         return ("raft", *filter(None, roles[-1][1:])) if roles else ("topology",)
     if any(isinstance(event, Leader) for event in events):

@@ -18,6 +18,7 @@ from natslab.why.choice import choose_first_view
 def test_the_view_after_a_fault(line, view):
     events = [
         Mark(t=0, source="lab", what="run", text="nats pub a leader(OTHER)"),
+        Mark(t=0, source="lab", what="fault", text="natslab kill leader(MISSING)", ok=False),
         Mark(t=1, source="lab", what="fault", text=line),
         Server(t=1, source="servers", name="n2", state="down"),
     ]
