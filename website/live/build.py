@@ -80,7 +80,7 @@ def _bundle(node: Path) -> dict[str, bytes]:
 
 def _link_lessons(lessons: list[str]) -> dict[str, str]:
     """Return the URL of each goal's section among these lessons' files, and under "" that of the course."""
-    urls = {"": "../docs/lessons.html"}
+    urls = {"": "../docs/lessons.html#tracks"}  # the page begins with how to run lessons in JupyterLab
     for rule in (rule for level in LEVELS for rule in level.rules):
         prefix, _, heading = rule.lesson.partition("#")
         with contextlib.suppress(CommandError):  # a site with other lessons links to their list
