@@ -181,7 +181,7 @@ format: $(STAMP) $(LINT_MODULES)  ## format the code, and apply the linters' fix
 	$(BIN)/ruff check --fix .
 	$(WITH_NODE) node labextension/lint/check.mjs --fix
 
-soak: $(STAMP)  ## run the long versions of the tests, in parts of up to an hour; soak-servers, for one, runs one part
+soak: $(STAMP)  ## run the long versions of the tests, in parts of an hour or less, plus setup; soak-servers, for one, runs one part
 	@$(call run_targets,$$($(SOAK_PARTS))); $(list_missing); $(report_targets)
 
 # Without npm there is no proxy, and the JupyterHub test is skipped.
@@ -200,11 +200,12 @@ soak-windows: windows ;
 windows: $(STAMP)  ## run the course on Windows, under Wine; needs root; T='-k 53-' selects lessons
 	.ci/install-wine
 	$(BIN)/python -m pip install --quiet $(SELENIUM)
-	unshare --net sh -c 'ip link set lo up && exec "$$@"' - $(PYTEST) -n 2 --maxschedchunk 1 tests/windows $(T)
+	unshare --net sh -c 'ip link set lo up && exec "$$@"' - $(PYTEST) -n 2 --maxschedchunk 1 \
+	  --junitxml=build/junit/$@.xml tests/windows $(T)
 
 # In one process, so that the environment is built once and the workshop has its core to itself.
 binder: $(STAMP)  ## run every lesson in an environment made from binder/; T='-k 54-' selects lessons
-	$(PYTEST) -m soak tests/notebooks/test_binder.py $(T)
+	$(PYTEST) -m soak --junitxml=build/junit/$@.xml tests/notebooks/test_binder.py $(T)
 
 bench: $(STAMP) $(NODE_MODULES)  ## run the benchmarks, and compare them with their targets; see docs/benchmarks.md
 	$(BIN)/python -m tests.benchmarks

@@ -1,4 +1,4 @@
-"""Divide the tests that are marked `soak` into parts of at most an hour on two cores.
+"""Divide the tests that are marked `soak` into parts of at most an hour on two cores, plus setup.
 
 `make soak-NAME` runs one part, by setting NATSLAB_SOAK to its name. A test belongs to the part with the
 longest prefix of its path. `python -m tests.soak_parts` lists the make targets, and with a name it prints

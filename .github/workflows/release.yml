@@ -44,7 +44,7 @@ jobs:
       - uses: pypa/gh-action-pypi-publish@release/v1
 
   github:
-    needs: build
+    needs: index # so that the tag can be pushed again if the upload fails
     runs-on: ubuntu-latest
     timeout-minutes: 15
     permissions:

@@ -6,6 +6,7 @@ themes in its temporary folder.
 
 import contextlib
 import json
+import os
 
 import pytest
 
@@ -93,8 +94,11 @@ def open_page(tmp_path):
     options.binary_location = browser
     options.add_argument("-headless")
     options.set_preference("network.dns.disabled", True)  # Firefox would contact its maker's services
+    # Firefox refuses to run as root in another user's home folder, which a CI container has.
+    (home := tmp_path / "firefox-home").mkdir(exist_ok=True)
     # With the driver's path, Selenium downloads nothing.
-    with webdriver.Firefox(options, webdriver.FirefoxService(driver_path)) as driver:
+    service = webdriver.FirefoxService(driver_path, env=os.environ | {"HOME": str(home)})
+    with webdriver.Firefox(options, service) as driver:
         driver.set_script_timeout(SLOW)
         driver.set_window_size(*LAPTOP)
         toolbars = driver.execute_script("return outerHeight - innerHeight")

@@ -18,7 +18,8 @@ HERE = Path(__file__).parent
 SERVER = HERE / "server"
 #: That of the Pyodide in package.json comes first. PyYAML has no such wheel, but works without its C part.
 _WHEELS = "--python-version 3.14 --platform pyemscripten_2026_0_wasm32 --platform manylinux2014_x86_64"
-_GO_ENVIRONMENT = {"GOOS": "js", "GOARCH": "wasm", "GOTOOLCHAIN": "local", "GOFLAGS": "-mod=readonly"}
+_GO_FLAGS = "-mod=readonly -buildvcs=false"  # git refuses to describe a checkout that belongs to another user
+_GO_ENVIRONMENT = {"GOOS": "js", "GOARCH": "wasm", "GOTOOLCHAIN": "local", "GOFLAGS": _GO_FLAGS}
 _REFUSAL_OF_SYNC = "openmode&O_SYNC != 0"
 
 
@@ -108,7 +109,7 @@ def build_server(cache: Path) -> Path:
         patched.write_text(original.read_text("utf-8").replace(_REFUSAL_OF_SYNC, "false"), "utf-8")
         overlay = folder / "overlay.json"
         overlay.write_text(json.dumps({"Replace": {str(original): str(patched)}}), "utf-8")
-        options = "-trimpath", "-buildvcs=false", "-ldflags=-s -w"
+        options = "-trimpath", "-ldflags=-s -w"
         run("go", "build", "-overlay", overlay, *options, "-o", folder / "server.wasm", cwd=SERVER)
         shutil.copyfile(Path(root, "lib/wasm/wasm_exec.js"), folder / "wasm_exec.js")
         template = "{{with .Module}}{{if not .Main}}{{.Path}} {{.Version}}\t{{.Dir}}{{end}}{{end}}"
