@@ -1,7 +1,10 @@
 """Hints for pasted NATS code that cannot run, or is not observed, in an ordinary cell.
 
 The clients' connection attempts are wrapped, because a cell that retries raises nothing for two minutes, and
-its own `error_cb` may log nothing. Loading must be quick, so the clients are imported later.
+its own `error_cb` may log nothing. The default one logs a traceback for each attempt, which would scroll the
+hint out of sight, so a hint replaces those of the error that it explains.
+
+Loading must be quick, so the clients are imported later.
 """
 
 from __future__ import annotations
@@ -10,6 +13,7 @@ import contextlib
 import errno
 import functools
 import importlib
+import logging
 import re
 import sys
 import threading
@@ -32,6 +36,8 @@ _HINTS = {
     "unobserved": "Views do not show this connection's messages. Run `%natslab instrument` and then connect "
     f"with `nats.connect`; or, if the code needs nothing from other cells, {_SNIPPET}",
 }
+_RETRYING = "The client keeps trying; interrupt the kernel to stop it."
+_LOGGER = logging.getLogger("nats.aio.client")
 _LOOP_ERRORS = ("cannot be called from a running event loop", "event loop is already running")
 _USES_NATS = re.compile(r"^[^#\n]*\b(?:(?:from|import) (?:[\w.]+, *)*nats\b|nats\.connect\()", re.MULTILINE)
 _OWN_CELL = re.compile(r"\s*%%(?:nats|natslab|js)\b")
@@ -41,8 +47,8 @@ _DEFAULT_PORT = 4222
 #: The only modules of natslab that are on the stack when the user's own code connects.
 _PASS_THROUGH = (__name__, "natslab.course.rewind.", "natslab.clients.")
 
-#: The obstacles that a cell may still get a hint for. A task keeps the set of the cell that started it.
-_pending: ContextVar[set[str]] = ContextVar("natslab.obstacles")
+#: The obstacles that a cell may get a hint for, and whether it has. A task keeps those of its first cell.
+_shown: ContextVar[dict[str, bool]] = ContextVar("natslab.obstacles")
 
 
 class ObstacleHints:
@@ -53,15 +59,16 @@ class ObstacleHints:
 
     def __init__(self, prepare: Callable[[], None], is_lesson: Callable[[], bool]) -> None:
         self._prepare, self._is_lesson = prepare, is_lesson
-        self._latest: set[str] = set()  # `_pending` of the latest cell, for threads, which inherit no context
+        self._latest: dict[str, bool] = {}  # `_shown` of the latest cell, since threads inherit no context
+        self._explained: BaseException | None = None  # the latest error that a hint explains
         self._patches: dict[tuple[Any, str], tuple[Any, Any]] = {}  # the original and its wrapper
         self._lock = threading.Lock()  # the shell and the warm-up thread may both call `wrap_clients`
         self._is_active = True
 
     def start_cell(self, info: Any) -> None:
         """Allow each hint once for the cell in IPython's ExecutionInfo, unless it is a magic of natslab."""
-        self._latest = set() if _OWN_CELL.match(remove_title(info.raw_cell)) else set(_HINTS)
-        _pending.set(self._latest)
+        self._latest = {} if _OWN_CELL.match(remove_title(info.raw_cell)) else dict.fromkeys(_HINTS, False)
+        _shown.set(self._latest)
 
     def finish_cell(self, result: Any) -> None:
         """Show a hint if the cell in IPython's ExecutionResult uses NATS and could not start its loop."""
@@ -84,6 +91,7 @@ class ObstacleHints:
         """End the hints, and restore each wrapped function unless something else has replaced it since."""
         with self._lock:
             self._is_active = False
+            _LOGGER.removeFilter(self._is_unexplained)
             for (owner, name), (original, wrapper) in self._patches.items():
                 if getattr(owner, name) is wrapper:
                     setattr(owner, name, original)
@@ -140,27 +148,35 @@ class ObstacleHints:
         if type(client).__module__.startswith("natslab.") and not is_observed:
             return
         port, lab = url.port or _DEFAULT_PORT, DEFAULT_SESSION.lab
+        retries = client is not None and client.options["allow_reconnect"]
         if lab is None or all(server.port != port for server in tuple(lab.fleet.servers.values())):
             # By text, because asyncio merges the errors of IPv4 and IPv6 into a plain OSError.
             if isinstance(error, ConnectionRefusedError) or _REFUSED.search(str(error)):
-                self._show("closed", port)
+                self._show("closed", port, error, retries=retries)
         elif error is None and not is_observed:
             self._show("unobserved")
         elif "authorization violation" in str(error).lower():
-            self._show("login")
+            self._show("login", port, error, retries=retries)
 
-    def _show(self, obstacle: str, port: int | None = None) -> None:
+    def _is_unexplained(self, record: logging.LogRecord) -> bool:
+        return not record.exc_info or record.exc_info[1] is not self._explained
+
+    def _show(
+        self, obstacle: str, port: int = 0, error: BaseException | None = None, *, retries: bool = False
+    ) -> None:
         """Display an obstacle's hint as an output of its own, if the cell may still get it."""
         from IPython.display import display
 
         from natslab import frontend
 
-        pending = _pending.get(self._latest)
-        if obstacle in pending and frontend.is_interactive() and not self._is_lesson():
-            pending.discard(obstacle)
-            # Not on stderr, where it would be lost among the client's tracebacks.
-            text = f"Hint: {_HINTS[obstacle].format(port=port)}".replace(". ", ".\n")
-            display({"text/plain": text}, raw=True)  # type: ignore[no-untyped-call]
+        shown = _shown.get(self._latest)
+        if shown.get(obstacle) is False and frontend.is_interactive() and not self._is_lesson():
+            shown[obstacle] = True
+            text = f"Hint: {_HINTS[obstacle].format(port=port)}" + f" {_RETRYING}" * retries
+            display({"text/plain": text.replace(". ", ".\n")}, raw=True)  # type: ignore[no-untyped-call]
+        if error is not None and shown.get(obstacle):
+            self._explained = error
+            _LOGGER.addFilter(self._is_unexplained)
 
 
 def _is_users_first_connection() -> bool:

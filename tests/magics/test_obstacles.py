@@ -159,6 +159,8 @@ def test_refused_login_gets_a_hint(kernel, before):
     output = kernel.run(f"{before}\nawait nats.connect(bare, **quickly)")
     (hint,) = output.hints
     assert mentions(hint, "Authorization Violation") and output.error == "NoServersError"
+    assert "Traceback" not in output.printed
+    assert len(kernel.run("await nats.connect(bare, allow_reconnect=False)").hints[0]) < len(hint)
 
 
 def test_unobserved_connection_gets_a_hint_until_it_is_instrumented(kernel):
@@ -207,13 +209,16 @@ def test_no_hint_in_a_lesson(tmp_path, port, metadata, count):
         assert [len(kernel.run(code).hints) for code in (SCRIPT, retry(port), UNOBSERVED)] == [count] * 3
 
 
-def test_log_is_unchanged_and_unloading_restores_the_client(port):
+def test_hint_replaces_the_logged_tracebacks_and_unloading_restores_the_client(port):
     code = f"await nats.connect('127.0.0.1:{port}', max_reconnect_attempts=1, reconnect_time_wait=0.01)"
     with start_kernel("import nats\nbefore = dict(vars(nats.NATS))") as kernel:
         plain = kernel.run(code)
         assert "ConnectionRefusedError" in plain.printed
         loaded = kernel.run(f"{LOAD}\n{code}")
-        assert (len(loaded.hints), loaded.printed, loaded.error) == (1, plain.printed, plain.error)
+        assert (len(loaded.hints), loaded.printed, loaded.error) == (1, "", plain.error)
+        assert kernel.run(code, is_interactive=False) == plain
+        other = "import logging\nlogging.getLogger('nats.aio.client').error('lost', exc_info=OSError())"
+        assert kernel.run(other).printed == "lost\nOSError\n"
         kernel.succeed("%unload_ext natslab\nassert dict(vars(nats.NATS)) == before")
         assert kernel.run(code) == plain
         assert kernel.run(SCRIPT).hints == []
