@@ -173,7 +173,9 @@ class ObstacleHints:
         if shown.get(obstacle) is False and frontend.is_interactive() and not self._is_lesson():
             shown[obstacle] = True
             text = f"Hint: {_HINTS[obstacle].format(port=port)}" + f" {_RETRYING}" * retries
-            display({"text/plain": text.replace(". ", ".\n")}, raw=True)  # type: ignore[no-untyped-call]
+            # JupyterLab wraps plain text in the middle of a word.
+            formats = {"text/markdown": text, "text/plain": text.replace(". ", ".\n")}
+            display(formats, raw=True)  # type: ignore[no-untyped-call]
         if error is not None and shown.get(obstacle):
             self._explained = error
             _LOGGER.addFilter(self._is_unexplained)
