@@ -12,6 +12,13 @@ from typing import Any
 from natslab._util.text import quoted
 from natslab.commands.common import shell_words
 
+#: A cell with a view would keep JupyterLab's pane closed, and the last cell would scroll it out of sight.
+SENDING = (
+    "## Send orders\n\nIf no view has opened beside the notebook, run `%natslab view flow` first. Run the "
+    "last cell again for more orders. `%natslab why` explains what has become of them, and `%natslab down` "
+    "stops the lab."
+)
+
 
 def assemble_notebook(sections: Iterable[Sequence[str]]) -> dict[str, Any]:
     """Return a notebook in nbformat 4.5, without outputs.

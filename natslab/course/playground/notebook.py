@@ -7,6 +7,7 @@ from typing import Any
 
 from natslab.course.playground import apps
 from natslab.course.playground.cells import (
+    SENDING,
     assemble_notebook,
     format_magic,
     format_settings,
@@ -95,12 +96,7 @@ def build_notebook(crew: Crew, ack_wait: float, entries: list[Entry]) -> dict[st
             "## Your faults\n\nUndo them with `%natslab restart NAME` and `%natslab heal`.",
             "\n".join(_list_faults(crew)),
         ),
-        (
-            "## Send orders\n\nRun the last cell again for more. `%natslab why` explains what has become of "
-            "them, and `%natslab down` stops the lab.",
-            "%natslab view flow",
-            _SEND_ORDERS.format(send=level.send.__name__),
-        ),
+        (SENDING, _SEND_ORDERS.format(send=level.send.__name__)),
     ]
     return assemble_notebook(sections)
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from natslab.course.playground import sale_apps as apps
 from natslab.course.playground.cells import (
+    SENDING,
     assemble_notebook,
     format_magic,
     format_settings,
@@ -64,12 +65,7 @@ def build_notebook(design: Design) -> dict[str, Any]:
                 read_code().strip(),
                 f"workers = {{\n{entries}}}\n{_START}",
             ),
-            (
-                "## Send orders\n\nRun the last cell again for more. `%natslab why` explains what has become "
-                "of them, and `%natslab down` stops the lab.",
-                'shop = await lab.connect("shop")\n%natslab view flow',
-                _SEND_ORDERS,
-            ),
+            (SENDING, 'shop = await lab.connect("shop")', _SEND_ORDERS),
         ]
     )
 

@@ -11,7 +11,7 @@ from playwright.sync_api import expect
 from natslab.course.lessons.lessons import lay_out, shipped
 from natslab.course.playground.levels import LEVELS
 from tests.browser import firefox
-from tests.browser.jupyter import READY, put_away, running
+from tests.browser.jupyter import PANE_KEY, READY, put_away, running
 from tests.browser.playground.tab import ORDER, ROOT, SLOW, TAB, Tab, list_kernels, request, visit
 from tests.browser.reader import PANE
 from tests.browser.slow_link import SlowLink
@@ -211,8 +211,12 @@ def test_links_copy_the_lessons_and_overwrite_no_notebook(browser, tmp_path):
 
         status = tab.page.locator(".natslab-status-item")
         tab.page.evaluate(READY)
+        tab.page.evaluate(f"{PANE_KEY} = ''")
         tab.command("notebook:run-all-cells")
         expect(status).to_be_visible()
+        expect(tab.page.locator(PANE)).to_contain_text("billing", timeout=SLOW)
+        add_cell = "cell => { jupyterapp.shell.currentWidget.model.sharedModel.addCell(cell) }"
+        tab.page.evaluate(add_cell, {"cell_type": "code", "source": "%natslab view flow"})
         tab.page.locator(HANDLE).click()
         expect(status).to_be_hidden()  # it is about the notebook's lab
         tab.root.evaluate(OPEN_LESSON, f"04-queue#{SECTION}")
