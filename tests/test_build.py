@@ -187,7 +187,14 @@ def test_the_description_links_only_to_the_given_addresses(
     assert [link for link in links if not link.startswith(known)] == []
     assert [link for link in links if "quick-start" in link][:1] == [quick_start] * bool(quick_start)
     assert {url.partition(",")[0] for url in metadata.get_all("Project-URL", [])} == labels
+    assert ("play/index.html" in text, "## Documentation" in text) == (bool(site), bool(quick_start))
     assert "%nats pub" in text and "<!--" not in text and "hunter2" not in str(metadata.items()) + text
+
+
+def test_the_description_links_other_files_than_pages_to_the_repository(project, monkeypatch):
+    (project / "README.md").write_text("# natslab\n\n[Licence](LICENSE)\n")
+    text = build_metadata(project, monkeypatch, REPOSITORY, SITE).get_payload()
+    assert f"({REPOSITORY}/blob/HEAD/LICENSE)" in text
 
 
 def test_a_bad_address_stops_the_build(project, monkeypatch):
