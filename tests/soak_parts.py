@@ -32,6 +32,7 @@ PARTS = {
     "course": Part("course/"),
     "challenges": Part("course/challenges/", 3),
     "playground": Part("course/playground/", 3),
+    "sale": Part("course/playground/test_sale.py", 3),  # apart, because a busy machine stalls a sale
     "lessons": Part("notebooks/"),
     "explorations": Part("notebooks/test_explorations.py", 2),
     **divide("repeats", 2, "notebooks/test_repeating.py"),

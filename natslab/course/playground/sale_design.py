@@ -8,6 +8,7 @@ from typing import Any
 from natslab._util.escaping import one_line
 from natslab._util.text import pluralize
 from natslab.clients.jsapi import Api
+from natslab.commands.stream.config_flags import origins_of
 from natslab.course.playground.crew import Crew
 from natslab.course.playground.levels import BILLING, PACKERS
 from natslab.course.playground.sale_apps import Worker
@@ -19,7 +20,7 @@ Config = dict[str, Any]
 class Design:
     """Everything that the learner has chosen, without any messages."""
 
-    streams: dict[str, Config]
+    streams: dict[str, Config]  # each after those that it mirrors or sources
     consumers: dict[tuple[str, str], Config]  # by stream and name
     packer: Worker
     billing: Worker
@@ -85,8 +86,18 @@ async def read_design(crew: Crew) -> Design:
         for info in await api.list_all(f"CONSUMER.LIST.{stream}", "consumers")
         if info["config"].get("durable_name") or (stream, info["name"]) in used  # others belong to a command
     }
-    streams = {name: _without_server_metadata(config) for name, config in streams.items()}
+    # A stream that finds its origin missing waits about ten seconds before it looks again.
+    names = sorted(streams, key=lambda name: _count_upstream(name, streams))
+    streams = {name: _without_server_metadata(streams[name]) for name in names}
     return Design(streams, consumers, packer, billing, tuple(n for n in crew.receivers if n != BILLING))
+
+
+def _count_upstream(name: str, streams: dict[str, Config]) -> int:
+    """Return the number of streams whose messages can reach a stream, including itself."""
+    found = [name]
+    for each in found:
+        found += {origin["name"] for origin in origins_of(streams.get(each, {}))}.difference(found)
+    return len(found)
 
 
 def _without_server_metadata(config: Config) -> Config:

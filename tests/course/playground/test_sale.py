@@ -184,6 +184,16 @@ async with asyncio.timeout(120):
     run_under_nbval(notebook, check, tmp_path)
 
 
+def test_a_stream_is_rebuilt_after_those_that_it_copies():
+    copies = [
+        "nats stream add JOBS --source ORDERS --defaults",
+        "nats stream add AUDIT --mirror JOBS --defaults",
+    ]
+    with playing(5) as playground:
+        build(playground, [*reversed(copies), STREAM])
+        assert list(playground.game._read_design().streams) == ["ORDERS", "JOBS", "AUDIT"]
+
+
 def test_a_sale_cannot_start_while_a_worker_reads_a_deleted_consumer():
     with playing(5) as playground:
         build(playground, [*GOOD, "nats stream rm ORDERS -f"])
