@@ -159,7 +159,9 @@ class ObstacleHints:
             self._show("login", port, error, retries=retries)
 
     def _is_unexplained(self, record: logging.LogRecord) -> bool:
-        return not record.exc_info or record.exc_info[1] is not self._explained
+        error = record.exc_info[1] if record.exc_info else None
+        # A refused client may also log that its connection was reset while it was closing that.
+        return error is None or self._explained not in (error, error.__context__)
 
     def _show(
         self, obstacle: str, port: int = 0, error: BaseException | None = None, *, retries: bool = False

@@ -142,6 +142,16 @@ def test_own_error_callback_receives_every_error(kernel, port):
         assert kernel.run("print(len(errors))").printed == "3\n"
 
 
+def test_hint_also_replaces_an_error_during_the_handling_of_its_own(kernel, port):
+    follow_up = (
+        "import logging\nasync def close(error):\n"
+        " reset = ConnectionResetError()\n reset.__context__ = error\n"
+        " logging.getLogger('nats.aio.client').error('closing', exc_info=reset)\n"
+    )
+    output = kernel.run(follow_up + retry(port, "error_cb=close"))
+    assert (len(output.hints), output.error) == (1, "NoServersError") and "closing" not in output.printed
+
+
 def test_task_gets_its_hint_in_the_cell_that_started_it(kernel, port):
     kernel.succeed(
         f"go = asyncio.Event()\nasync def main():\n await go.wait()\n {retry(port, 'error_cb=ignore')}\n"
