@@ -169,7 +169,7 @@ def test_refused_login_gets_a_hint(kernel, before):
     output = kernel.run(f"{before}\nawait nats.connect(bare, **quickly)")
     (hint,) = output.hints
     assert mentions(hint, "Authorization Violation") and output.error == "NoServersError"
-    assert "Traceback" not in output.printed
+    assert "Authorization Violation" not in output.printed
     assert len(kernel.run("await nats.connect(bare, allow_reconnect=False)").hints[0]) < len(hint)
 
 
