@@ -150,12 +150,18 @@ def test_a_wider_filter_does_not_bring_skipped_messages_back():
     assert story.totals.stored == 4
 
 
-def test_a_report_that_overtakes_a_stored_message_does_not_bring_a_skipped_one_back():
+def widen_filter():
+    """Return a story whose consumer has acked message 1 and skipped 2, and now wants every subject."""
     story = Story(2, filter_subject="a")
     story.store("a", "b")
     story.deliver(1)
     story.answer("ack", 1)
     story.configs["billing"] = {"filter_subject": "*"}
+    return story
+
+
+def test_a_report_that_overtakes_a_stored_message_does_not_bring_a_skipped_one_back():
+    story = widen_filter()
     story.report(1, 1, num_pending=0)
     story.report(1, 1, num_pending=1)
     story.store("a", first=3)
@@ -163,11 +169,7 @@ def test_a_report_that_overtakes_a_stored_message_does_not_bring_a_skipped_one_b
 
 
 def test_a_later_message_does_not_bring_back_the_estimate_of_an_outdated_report():
-    story = Story(2, filter_subject="a")
-    story.store("a", "b")
-    story.deliver(1)
-    story.answer("ack", 1)
-    story.configs["billing"] = {"filter_subject": "*"}
+    story = widen_filter()
     story.store("a", first=3)
     story.report(1, 1, num_pending=0)
     story.wait(5)
