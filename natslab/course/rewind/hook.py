@@ -12,12 +12,21 @@ from collections.abc import Callable
 from typing import TYPE_CHECKING, Any
 
 from natslab._util.cell_titles import remove_title
+from natslab._util.interrupts import defer_interrupts
 from natslab.course.fence.processes import list_descendants
-from natslab.errors import Cancelled
 
 if TYPE_CHECKING:
     from natslab.course.rewind.guide import Guide
     from natslab.course.rewind.shell import Shell
+
+_RAISE_CANCELLED = (
+    'raise __import__("natslab.errors").errors.Cancelled("Interrupted.", "Run the cell again.")'
+)
+
+
+def _replace_code(code: str) -> dict[str, Any]:
+    """Return the options with which IPython runs `code` in place of a cell."""
+    return {"transformed_cell": code, "preprocessing_exc_tuple": None}
 
 
 class RewindHook:
@@ -29,6 +38,7 @@ class RewindHook:
         self._notebook = ""  # the path for which `_guide` was made
         self._loading: Any = None  # the ExecutionResult of the cell that loaded natslab
         self._is_running = False
+        self._is_interrupted = False  # before the requested cell began
         self._blocking_cell: str | None = None  # the source of a cell that IPython runs without a loop
 
     def install(self) -> None:
@@ -64,12 +74,13 @@ class RewindHook:
         path = os.environ.get("JPY_SESSION_NAME", "")
         if path != self._notebook:
             self._prepare()
-            from natslab.course.rewind.guide import Guide
+            with defer_interrupts():  # the hooks of an unfinished guide would refuse every later lab
+                from natslab.course.rewind.guide import Guide
 
-            if self._guide:
-                self._guide.close()
-            self._guide = Guide(self._shell, path, self._loading, self._earlier) if path else None
-            self._notebook = path
+                if self._guide:
+                    self._guide.close()
+                self._guide = Guide(self._shell, path, self._loading, self._earlier) if path else None
+                self._notebook = path
         return self._guide
 
     def _find_guide(self, cell_id: object) -> Guide | None:
@@ -82,16 +93,22 @@ class RewindHook:
         request = getattr(self._ip, "parent_header", None) or {}
         is_requested = request.get("content", {}).get("code") == raw_cell
         cell_id = (request.get("metadata") or {}).get("cellId") if is_requested else None
-        guide = self._find_guide(cell_id)
-        is_async = self._is_async(raw_cell, **options) or bool(
-            guide and guide.must_wait(str(cell_id), remove_title(raw_cell))
-        )
+        try:
+            guide = self._find_guide(cell_id)
+            is_async = self._is_async(raw_cell, **options) or bool(
+                guide and guide.must_wait(str(cell_id), remove_title(raw_cell))
+            )
+        except KeyboardInterrupt:  # ipykernel would only log it, and never reply
+            is_async, self._is_interrupted = False, True
         self._blocking_cell = None if is_async else raw_cell
         return is_async
 
     async def _run(self, raw_cell: str, *args: Any, **options: Any) -> Any:
         """Run a cell as IPython does, through the guide if it belongs to a lesson."""
         can_wait, self._blocking_cell = self._blocking_cell != raw_cell, None
+        if self._is_interrupted:
+            self._is_interrupted = False
+            return await self._run_cell(raw_cell, *args, **options | _replace_code(_RAISE_CANCELLED))
         guide = None if options.get("silent") else self._find_guide(options.get("cell_id"))
         if guide is None:
             return await self._run_cell(raw_cell, *args, **options)
@@ -102,7 +119,7 @@ class RewindHook:
 
         async def run_cell(code: str | None) -> Any:
             self._shell.unmute()
-            replaced = {} if code is None else {"transformed_cell": code, "preprocessing_exc_tuple": None}
+            replaced = {} if code is None else _replace_code(code)
             return await self._run_cell(raw_cell, *args, **options | replaced)
 
         self._is_running = True
@@ -110,7 +127,7 @@ class RewindHook:
             return await guide.run(options["cell_id"], raw_cell, run_cell, can_wait=can_wait)
         except (KeyboardInterrupt, asyncio.CancelledError):
             # It arrived outside the cell's code. If it left this task, asyncio would end the kernel.
-            return await guide.fail(Cancelled("Interrupted.", "Run the cell again."), run_cell)
+            return await run_cell(_RAISE_CANCELLED)
         except Exception as error:  # ipykernel would only log it, and never reply
             return await guide.fail(error, run_cell)
         finally:

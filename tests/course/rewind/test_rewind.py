@@ -179,6 +179,27 @@ def test_an_interrupt_between_the_steps_of_a_run_does_not_end_the_kernel(learner
     assert learner.own("1 + 1") == "2"
 
 
+def test_an_interrupt_while_the_lesson_is_first_read_ends_the_cell_and_rewinds_still_work(tmp_path):
+    interrupt_once = """
+import signal
+from natslab.course.rewind.rewinder import Rewinder
+def interrupt(*args, adopt=Rewinder.adopt, **options):
+    Rewinder.adopt = adopt
+    signal.raise_signal(signal.SIGINT)
+    adopt(*args, **options)
+Rewinder.adopt = interrupt"""
+    copy = editions.learner_edition(author_edition())
+    copy["metadata"]["natslab"]["lesson"] = NAME
+    with opened(tmp_path, copy) as learner:
+        learner.go("up")
+        learner.front_end.client.execute(interrupt_once, reply=True, timeout=TIMEOUT)  # not as a cell
+        interrupted = learner.run("file")
+        assert not (tmp_path / "handler.py").exists()
+        learner.go("file", "workers", "workers")
+        assert learner.own(MEMBERS) == "2"
+        assert interrupted.error.startswith("Cancelled")  # without a reply, it would seem to run for ever
+
+
 def test_the_kernel_can_take_messages_during_a_rewind(learner):
     learner.go("file")
     learner.run(
