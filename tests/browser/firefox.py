@@ -16,9 +16,9 @@ from tests.browser.test_reading import FITS
 from tests.kit.waiting import wait_until
 from tests.plugins.missing_programs import require
 
-#: By lesson: its main view, and the id of a cell with a what-if question.
+#: By lesson: its main view, and the id of the last cell to read before a what-if question is asked.
 LESSONS = {
-    "00-meet-the-lab.ipynb": ("routing", "00-19a-what-if"),
+    "00-meet-the-lab.ipynb": ("routing", "00-19a"),
     "24-raft-and-replicas.ipynb": ("raft", "24-12a-what-if"),
 }
 SLOW = 120  # seconds, for a page to load or a cluster to be rewound
@@ -107,7 +107,7 @@ def open_page(tmp_path):
 
 
 def check_lesson(page, jupyter, name):
-    (view, question), stage, sentence = LESSONS[name], f"{PANE} .nl", f"{PANE} [data-key=sentence]"
+    (view, last), stage, sentence = LESSONS[name], f"{PANE} .nl", f"{PANE} [data-key=sentence]"
     page.driver.get(f"{jupyter.url}/lab/tree/{name}?reset&token={jupyter.token}")
     page.wait("() => !!window.jupyterapp?.shell?.currentWidget?.sessionContext")
     page.evaluate(RECORD_FAULTS)
@@ -115,7 +115,7 @@ def check_lesson(page, jupyter, name):
     page.evaluate("() => { window.lesson = jupyterapp.shell.currentWidget }")
     page.wait_for(PANE)
 
-    page.read_until(question)
+    page.read_until(last)
     page.wait_for(f"{stage}[data-view={view}][data-mode=live]")
     page.check_pane("live")
 
