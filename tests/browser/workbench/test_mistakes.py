@@ -31,6 +31,10 @@ class Learner:
     def source(self, cell_id):
         return self.page.evaluate(f"id => ({MODEL})(id).getSource()", cell_id)
 
+    def outputs(self, cell_id):
+        """Return a cell's outputs as JSON. JupyterLab draws their text only in a later frame."""
+        return self.page.evaluate(f"id => JSON.stringify(({MODEL})(id).getOutputs())", cell_id)
+
     def step(self, *cell_ids):
         """Press Shift+Enter on each cell, and wait for the cells that this runs."""
         for cell_id in cell_ids:
@@ -279,4 +283,4 @@ def test_a_random_walk_loses_no_edit_and_shows_no_wrong_verdict(learner, jupyter
         assert not failed & {cell.id for cell in hidden + [first] * (not is_changed)}, log
         proof = next((cell for cell in hidden if cell.role == "proof"), None)
         if proof and first.id not in failed:
-            assert ("✓" in learner.cell(proof.id).text_content()) != is_changed, log
+            assert ("✓" in learner.outputs(proof.id)) != is_changed, str(log)
