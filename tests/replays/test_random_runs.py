@@ -5,6 +5,7 @@ Odd seeds connect through the programs' proxy. The views are read while a script
 
 import asyncio
 import contextlib
+import itertools
 import json
 import os
 import random
@@ -157,17 +158,21 @@ async def work_on_jobs(connect, r):
 def test_jetstream_workers(traced, seed):
     acks, stream = run_watched(traced, seed, work_on_jobs, "acks", "stream")
     # By consumer sequence: the message, its attempt and worker, and the replies before its pull request.
-    deliveries, replies, pulls = {}, set(), {}
+    deliveries, replies, finished, pulls = {}, set(), set(), {}
     frames = _read_replies(traced)
     for client, operation, arguments in read_protocol(traced):
         if operation == "PUB" and ".MSG.NEXT." in arguments[0]:
-            pulls.setdefault(client, []).append(set(replies))
+            pulls.setdefault(client, []).append(set(finished))
         elif operation == "PUB" and arguments[0] in frames:
-            replies.add(int(arguments[0].split(".")[5]))
+            replies.add(seq := int(arguments[0].split(".")[5]))
+            finished.add(seq)
         elif operation == "MSG" and client != "shop":
             before = pulls[client].pop(0)
             if arguments[2].startswith("$JS.ACK."):
                 attempt, seq, cseq = map(int, arguments[2].split(".")[4:7])
+                # The server queues acks and pull requests apart, so it may redeliver a message after its ack.
+                for each in (finished, before, *itertools.chain(*pulls.values())):
+                    each.discard(seq)
                 deliveries[cseq] = seq, attempt, client, before
     assert deliveries
     events = traced.tape.order.between(0, traced.tape.head)
