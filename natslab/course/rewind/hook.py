@@ -90,6 +90,8 @@ class RewindHook:
 
     def _needs_loop(self, raw_cell: str, **options: Any) -> bool:
         """Return whether the cell awaits, or its guide has to."""
+        if self._is_interrupted:  # after ipykernel, IPython asks again
+            return False
         request = getattr(self._ip, "parent_header", None) or {}
         is_requested = request.get("content", {}).get("code") == raw_cell
         cell_id = (request.get("metadata") or {}).get("cellId") if is_requested else None

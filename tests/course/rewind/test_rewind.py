@@ -179,7 +179,8 @@ def test_an_interrupt_between_the_steps_of_a_run_does_not_end_the_kernel(learner
     assert learner.own("1 + 1") == "2"
 
 
-def test_an_interrupt_while_the_lesson_is_first_read_ends_the_cell_and_rewinds_still_work(tmp_path):
+@pytest.mark.parametrize("code", ["ran = 1", "ran = await __import__('asyncio').sleep(0)"])
+def test_an_interrupt_while_the_lesson_is_first_read_ends_the_cell_and_rewinds_still_work(tmp_path, code):
     interrupt_once = """
 import signal
 from natslab.course.rewind.rewinder import Rewinder
@@ -193,8 +194,8 @@ Rewinder.adopt = interrupt"""
     with opened(tmp_path, copy) as learner:
         learner.go("up")
         learner.front_end.client.execute(interrupt_once, reply=True, timeout=TIMEOUT)  # not as a cell
-        interrupted = learner.run("file")
-        assert not (tmp_path / "handler.py").exists()
+        interrupted = learner.front_end.run("added", code)
+        assert learner.own("'ran' in globals()") == "False"
         learner.go("file", "workers", "workers")
         assert learner.own(MEMBERS) == "2"
         assert interrupted.error.startswith("Cancelled")  # without a reply, it would seem to run for ever
