@@ -133,6 +133,7 @@ class StreamLedger:
         self._blind_deletes: deque[float] = deque(maxlen=100)  # times of deletions with an unknown sequence
         self._purges: deque[Purge] = deque(maxlen=20)
         self._unread: dict[int, float] = {}  # removed before they were read: seq -> when noticed
+        self._displaced: dict[int, tuple[str, int]] = {}  # by an unread message: seq -> limit, that message
         self._unexplained = 0  # messages missing in the last report, without explanation
         self._reported = (0, 0)  # first_seq and messages of the last report
         self._unexplained_since = 0.0  # when that count last changed
@@ -340,6 +341,37 @@ class StreamLedger:
             now = time.time()
             self._unread |= dict.fromkeys(range(first, last + 1), now)
             self.first, self.last = self.first or first, last
+            if max(len(self.tracked), last - first) <= MAX_SPLIT and not self.config.get("subject_transform"):
+                self._note_displaced(range(first, last + 1))
+
+    def _note_displaced(self, missed: range) -> None:
+        """Record which messages these had left no room for, as evidence once those are seen to be gone."""
+        max_msgs, _, per_subject = (int(self.config.get(name) or 0) for name in _LIMITS)
+        if self.config.get("discard") != "old":
+            max_msgs, per_subject = 0, 0 if self.config.get("discard_new_per_subject") else per_subject
+        if max(max_msgs, per_subject) <= 0 or len(self.tracked) < self.messages:
+            return
+        held = {seq: (info, self._find_departure(seq)) for seq, info in self.tracked.items()}
+        for seq in filter(self._published.__contains__, missed):
+            new = self._published[seq]
+            if self.config.get("retention") == "interest" and not self._find_interested(new, new.at):
+                continue
+            held = {n: (info, until) for n, (info, until) in held.items() if until > new.at}
+            held[seq] = new, self._find_departure(seq)
+            on_subject = [n for n, (info, _) in held.items() if info.subject == new.subject]
+            if 0 < per_subject < len(on_subject):
+                oldest, why = on_subject[0], "max_msgs_per_subject"
+            elif 0 < max_msgs < len(held):
+                oldest, why = min(held), "max_msgs"
+            else:
+                continue
+            del held[oldest]
+            self._displaced.setdefault(oldest, (why, seq))
+
+    def _find_departure(self, seq: int) -> float:
+        """Return the unix time at which evidence has a message leave; 0 if undated, infinity without any."""
+        evidence = self._find_evidence(seq)
+        return self._find_cause(seq, evidence[0]).at if evidence else math.inf
 
     def note_erased(self, seq: int) -> None:
         """Record that message `seq` was removed, if the stream held it; `settle` reports it with a reason."""
@@ -394,6 +426,7 @@ class StreamLedger:
                 continue
             del self._unread[seq]
             self._causes[seq] = self._find_cause(seq, why)
+            self._displaced.pop(seq, None)
             removals.append(Removal(seq, seq, 1, why, how))
         return merge_removals(sorted(removals))
 
@@ -496,6 +529,8 @@ class StreamLedger:
 
     def _find_cause(self, seq: int, why: str) -> Cause:
         """Return what dates the removal of a message for this reason."""
+        if seq in self._displaced and why in _LIMITS:
+            return Cause(by=self._displaced[seq][1])
         if why == "purged":
             covering = (purge.at for purge in self._purges if self._purge_covers(purge, seq))
             is_dated = seq in self.tracked or seq in self._published  # otherwise it may be newer than a purge
@@ -531,6 +566,7 @@ class StreamLedger:
         Also subtracts its length from `bytes`. Does nothing if it is not tracked.
         """
         info = self.tracked.pop(seq, None)
+        self._displaced.pop(seq, None)
         if info is not None:
             self.bytes -= info.length
             seqs = self._subjects.get(info.subject)
@@ -752,6 +788,8 @@ class StreamLedger:
 
     def _find_evidence(self, seq: int) -> tuple[str, How] | None:
         """Return (why, how) if a request, ack, expiry or the like would explain removing `seq`; else None."""
+        if seq in self._displaced:
+            return self._displaced[seq][0], "inferred"
         if seq in self._deleted:
             return "deleted", "observed"
         info = self.tracked.get(seq)

@@ -251,6 +251,23 @@ def test_unread_message_is_dated_by_the_purge_after_it():
     assert [cause.at for _, cause in book.split_by_cause(book.settle())] == [now - 1, 0]
 
 
+@pytest.mark.parametrize("limit", ["max_msgs", "max_msgs_per_subject"])
+@pytest.mark.parametrize(("acked_at", "is_displaced"), [(0.25, False), (0.5, True)])
+def test_messages_that_were_never_read_can_displace_an_older_one(limit, acked_at, is_displaced):
+    book, start = ledger("a", retention="workqueue", **{limit: 2}), time.time() - 1
+    book.note_delivery(1)
+    for seq in 2, 3:
+        book.note_pub_ack(seq, MessageInfo("a", start + seq / 10))
+    book.note_ack(2, "c", start + acked_at)
+    book.note_ack(3, "c", start + 0.6)
+    book.note_missed(3)
+    assert reasons(book.settle()) == {2: "acked", 3: "acked"}  # nothing shows yet that 1 has gone
+
+    book.note_erased(1)
+    [(removal, cause)] = book.split_by_cause(book.settle())
+    assert (removal.why, cause.by) == ((limit, 3) if is_displaced else ("acked", 0))
+
+
 def test_limit_that_is_lowered_and_raised_between_two_polls_is_named():
     book, now = ledger(), time.time()
     book.note_update({"discard": "old", "max_msgs": 1}, now - 2)
