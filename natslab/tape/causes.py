@@ -178,6 +178,8 @@ def _find_role(event: Event) -> tuple[str, _Asset, float]:
             return "delivery", (event.stream, event.consumer), event.cseq
         case Ack(verb="expired") | Ack(verb="nak", client=""):  # the others have the time of their sending
             return "retry", (event.stream, event.consumer), 0
+        case Ack(verb="exhausted"):
+            return "exhaustion", (event.stream, event.consumer), 0
         case Server(state="starting"):
             return "restart", ("", ""), 0
         case Snap():
@@ -297,6 +299,10 @@ class _Sorter:
             removals = stream.displaced.get(event.seq, [])
         elif entry.role == "removal":
             self._place_until(stream, (max(event.seq, event.last, entry.number) + _REPORT, -1), time)
+        elif entry.role == "exhaustion":  # a late nak can bring the advisory right behind the last delivery
+            for delivery in stream.deliveries.get(event.seq, ()):
+                if self._places[delivery][0] is own and delivery.event.attempt <= event.attempt:
+                    self.place(delivery, time)
         elif entry.role == "deletion" and own is stream:
             self._place_deliveries(stream, list(stream.deliveries), time)
         for removal in [entry] if entry.role == "removal" else removals:

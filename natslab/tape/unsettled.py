@@ -23,7 +23,7 @@ class _Tail:
             role, asset = entry.role, entry.asset
             is_global = role == "deletion" or type(entry.event) is Server
             self.start = -math.inf if is_global else min(self.start, entry.time)
-            if role and (entry.number or role != "removal"):
+            if role and (entry.number or role not in ("removal", "exhaustion")):
                 # Only reports are independent of other entries with their number.
                 number = entry.number if role in ("report", "state file") else entry.number - 0.5
                 self._numbers[asset] = min(self._numbers[asset], number)
@@ -37,6 +37,8 @@ class _Tail:
             return True
         if role == "delivery":
             return self._has_message(entry.asset[0], event.seq)
+        if role == "exhaustion":
+            return bool(event.seq >= self._delivered[event.stream])
         if role == "removal":
             last = max(event.seq, event.last)
             return self._has_message(event.stream, last) or last >= self._delivered[event.stream]

@@ -84,6 +84,7 @@ RESET = snap(1.1, "reset", stream="S", consumer="c", seq=1)
 CROSSING = deliver(1.2, 3, seq=1, attempt=2)
 MIRROR = snap(0, "stream", name="M", config={"mirror": {"name": "S"}}, state={"last_seq": 0})
 LINKED = replace(stream(0), place="n1"), MIRROR, Link(t=1, a="n1", b="n2", state="cut")
+EXHAUSTED = replace(ack(1, 1, "exhausted"), source="advisories", cseq=0, attempt=2, client="")
 ORDERS = {
     "late ack": ([deliver(1, 1), deliver(3, 2), ack(2, 1)], [1, 3, 2]),
     "late creation": ([store(2, 1, "shop"), consumer(1)], [2, 1]),
@@ -100,6 +101,10 @@ ORDERS = {
     "reused number": ([deliver(1, 1), deliver(2, 2), deliver(3, 1, seq=7)], [1, 2, 3]),
     "restart": ([deliver(1, 2), server(2, "starting"), deliver(3, 1)], [1, 2, 3]),
     "expiry": ([deliver(1, 2, seq=1, attempt=2), ack(2, 1, "expired")], [2, 1]),
+    "max_deliver": ([EXHAUSTED, deliver(2, 2, seq=1, attempt=2)], [2, 1]),
+    "max_deliver, raised since": ([EXHAUSTED, deliver(2, 3, seq=1, attempt=3)], [1, 2]),
+    "max_deliver of another consumer": ([replace(EXHAUSTED, consumer="d"), deliver(2, 1)], [1, 2]),
+    "max_deliver before a reset": ([EXHAUSTED, RESET, deliver(2, 1)], [1, 2, 3]),
     "only a PubAck": ([deliver(1, 1), store(2, 1, "shop")], [2, 1]),
     "PubAck and file": ([deliver(1, 1), store(2, 1, "shop"), store(0.5, 1)], [3, 1, 2]),
     "exact stamp": ([stream(0), publish(2), store(1, 1)], [1, 3, 2]),
@@ -164,7 +169,8 @@ def test_sorting_in_steps_gives_the_same_order_across_deletions(seed):
         elif r.random() < 0.4:
             event = store(t, last := last + 1)
         else:
-            event = r.choice([stream(t, n), deliver(t, n), consumer(t, n), drop(t, n, "purged")])
+            exhausted = replace(EXHAUSTED, t=t, seq=n)
+            event = r.choice([stream(t, n), deliver(t, n), consumer(t, n), drop(t, n, "purged"), exhausted])
         live.append(replace(event, place=str(i)))
         live.order.update()
     assert shown(live) == shown(record(*live.between(0, live.head)))
