@@ -189,7 +189,7 @@ soak-%: $(COLAB)/.installed $(NODE_MODULES)
 	@$(SOAK_PARTS) $* >/dev/null
 	$(BIN)/python -m pip install --quiet 'jupyterhub>=5.4,<6' $(SELENIUM)
 	-test -d $(VENV)/hub/node_modules || npm install --silent --prefix $(VENV)/hub configurable-http-proxy@5
-	@case $* in site|hour) $(BUILD_LIVE_PLAYGROUND);; esac
+	@case $* in site-playground|hour) $(BUILD_LIVE_PLAYGROUND);; esac
 	NATSLAB_SOAK=$* $(PYTEST) -q -m soak --timeout 900 --maxschedchunk 1 --snapshot-disable-unused \
 	  --junitxml=build/junit/$@.xml $$($(SOAK_PARTS) $*)
 

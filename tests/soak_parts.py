@@ -39,7 +39,8 @@ PARTS = {
     **divide("reading-pace", 2, "notebooks/test_reading_pace.py", 4),
     "browser": Part("browser/", 2),
     "browser-lessons": Part("browser/test_reading.py browser/test_colab_packages.py", 2),
-    "site": Part("browser/site/ browser/test_site.py", 2),
+    "site": Part("browser/test_site.py", 1),
+    "site-playground": Part("browser/site/", 2),  # apart, because recording the lessons stalls a sale
     "hour": Part("course/playground/test_hour.py browser/site/test_hour.py", 2),
 }
 #: These have make targets of their own, because they need an environment of their own.

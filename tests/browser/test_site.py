@@ -103,7 +103,7 @@ def check_lesson(page: Page) -> None:
 
 def check_prediction_and_replay(page: Page) -> None:
     section = page.locator("#a-request-and-its-reply")
-    view, answer = section.locator(".natslab.nl").first, section.get_by_text("counted 4").first
+    view, answer = section.locator(".natslab.nl").first, section.get_by_text("made 4 trips").first
     expect(view).to_be_attached()
     expect(view).to_be_hidden()
     expect(answer).to_be_hidden()
