@@ -1,10 +1,10 @@
-// Ends the runs of a lesson's cells that were lost with the connection, and explains that at the cell.
+// Ends the runs of a lesson's cells that can no longer get a reply, and explains that at the cell.
 
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import { NotebookActions, type NotebookPanel } from '@jupyterlab/notebook';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { runInBackground } from '../background';
-import { LostReplyError, waitForReply } from '../replies';
+import { LostReplyError, NoReplyError, waitForReply } from '../replies';
 import { h } from '../stage/dom';
 
 /** Follows every run of a notebook's cells. Its notes are no outputs, so they are never saved. */
@@ -48,14 +48,19 @@ export class RunMonitor {
         : show(this.trans.__('Waiting for a connection to the kernel\u2026'));
     kernel.connectionStatusChanged.connect(showConnection);
     showConnection();
+    let isInterrupted = false;
     try {
       await waitForReply(kernel, future);
     } catch (error) {
-      run.isLost = error instanceof LostReplyError; // otherwise a restart or another run has cancelled it
+      // With any other error, a restart or another run has cancelled it.
+      run.isLost = error instanceof LostReplyError;
+      isInterrupted = error instanceof NoReplyError;
     }
     kernel.connectionStatusChanged.disconnect(showConnection);
     if (run.isLost) {
       show(this.trans.__('The connection to the kernel was lost, so this cell may not have run. Run it again.'));
+    } else if (isInterrupted) {
+      show(this.trans.__('This cell was interrupted. Run it again.'));
     } else {
       run.note.remove();
     }

@@ -229,6 +229,28 @@ def test_a_question_works_in_notebook_7(browser, tmp_path):
         assert lesson.faults == []
 
 
+@pytest.mark.parametrize("which", [0, -1], ids=["experiment", "last hidden cell"])
+def test_a_step_can_be_repeated_after_an_interrupt_that_left_it_without_a_reply(learner, jupyter, which):
+    lesson = LessonCopy(jupyter.docs / learner.lesson.name)
+    cell = next(step for step in list_steps(lesson) if step[0].id == "15-09")[which]
+    interrupt_once = f"""
+def interrupt(request, *args, kernel=get_ipython().kernel):
+    if request["metadata"].get("cellId") == {cell.id!r}:
+        del kernel.finish_metadata
+        raise KeyboardInterrupt
+    return type(kernel).finish_metadata(kernel, request, *args)
+get_ipython().kernel.finish_metadata = interrupt"""
+    learner.step("15-01")
+    execute = "code => lesson.sessionContext.session.kernel.requestExecute({ code, silent: true }).done"
+    learner.page.evaluate(execute, interrupt_once)
+    learner.step("15-09")
+    note = learner.cell(cell.id).locator(".natslab-connection")
+    expect(note).to_be_visible()
+    learner.step("15-09")
+    expect(learner.cell("15-09").locator(TESTED)).to_be_visible()
+    expect(note).to_have_count(0)
+
+
 WALKED = ["04-queue-groups", "00-meet-the-lab", "15-acknowledgement", "15-silence", "24-raft-and-replicas"]
 ACTIONS = ["run", "edit", "edit", "ask", "restore", "click", "interrupt", "reload"]
 
