@@ -29,11 +29,15 @@ export async function waitForReply<Reply extends KernelMessage.IShellMessage>(
   future: Kernel.IShellFuture<KernelMessage.IShellMessage, Reply>
 ): Promise<Reply> {
   let failure: Error | undefined;
+  let isWaiting = true;
   let timer: number | undefined;
   const cancelIfOvertaken = async (error: Error): Promise<void> => {
     await kernel.requestExecute({ code: '', silent: true, stop_on_error: false }).done;
-    failure ??= error;
-    future.dispose();
+    // A finished future may still bring a cell's later output.
+    if (isWaiting) {
+      failure = error;
+      future.dispose();
+    }
   };
   future.registerMessageHook(message => {
     if (KernelMessage.isStatusMsg(message) && message.content.execution_state === 'idle') {
@@ -64,6 +68,7 @@ export async function waitForReply<Reply extends KernelMessage.IShellMessage>(
   } catch (error) {
     throw failure ?? error;
   } finally {
+    isWaiting = false;
     window.clearTimeout(timer);
     kernel.connectionStatusChanged.disconnect(onStatus);
   }
