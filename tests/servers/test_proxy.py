@@ -23,6 +23,7 @@ from natslab.servers.config.topology import LinkType
 from natslab.servers.process.supervisor import Supervisor, supervisor
 from natslab.servers.proxy.framing import Frame, Framer, account_prefix
 from natslab.servers.proxy.link import Link
+from natslab.servers.proxy.port import LOCALHOST, PortListener, PortReservation
 from natslab.servers.proxy.process import ProxyProcess
 from tests.kit.waiting import TIMEOUT
 
@@ -589,3 +590,32 @@ def test_a_request_fails_when_the_proxy_process_dies(monkeypatch) -> None:
                 await asyncio.wait_for(counts, 30)
 
     go(test)
+
+
+@pytest.mark.skipif(os.name == "nt", reason="asyncio.run uses another loop than the proxy there")
+@pytest.mark.parametrize("iterations", range(5))
+def test_a_connection_that_arrives_as_the_port_closes_is_set_up_or_refused(iterations):
+    created, connected = [], []
+
+    class Accepted(asyncio.Protocol):
+        def __init__(self):
+            created.append(self)
+
+        def connection_made(self, transport):
+            connected.append(self)
+            transport.close()
+
+    async def main(port):
+        listener = PortListener(port)
+        await listener.open(Accepted)
+        with socket.create_connection((LOCALHOST, port)):
+            for _ in range(iterations):
+                await asyncio.sleep(0)
+            await listener.close()
+            for _ in range(5):
+                await asyncio.sleep(0)
+
+    reserved = PortReservation()
+    asyncio.run(main(reserved.number))
+    reserved.release()
+    assert connected == created and (created or iterations < 2)

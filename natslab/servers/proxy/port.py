@@ -6,6 +6,7 @@ Two processes share it: natslab holds the number, and the proxy listens on it.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 
 from natslab._system.sockets import bind_reserved_port
@@ -40,8 +41,12 @@ class PortListener:
                 factory, sock=bind_reserved_port((LOCALHOST, self._port), listens=True)
             )
 
-    def close(self) -> None:
+    async def close(self) -> None:
         """Refuse new connections; existing ones stay open."""
-        if self._server is not None:
-            self._server.close()
-            self._server = None
+        if self._server is None:
+            return
+        server, self._server = self._server, None
+        # asyncio sets up an accepted socket one iteration later, and mishandles it if its server has closed.
+        with contextlib.closing(server):
+            asyncio.get_running_loop().remove_reader(server.sockets[0].fileno())
+            await asyncio.sleep(0)

@@ -87,7 +87,7 @@ class Relay:
         """
         if state in ("cut", "removed"):
             for listener in self._listeners.values():
-                listener.close()
+                await listener.close()
             self.connected = False  # reported together with the state
             self.state, self.delay = state, 0.0
             for connection in tuple(self.connections):
