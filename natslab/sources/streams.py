@@ -122,6 +122,7 @@ class StreamSource:
             return
         if tracked.blocks is not None:
             if tracked.ledger.last < attempt.seq:
+                self._read_tape()  # only their PubAcks tell of messages that are already gone
                 self._read_files(attempt.stream, tracked)
         elif tracked.base < attempt.seq and attempt.seq not in tracked.ahead:
             self._read_tape()

@@ -12,6 +12,7 @@ import pytest
 from nats.js.api import RetentionPolicy, StorageType, StoreCompression
 
 from natslab.loop import run
+from natslab.sources.ack_subject import Attempt
 from natslab.sources.stream_files import MESSAGE, BlockReader, decode_message
 from natslab.tape.event import Deliver, Drop, Snap, Store
 from tests.kit.waiting import TIMEOUT, until
@@ -494,5 +495,30 @@ def test_poll_from_before_an_update_does_not_bring_back_the_old_configuration() 
             await agree(w, js)
             w.streams._on_report(outdated)
             assert w.all(Snap, what="stream")[-1].data["config"]["max_msgs"] == 2
+
+    run(go())
+
+
+@pytest.mark.slow
+def test_a_read_for_a_delivery_knows_that_unread_messages_have_displaced_an_older_one() -> None:
+    async def go() -> None:
+        async with watching() as w, await nats.connect(**w.fleet.login()) as unobserved:
+            js = (await w.connect("a")).jetstream()
+            await make(js, retention=RetentionPolicy.WORK_QUEUE, max_msgs_per_subject=2)
+            worker = await unobserved.jetstream().pull_subscribe("s.>", "c")
+            await put(js, "s.a")
+            await worker.fetch(1)
+            await agree(w, js)
+            w.streams.pause_count += 1
+            await put(js, "s.a", "s.a")
+            for message in await worker.fetch(2):
+                await message.ack_sync()
+            while (await unobserved.jetstream().stream_info(S)).state.messages:
+                await asyncio.sleep(0.01)
+            await w.settle()
+            w.streams.before_delivery(Attempt(S, "c", 1, 3, 3, 0.0, 0), None)
+            w.streams.pause_count -= 1
+            await agree(w, js)
+            assert [(drop.why, drop.by) for drop in w.all(Drop, seq=1)] == [("max_msgs_per_subject", 3)]
 
     run(go())
