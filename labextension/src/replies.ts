@@ -1,6 +1,6 @@
 // Waiting for a kernel's reply that may never arrive.
 
-import { KernelMessage, type Kernel } from '@jupyterlab/services';
+import type { Kernel, KernelMessage } from '@jupyterlab/services';
 
 const REPLY_LAG = 1000; // milliseconds after the kernel's "idle", which may overtake the reply
 
@@ -39,8 +39,8 @@ export async function waitForReply<Reply extends KernelMessage.IShellMessage>(
       future.dispose();
     }
   };
-  future.registerMessageHook(message => {
-    if (KernelMessage.isStatusMsg(message) && message.content.execution_state === 'idle') {
+  future.registerMessageHook(({ content }) => {
+    if ('execution_state' in content && content.execution_state === 'idle') {
       timer = window.setTimeout(() => {
         if (kernel.connectionStatus === 'connected') {
           cancelIfOvertaken(new NoReplyError()).catch(() => undefined);
