@@ -149,6 +149,8 @@ def on_program(context: Context, event: Snap) -> Iterator[Observation]:
     client, state = report.client, report.state
     if state == "started":
         remember(context.programs, client, False)
+        for name in [name for name in context.absent if name != client == context.find_program(name)]:
+            del context.absent[name]  # it belonged to the previous process
     if state == "frozen":
         yield from _observe_absence(context, client, "frozen")
     elif state == "exited":
@@ -198,7 +200,9 @@ def _observe_absence(context: Context, client: str, kind: str, detail: str = "")
             seqs, held = [], context.find_record(stream_name, name).find_held()
             fates = consumer.fates = {seq: fate for seq, fate in consumer.fates.items() if seq in held}
             for seq, delivery in held.items():
-                is_earlier = fates.get(seq) == "gone" and not before  # of another client with this name
+                # A program's connections may be seen to close before it is seen to end.
+                has_left = before or (delivery.client != client and delivery.client in context.absent)
+                is_earlier = fates.get(seq) == "gone" and not has_left  # of another client with this name
                 is_own = client in (delivery.client, context.find_program(delivery.client)) and not is_earlier
                 if is_own and delivery.end in ("", "expired"):
                     fates[seq] = "frozen" if kind == "frozen" else "gone"
