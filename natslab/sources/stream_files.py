@@ -69,6 +69,11 @@ class Message(NamedTuple):
 MESSAGE, ERASED, TOMB = 0, 1, 2
 
 
+def count_record_bytes(subject: str, size: int) -> int:
+    """Return the bytes on disk of a message that has `size` bytes of payload and no headers."""
+    return _MIN_RECORD + len(subject.encode(errors="replace")) + size
+
+
 def decode_message(raw: RawRecord) -> Message:
     """Return the subject, truncated payload and JetStream headers of a message record."""
     chunk, start = raw.chunk, raw.offset

@@ -43,7 +43,7 @@ class MessageInfo(NamedTuple):
 
     subject: str
     at: float  # unix seconds
-    length: int = 0  # bytes on disk; 0: not known
+    length: int = 0  # bytes on disk, without the headers if only a PubAck is known; 0: not known
     ttl: float = 0.0  # per-message TTL in seconds; 0: none, -1: never expires
     marker: bool = False  # it is a delete marker
 
@@ -346,10 +346,11 @@ class StreamLedger:
 
     def _note_displaced(self, missed: range) -> None:
         """Record which messages these had left no room for, as evidence once those are seen to be gone."""
-        max_msgs, _, per_subject = (int(self.config.get(name) or 0) for name in _LIMITS)
+        max_msgs, max_bytes, per_subject = (int(self.config.get(name) or 0) for name in _LIMITS)
         if self.config.get("discard") != "old":
-            max_msgs, per_subject = 0, 0 if self.config.get("discard_new_per_subject") else per_subject
-        if max(max_msgs, per_subject) <= 0 or len(self.tracked) < self.messages:
+            max_msgs = max_bytes = 0
+            per_subject = 0 if self.config.get("discard_new_per_subject") else per_subject
+        if max(max_msgs, max_bytes, per_subject) <= 0 or len(self.tracked) < self.messages:
             return
         held = {seq: (info, self._find_departure(seq)) for seq, info in self.tracked.items()}
         for seq in filter(self._published.__contains__, missed):
@@ -358,15 +359,18 @@ class StreamLedger:
                 continue
             held = {n: (info, until) for n, (info, until) in held.items() if until > new.at}
             held[seq] = new, self._find_departure(seq)
-            on_subject = [n for n, (info, _) in held.items() if info.subject == new.subject]
-            if 0 < per_subject < len(on_subject):
-                oldest, why = on_subject[0], "max_msgs_per_subject"
-            elif 0 < max_msgs < len(held):
-                oldest, why = min(held), "max_msgs"
-            else:
-                continue
-            del held[oldest]
-            self._displaced.setdefault(oldest, (why, seq))
+            while True:
+                on_subject = [n for n, (info, _) in held.items() if info.subject == new.subject]
+                if 0 < per_subject < len(on_subject):
+                    oldest, why = on_subject[0], "max_msgs_per_subject"
+                elif 0 < max_msgs < len(held):
+                    oldest, why = min(held), "max_msgs"
+                elif 0 < max_bytes < sum(info.length for info, _ in held.values()):
+                    oldest, why = min(held), "max_bytes"
+                else:
+                    break
+                del held[oldest]
+                self._displaced.setdefault(oldest, (why, seq))
 
     def _find_departure(self, seq: int) -> float:
         """Return the unix time at which evidence has a message leave; 0 if undated, infinity without any."""

@@ -36,6 +36,7 @@ from natslab.sources.stream_files import (
     VERSIONS,
     BlockReader,
     RawRecord,
+    count_record_bytes,
     decode_message,
 )
 from natslab.sources.stream_ledger import MessageInfo, Purge, Removal, StreamLedger, exclude_sequences
@@ -572,9 +573,8 @@ class StreamSource:
             if tracked.blocks is None:
                 self._apply_pub_ack(tracked, event)
             elif event.count == 1:
-                tracked.ledger.note_pub_ack(
-                    event.seq, MessageInfo(event.subject, self._tape.started + event.t)
-                )
+                at, length = self._tape.started + event.t, count_record_bytes(event.subject, event.size)
+                tracked.ledger.note_pub_ack(event.seq, MessageInfo(event.subject, at, length))
         elif isinstance(event, Ack):
             config = self._emitted.get((name, event.consumer), {}).get("config") or {}
             term = event.verb == "term"

@@ -268,6 +268,17 @@ def test_messages_that_were_never_read_can_displace_an_older_one(limit, acked_at
     assert (removal.why, cause.by) == ((limit, 3) if is_displaced else ("acked", 0))
 
 
+@pytest.mark.parametrize(("discard", "displaced"), [("old", [1, 2]), ("new", [])])
+def test_one_large_unread_message_can_displace_several(discard, displaced):
+    book = ledger("aaa", retention="workqueue", max_bytes=30, discard=discard)
+    book.note_pub_ack(4, MessageInfo("a", time.time() - 1, 20))
+    book.note_missed(4)
+    for seq in 1, 2, 3, 4:
+        book.note_delivery(seq)
+        book.note_erased(seq)
+    assert [seq for seq, why in reasons(book.settle()).items() if why == "max_bytes"] == displaced
+
+
 def test_limit_that_is_lowered_and_raised_between_two_polls_is_named():
     book, now = ledger(), time.time()
     book.note_update({"discard": "old", "max_msgs": 1}, now - 2)

@@ -500,18 +500,23 @@ def test_poll_from_before_an_update_does_not_bring_back_the_old_configuration() 
 
 
 @pytest.mark.slow
-def test_a_read_for_a_delivery_knows_that_unread_messages_have_displaced_an_older_one() -> None:
+@pytest.mark.parametrize(
+    ("limit", "value", "displaced"),
+    [("max_msgs_per_subject", 2, [1]), ("max_bytes", 101, [1]), ("max_bytes", 102, [])],  # 34 bytes each
+)
+def test_a_read_for_a_delivery_knows_what_unread_messages_have_displaced(limit, value, displaced) -> None:
     async def go() -> None:
         async with watching() as w, await nats.connect(**w.fleet.login()) as unobserved:
             js = (await w.connect("a")).jetstream()
-            await make(js, retention=RetentionPolicy.WORK_QUEUE, max_msgs_per_subject=2)
+            await make(js, retention=RetentionPolicy.WORK_QUEUE, **{limit: value})
             worker = await unobserved.jetstream().pull_subscribe("s.>", "c")
             await put(js, "s.a")
-            await worker.fetch(1)
+            first = await worker.fetch(1)
             await agree(w, js)
             w.streams.pause_count += 1
             await put(js, "s.a", "s.a")
-            for message in await worker.fetch(2):
+            assert (await unobserved.jetstream().stream_info(S)).state.first_seq == 1 + len(displaced)
+            for message in first[len(displaced) :] + await worker.fetch(2):
                 await message.ack_sync()
             while (await unobserved.jetstream().stream_info(S)).state.messages:
                 await asyncio.sleep(0.01)
@@ -519,6 +524,7 @@ def test_a_read_for_a_delivery_knows_that_unread_messages_have_displaced_an_olde
             w.streams.before_delivery(Attempt(S, "c", 1, 3, 3, 0.0, 0), None)
             w.streams.pause_count -= 1
             await agree(w, js)
-            assert [(drop.why, drop.by) for drop in w.all(Drop, seq=1)] == [("max_msgs_per_subject", 3)]
+            by_limit = [(drop.seq, drop.why, drop.by) for drop in w.all(Drop) if drop.why != "acked"]
+            assert by_limit == [(seq, limit, 3) for seq in displaced]
 
     run(go())
