@@ -101,6 +101,22 @@ def test_headline_of_a_running_system_returns_to_its_wiring_after_a_command():
     assert not any(name in headline for name in ("you", "audit", "spy"))
 
 
+def test_a_command_that_fails_takes_the_headline_from_a_running_system_but_not_from_a_crash():
+    def summarise():
+        return " ".join(flow.describe(system.state, EMBEDDED))
+
+    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
+    system.publish("orders.us")
+    system.publish("typo", by="you")
+    assert mentions(summarise(), "typo")
+    system.publish("orders.us")
+    system.publish("another", by="you")
+    assert mentions(summarise(), "typo")  # it is still being read
+    system.publish("orders.eu", "billing")
+    system.kill("billing").publish("later", by="you")
+    assert mentions(summarise(), "billing")
+
+
 def test_headline_names_only_the_latest_exchange():
     system = System()
     system.publish("news", "reader", by="editor")

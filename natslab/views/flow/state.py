@@ -13,6 +13,7 @@ from natslab._util.subjects import matches
 from natslab.drawing.scene import RECENTLY
 from natslab.tape.ledger.records import Ledger
 from natslab.tape.observations.context import remember
+from natslab.tape.observations.observation import is_user
 from natslab.tape.work import Job, Worker
 from natslab.views._consumers import Consumers
 from natslab.views._contract import ViewState
@@ -414,6 +415,8 @@ class State(ViewState, kw_only=True):
             if (old.kind, old.subject) == (news.kind, news.subject) and news.kind == "dropped":
                 news.count, is_urgent = 2, True  # its text no longer changes
             is_urgent |= (old.kind, old.client) == (news.kind, news.client) and news.kind == "overflow"
+            if news.kind in FAILURES and is_user(news.client) and not is_user(old.client):
+                is_urgent |= rank == NOTABLE.get(old.kind)  # whoever types a command looks for its result
             if is_urgent or news.t - old.t >= READING_TIME:
                 self.notice = news
         elif (
