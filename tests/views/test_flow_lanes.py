@@ -109,10 +109,9 @@ def test_a_command_that_fails_takes_the_headline_from_a_running_system_but_not_f
     system.publish("orders.us")
     system.publish("typo", by="you")
     assert mentions(summarise(), "typo")
-    system.publish("orders.us")
+    system.publish("orders.eu", "billing", after=1)  # this does not correct the command
     system.publish("another", by="you")
     assert mentions(summarise(), "typo")  # it is still being read
-    system.publish("orders.eu", "billing")
     system.kill("billing").publish("later", by="you")
     assert mentions(summarise(), "billing")
 

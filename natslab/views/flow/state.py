@@ -405,7 +405,10 @@ class State(ViewState, kw_only=True):
         if self.era - self.notice.era >= NEW_SCENE or self.is_notice_overtaken():
             self.notice = News()
         news.era = self.era
-        news.is_isolated = self.latest.kind not in _TRAFFIC or news.t - self.latest.t >= _QUIET_TIME
+        is_typed = news.kind in FAILURES and is_user(news.client)
+        has_others_failed = is_typed and self.latest.kind in FAILURES and not is_user(self.latest.client)
+        follows_traffic = self.latest.kind in _TRAFFIC or has_others_failed
+        news.is_isolated = not follows_traffic or news.t - self.latest.t >= _QUIET_TIME
         if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
             self.notice.is_isolated = False
         self.latest, old = news, self.notice
@@ -415,7 +418,7 @@ class State(ViewState, kw_only=True):
             if (old.kind, old.subject) == (news.kind, news.subject) and news.kind == "dropped":
                 news.count, is_urgent = 2, True  # its text no longer changes
             is_urgent |= (old.kind, old.client) == (news.kind, news.client) and news.kind == "overflow"
-            if news.kind in FAILURES and is_user(news.client) and not is_user(old.client):
+            if is_typed and not is_user(old.client):
                 is_urgent |= rank == NOTABLE.get(old.kind)  # whoever types a command looks for its result
             if is_urgent or news.t - old.t >= READING_TIME:
                 self.notice = news
