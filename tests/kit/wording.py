@@ -16,7 +16,8 @@ import tempfile
 from natslab.errors import NatslabError
 
 #: pytest resolves the folder, which may be a symbolic link; natslab does not.
-_TEMPORARY = f"(?:{re.escape(os.path.realpath(tempfile.gettempdir()))}|{re.escape(tempfile.gettempdir())})"
+_ROOTS = [tempfile.gettempdir(), os.environ.get("PYTEST_DEBUG_TEMPROOT") or tempfile.gettempdir()]
+_TEMPORARY = f"(?:{'|'.join(map(re.escape, [*map(os.path.realpath, _ROOTS), *_ROOTS]))})"
 _SEP = r"(?:/|\\{1,2})" if os.sep == "\\" else "/"  # repr doubles a backslash
 _TEMPORARY = _TEMPORARY.replace(re.escape(os.sep), _SEP)
 _VOLATILE = [
