@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import socket
+import tempfile
 import time
 from collections.abc import Callable, Iterator
 from pathlib import Path
@@ -360,28 +361,35 @@ def test_stop_leaves_nothing(alive: Callable[[int], bool]) -> None:
             assert probe.connect_ex(("127.0.0.1", port)) != 0
 
 
-def test_a_failed_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+@pytest.fixture
+def short_folder() -> Iterator[Path]:
+    """A temporary folder that leaves room in a Unix socket's path, as `tmp_path` may not."""
+    with tempfile.TemporaryDirectory() as folder:
+        yield Path(folder)
+
+
+def test_a_failed_start_leaves_nothing(short_folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tempfile.tempdir", str(short_folder))
     with pytest.raises(ServerError):
         run(Fleet.start(cluster(3, mappings={"a..b": "c"})))
-    assert list(tmp_path.iterdir()) == []
+    assert list(short_folder.iterdir()) == []
 
 
 def test_start_fails_cleanly_if_the_proxy_cannot_start(
-    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+    short_folder: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     supervisor()
-    monkeypatch.setattr("tempfile.tempdir", str(tmp_path))
+    monkeypatch.setattr("tempfile.tempdir", str(short_folder))
     monkeypatch.setattr("natslab._system.python._CALL_MAIN", "raise SystemExit('no wires today')")
     with pytest.raises(ServerError, match="no wires today"):
         run(Fleet.start(cluster(3)))
-    long = tmp_path / ("a" * 99)
+    long = short_folder / ("a" * 99)
     long.mkdir()
     monkeypatch.setattr("tempfile.tempdir", str(long))
     with pytest.raises(ServerError, match="too long") as e:
         run(Fleet.start(cluster(3)))
     assert "TMPDIR" in e.value.hint
-    assert list(tmp_path.iterdir()) == [long] and not list(long.iterdir())
+    assert list(short_folder.iterdir()) == [long] and not list(long.iterdir())
 
 
 def test_cluster_without_a_proxy_has_no_links(wait_for: WaitFor) -> None:
