@@ -186,7 +186,9 @@ class Factory:
         """Make the archive forget the message IDs of its records, as if its duplicate window had passed."""
         js = self.cloud.jetstream(timeout=TIMEOUT)
         config = (await js.stream_info("ARCHIVE")).config
-        await js.update_stream(config, duplicate_window=0.1)
+        # The server restarts its timer before it stores a new window, so the timer may read the previous one.
+        for window in (0.2, 0.1):
+            await js.update_stream(config, duplicate_window=window)
         await asyncio.sleep(0.5)  # the server removes them in the background
         await js.update_stream(config)
 
