@@ -116,6 +116,18 @@ def test_a_command_that_fails_takes_the_headline_from_a_running_system_but_not_f
     assert mentions(summarise(), "billing")
 
 
+def test_a_typed_message_is_not_numbered_like_the_orders_of_a_running_system():
+    def read_headline():
+        return flow.describe(system.state, EMBEDDED)[0]
+
+    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
+    system.publish("orders.eu", "billing")
+    system.publish("orders.us")
+    assert mentions(read_headline(), "2")
+    system.publish("typo", by="you")
+    assert "your" in read_headline().lower() and not any(map(str.isdigit, read_headline()))
+
+
 def test_headline_names_only_the_latest_exchange():
     system = System()
     system.publish("news", "reader", by="editor")

@@ -118,6 +118,8 @@ def _format_news(news: News, options: Options) -> list[str]:
         headline = "{client} received {message} on {subject}."
     if news.kind == "dropped" and news.count:
         headline = "Several {messages} reached nobody."
+    elif news.kind == "dropped" and is_user(news.client):  # another sender's message may have the same number
+        headline = "Your message reached nobody."
     if news.kind == "dropped" and not options.height:  # with many lanes, the number alone is hard to find
         headline = "Several {messages}" if news.count else "{Message} from {client}"
         headline, news = f"{headline} on {{subject}} reached nobody.", replace(news)
