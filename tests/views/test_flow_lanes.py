@@ -10,6 +10,7 @@ from natslab.playback.player import Player
 from natslab.tape.event import Conn, End, Many, Pub, Recv
 from natslab.tape.tape import Tape
 from natslab.views import flow
+from natslab.views.flow.state import News
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart
 from tests.views.pictures import keyed
@@ -110,22 +111,34 @@ def test_a_command_that_fails_takes_the_headline_from_a_running_system_but_not_f
     system.publish("typo", by="you")
     assert mentions(summarise(), "typo")
     system.publish("orders.eu", "billing", after=1)  # this does not correct the command
+    system.publish("orders.us")
     system.publish("another", by="you")
     assert mentions(summarise(), "typo")  # it is still being read
     system.kill("billing").publish("later", by="you")
     assert mentions(summarise(), "billing")
 
 
-def test_a_typed_message_is_not_numbered_like_the_orders_of_a_running_system():
-    def read_headline():
-        return flow.describe(system.state, EMBEDDED)[0]
-
+@pytest.mark.parametrize("options", [EMBEDDED, flow.Options(noun="order", is_live_system=True)])
+@pytest.mark.parametrize("repeats", [1, 2])
+def test_a_typed_message_is_named_by_its_subject_and_not_as_an_order(options, repeats):
     system = System().connect("billing", "orders.eu").connect("shop").connect("you")
     system.publish("orders.eu", "billing")
     system.publish("orders.us")
-    assert mentions(read_headline(), "2")
+    assert mentions(flow.describe(system.state, options)[0].lower(), "order 2")
+    for _ in range(repeats):
+        system.publish("typo", by="you")
+    headline = flow.describe(system.state, options)[0].lower()
+    assert mentions(headline, "typo") and not re.search(r"order|\d", headline)
+
+
+@pytest.mark.parametrize("kind", ["backlog", "piling", "full"])
+def test_a_running_system_with_a_problem_does_not_correct_a_typed_command(kind):
+    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
+    system.publish("orders.eu", "billing")
+    system.state.report(News(kind, system.state.now))
     system.publish("typo", by="you")
-    assert "your" in read_headline().lower() and not any(map(str.isdigit, read_headline()))
+    system.publish("orders.eu", "billing", after=1)
+    assert mentions(" ".join(flow.describe(system.state, EMBEDDED)), "typo")
 
 
 def test_headline_names_only_the_latest_exchange():

@@ -406,8 +406,8 @@ class State(ViewState, kw_only=True):
             self.notice = News()
         news.era = self.era
         is_typed = news.kind in FAILURES and is_user(news.client)
-        has_others_failed = is_typed and self.latest.kind in FAILURES and not is_user(self.latest.client)
-        follows_traffic = self.latest.kind in _TRAFFIC or has_others_failed
+        are_others_busy = is_typed and self.latest.kind in NOTABLE and not is_user(self.latest.client)
+        follows_traffic = self.latest.kind in _TRAFFIC or are_others_busy
         news.is_isolated = not follows_traffic or news.t - self.latest.t >= _QUIET_TIME
         if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
             self.notice.is_isolated = False

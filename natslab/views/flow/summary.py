@@ -118,10 +118,12 @@ def _format_news(news: News, options: Options) -> list[str]:
         headline = "{client} received {message} on {subject}."
     if news.kind == "dropped" and news.count:
         headline = "Several {messages} reached nobody."
-    elif news.kind == "dropped" and is_user(news.client):  # another sender's message may have the same number
-        headline = "Your message reached nobody."
-    if news.kind == "dropped" and not options.height:  # with many lanes, the number alone is hard to find
+    is_typed = is_user(news.client) and options.noun != DEFAULTS.noun  # a typed message is not an order
+    # With many lanes, the number alone is hard to find.
+    if news.kind == "dropped" and (is_typed or not options.height):
         headline = "Several {messages}" if news.count else "{Message} from {client}"
+        if is_typed:
+            headline = "Several messages" if news.count else "Your message"
         headline, news = f"{headline} on {{subject}} reached nobody.", replace(news)
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     message = name_message(options, news.number)
