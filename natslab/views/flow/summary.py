@@ -116,16 +116,17 @@ def _format_news(news: News, options: Options) -> list[str]:
     words, headline, note = _TEXTS[news.kind]
     if news.kind == "received" and not news.other:
         headline = "{client} received {message} on {subject}."
-    if news.kind == "dropped" and news.count:
-        headline = "Several {messages} reached nobody."
     is_typed = is_user(news.client) and options.noun != DEFAULTS.noun  # a typed message is not an order
     # With many lanes, the number alone is hard to find.
     if news.kind == "dropped" and (is_typed or not options.height):
-        headline = "Several {messages}" if news.count else "{Message} from {client}"
         if is_typed:
-            headline = "Several messages" if news.count else "Your message"
-        headline, news = f"{headline} on {{subject}} reached nobody.", replace(news)
+            what = "Several messages" if news.count else "Your message"
+        else:
+            what = "Several {messages}" if news.count else "{Message} from {client}"
+        headline, news = f"{what} on {{subject}} reached nobody.", replace(news)
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
+    elif news.kind == "dropped" and news.count:
+        headline = "Several {messages} reached nobody."
     message = name_message(options, news.number)
     held = message if news.count == 1 else pluralize(news.count, options.noun)
     subject, topic = short_name(news.subject, 30), short_name(news.topic, 30)
