@@ -10,10 +10,12 @@ from natslab.playback.player import Player
 from natslab.tape.event import Conn, End, Many, Pub, Recv
 from natslab.tape.tape import Tape
 from natslab.views import flow
-from natslab.views.flow.state import News
+from natslab.views.flow.state import NOTABLE, News
 from tests.kit.wording import mentions
 from tests.views.flows import EMBEDDED, System, assert_apart
 from tests.views.pictures import keyed
+
+RUNNING = [EMBEDDED, flow.Options(noun="order", is_live_system=True)]
 
 
 def read_counts(scene):
@@ -102,23 +104,73 @@ def test_headline_of_a_running_system_returns_to_its_wiring_after_a_command():
     assert not any(name in headline for name in ("you", "audit", "spy"))
 
 
-def test_a_command_that_fails_takes_the_headline_from_a_running_system_but_not_from_a_crash():
-    def summarise():
-        return " ".join(flow.describe(system.state, EMBEDDED))
+def summarise(system, options):
+    return " ".join(flow.describe(system.state, options))
+
+
+@pytest.mark.parametrize("options", RUNNING)
+@pytest.mark.parametrize("kind", [kind for kind in NOTABLE if kind != "crashed"])
+def test_a_failed_command_has_the_headline_of_a_running_system_while_it_is_read(options, kind):
+    def send_order(after):
+        system.publish("orders.eu", "billing", after=after)
+        system.state.report(News(kind, system.state.now, "billing"))
 
     system = System().connect("billing", "orders.eu").connect("shop").connect("you")
-    system.publish("orders.us")
+    send_order(1)
     system.publish("typo", by="you")
-    assert mentions(summarise(), "typo")
-    system.publish("orders.eu", "billing", after=1)  # this does not correct the command
-    system.publish("orders.us")
-    system.publish("another", by="you")
-    assert mentions(summarise(), "typo")  # it is still being read
-    system.kill("billing").publish("later", by="you")
-    assert mentions(summarise(), "billing")
+    for _ in range(4):
+        send_order(1)
+        assert mentions(summarise(system, options), "typo")
+    send_order(5)
+    assert "typo" not in summarise(system, options)
 
 
-@pytest.mark.parametrize("options", [EMBEDDED, flow.Options(noun="order", is_live_system=True)])
+@pytest.mark.parametrize("options", RUNNING)
+def test_a_failed_command_yields_to_the_next_command_and_to_a_later_crash(options):
+    system = System().connect("billing", "orders.eu", "q").connect("audit", "orders.eu", works=True)
+    system.publish("orders.eu", "billing", "audit")
+    assert system.state.notice.kind == "outsider"
+    for subject in ("typo", "another"):
+        system.publish(subject, by="you")
+        assert mentions(summarise(system, options), subject)
+    system.publish("orders.eu", "billing", "audit", by="you")
+    assert "another" not in summarise(system, options)
+    system.publish("typo", by="you")
+    assert mentions(summarise(system.kill("billing"), options), "billing", "crashed")
+    system.publish("later", by="you")
+    assert mentions(summarise(system, options), "later")
+
+
+@pytest.mark.parametrize("options", RUNNING)
+def test_a_failed_command_stays_in_a_paused_system_until_it_is_corrected(options):
+    system = System().connect("billing", "orders.eu").connect("you", "price")
+    system.publish("orders.eu", "billing")
+    system.publish("typo", by="you")
+    assert mentions(summarise(system.add(Conn(client="late", no=1), after=6), options), "typo")
+    system.publish("typo", by="you")
+    system.publish("price", "you", reply="_INBOX.x")
+    system.add(Pub(id="c/2/1", client="you", subject="_INBOX.x"))  # a reply is no new command
+    assert mentions(summarise(system, options), "typo")
+    system.publish("orders.eu", "billing", by="you")
+    assert "typo" not in summarise(system, options)
+
+
+def test_a_failed_command_has_no_headline_in_a_view_of_another_subject():
+    system = System("orders.eu")
+    system.publish("orders.eu", "billing")
+    system.publish("typo", by="you")
+    assert "typo" not in summarise(system, EMBEDDED)
+
+
+def test_a_failed_command_in_a_notebook_yields_to_a_program_that_succeeds():
+    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
+    system.publish("typo", by="you")
+    assert mentions(flow.describe(system.state)[0], "typo", "nobody")
+    system.publish("orders.eu", "billing", after=1)
+    assert mentions(flow.describe(system.state)[0], "shop", "billing")
+
+
+@pytest.mark.parametrize("options", RUNNING)
 @pytest.mark.parametrize("repeats", [1, 2])
 def test_a_typed_message_is_named_by_its_subject_and_not_as_an_order(options, repeats):
     system = System().connect("billing", "orders.eu").connect("shop").connect("you")
@@ -129,16 +181,6 @@ def test_a_typed_message_is_named_by_its_subject_and_not_as_an_order(options, re
         system.publish("typo", by="you")
     headline = flow.describe(system.state, options)[0].lower()
     assert mentions(headline, "typo") and not re.search(r"order|\d", headline)
-
-
-@pytest.mark.parametrize("kind", ["backlog", "piling", "full"])
-def test_a_running_system_with_a_problem_does_not_correct_a_typed_command(kind):
-    system = System().connect("billing", "orders.eu").connect("shop").connect("you")
-    system.publish("orders.eu", "billing")
-    system.state.report(News(kind, system.state.now))
-    system.publish("typo", by="you")
-    system.publish("orders.eu", "billing", after=1)
-    assert mentions(" ".join(flow.describe(system.state, EMBEDDED)), "typo")
 
 
 def test_headline_names_only_the_latest_exchange():

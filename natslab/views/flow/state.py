@@ -75,6 +75,11 @@ class Options(msgspec.Struct, frozen=True):
         has_slots = any((*self.client_slot, *self.server_slot, self.add_slot))
         return bool(self.height or has_slots or self.merge_receivers)
 
+    @property
+    def has_steady_traffic(self) -> bool:
+        """Whether the page shows a system that sends messages by itself."""
+        return bool(self.height or self.is_live_system)
+
 
 DEFAULTS = Options()
 
@@ -317,6 +322,11 @@ class News(msgspec.Struct, omit_defaults=True):
     era: int = 0
     is_isolated: bool = False  # no other traffic surrounded it, as when commands are typed
 
+    @property
+    def is_failed_command(self) -> bool:
+        """Whether it is about a message that the user typed, and that has failed."""
+        return self.kind in FAILURES and is_user(self.client)
+
 
 class State(ViewState, kw_only=True):
     """A lab as a system; `of` selects streams, buckets, subjects or clients."""
@@ -337,6 +347,7 @@ class State(ViewState, kw_only=True):
     is_partial: bool = False  # set by the player: the tape has discarded events that are not counted
     latest: News = msgspec.field(default_factory=News)
     notice: News = msgspec.field(default_factory=News)
+    failed_command: News | None = None  # about the user's latest message, if that has failed
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     raft: RaftState = msgspec.field(default_factory=RaftState)
@@ -373,6 +384,8 @@ class State(ViewState, kw_only=True):
 
     def add_message(self, message: Message) -> None:
         """Remember a message. A burst stays for a second, because its receipts may come after its end."""
+        if is_user(message.client) and not message.answers:
+            self.failed_command = None
         self.messages[message.id] = message
         while len(self.messages) > MAX_MESSAGES:
             oldest = next(iter(self.messages.values()))
@@ -405,10 +418,9 @@ class State(ViewState, kw_only=True):
         if self.era - self.notice.era >= NEW_SCENE or self.is_notice_overtaken():
             self.notice = News()
         news.era = self.era
-        is_typed = news.kind in FAILURES and is_user(news.client)
-        are_others_busy = is_typed and self.latest.kind in NOTABLE and not is_user(self.latest.client)
-        follows_traffic = self.latest.kind in _TRAFFIC or are_others_busy
-        news.is_isolated = not follows_traffic or news.t - self.latest.t >= _QUIET_TIME
+        if news.is_failed_command:
+            self.failed_command = news
+        news.is_isolated = self.latest.kind not in _TRAFFIC or news.t - self.latest.t >= _QUIET_TIME
         if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
             self.notice.is_isolated = False
         self.latest, old = news, self.notice
@@ -418,8 +430,6 @@ class State(ViewState, kw_only=True):
             if (old.kind, old.subject) == (news.kind, news.subject) and news.kind == "dropped":
                 news.count, is_urgent = 2, True  # its text no longer changes
             is_urgent |= (old.kind, old.client) == (news.kind, news.client) and news.kind == "overflow"
-            if is_typed and not is_user(old.client):
-                is_urgent |= rank == NOTABLE.get(old.kind)  # whoever types a command looks for its result
             if is_urgent or news.t - old.t >= READING_TIME:
                 self.notice = news
         elif (

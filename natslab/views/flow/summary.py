@@ -197,7 +197,7 @@ def _choose_text(state: State, options: Options) -> tuple[str, str]:
             return _describe_blocked(state, options, group)
         if group and (stranded := _describe_stranded(state, channel, group)):
             return stranded, "A client stays with its server for as long as that connection works."
-    if notice := _find_notice(state, options):
+    if notice := _find_failed_command(state, options) or _find_notice(state, options):
         _, headline, note = _format_news(notice, options)
         return headline, _describe_stalled(state) or note
     headline, note = _describe_traffic(state, options, channels)
@@ -217,6 +217,15 @@ def find_featured(state: State) -> list[Channel]:
     return featured if any(channel.name == state.latest.subject for channel in featured) else []
 
 
+def _find_failed_command(state: State, options: Options) -> News | None:
+    """Return a typed command's recent failure, which only a later crash outranks in a running system."""
+    news = state.failed_command
+    if news is None or not options.has_steady_traffic or state.latest.t - news.t >= READING_TIME:
+        return None
+    is_outranked = state.notice.kind == "crashed" and state.notice.t > news.t
+    return news if _is_shown(state, news) and not is_outranked else None
+
+
 def _find_notice(state: State, options: Options) -> News | None:
     """Return the notable news for the headline; None if there is none that is recent and still true."""
     notice: News | None = state.notice
@@ -225,6 +234,8 @@ def _find_notice(state: State, options: Options) -> News | None:
     elif state.notice.kind == "outsider" and options.is_live_system:
         # It is part of such a system's design, and would be the headline for as long as messages flow.
         notice = _find_longest_queue(state, state.notice, PILE)
+    elif state.notice.is_failed_command and options.has_steady_traffic:
+        return None  # the user may have typed another command since
     return notice if notice and _is_current(state, notice) and _is_shown(state, notice) else None
 
 
@@ -338,7 +349,7 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
     headline, details = describe_exchange(options, exchange)
-    if options.height or options.is_live_system:
+    if options.has_steady_traffic:
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
         return _describe_wiring(state, options, channels) or headline, note
