@@ -7,7 +7,7 @@ import pytest
 from natslab.drawing.scene import NARROW
 from natslab.drawing.shapes import path_points
 from natslab.playback.player import Player
-from natslab.tape.event import Conn, End, Many, Pub, Recv
+from natslab.tape.event import Conn, End, Many, Pub, Recv, Server
 from natslab.tape.tape import Tape
 from natslab.views import flow
 from natslab.views.flow.state import NOTABLE, News
@@ -121,7 +121,7 @@ def test_a_failed_command_has_the_headline_of_a_running_system_while_it_is_read(
     for _ in range(4):
         send_order(1)
         assert mentions(summarise(system, options), "typo")
-    send_order(5)
+    send_order(1.5)
     assert "typo" not in summarise(system, options)
 
 
@@ -137,8 +137,30 @@ def test_a_failed_command_yields_to_the_next_command_and_to_a_later_crash(option
     assert "another" not in summarise(system, options)
     system.publish("typo", by="you")
     assert mentions(summarise(system.kill("billing"), options), "billing", "crashed")
-    system.publish("later", by="you")
+    assert "typo" not in summarise(system.connect("billing"), options)
+    system.kill("billing").publish("later", by="you")
     assert mentions(summarise(system, options), "later")
+
+
+@pytest.mark.parametrize(
+    "event", [Server(name="n2", state="down"), Many(way="pub", client="you", subject="orders.eu", count=99)]
+)
+def test_a_failed_command_yields_to_a_change_of_a_server_and_to_a_fast_command(event):
+    system = System().server("n1", "up").server("n2", "up")
+    system.publish("orders.eu", "billing")
+    system.publish("typo", by="you")
+    system.add(Many(way="pub", client="shop", subject="orders.eu", count=99))
+    assert mentions(summarise(system, EMBEDDED), "typo")
+    assert "typo" not in summarise(system.add(event), EMBEDDED)
+
+
+@pytest.mark.parametrize("outcome", ["refused", "timeout", "no responders"])
+def test_a_typed_request_that_fails_is_not_called_an_order(outcome):
+    system = System()
+    system.publish("orders.eu", "billing")
+    system.add(Pub(id="c/2/1", client="you", subject="price", reply="_INBOX.x"))
+    text = summarise(system.add(End(of="request", id="c/2/1", outcome=outcome)), EMBEDDED)
+    assert mentions(text, "price") and not re.search(r"order|\d", text)
 
 
 @pytest.mark.parametrize("options", RUNNING)

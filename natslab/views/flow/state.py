@@ -48,6 +48,7 @@ class Options(msgspec.Struct, frozen=True):
     ----------
     noun: the word for a message.
     height: a constant height of the wide scene, as long as its parts fit; 0 for as high as needed.
+        Like `is_live_system`, it also chooses headlines that suit steady traffic.
     client_slot: the width and height to keep free in each receiver, as the rect `slot/client/NAME`.
     server_slot: the same in each of up to three servers, as `slot/server/NAME`.
     add_slot: whether to keep a row below the receivers, as `slot/add`, if it fits.
@@ -347,7 +348,7 @@ class State(ViewState, kw_only=True):
     is_partial: bool = False  # set by the player: the tape has discarded events that are not counted
     latest: News = msgspec.field(default_factory=News)
     notice: News = msgspec.field(default_factory=News)
-    failed_command: News | None = None  # about the user's latest message, if that has failed
+    failed_command: News | None = None  # until the user's next message, a crash or a server's change
     consumers: Consumers = msgspec.field(default_factory=Consumers)
     unobserved: Unobserved = msgspec.field(default_factory=Unobserved)
     raft: RaftState = msgspec.field(default_factory=RaftState)
@@ -382,10 +383,14 @@ class State(ViewState, kw_only=True):
         client.era = self.era
         return client
 
+    def begin_publish(self, name: str) -> None:
+        """Record that a client publishes, which outdates its failed command if it is the user's."""
+        self.ensure_sender(name)
+        if is_user(name):
+            self.failed_command = None
+
     def add_message(self, message: Message) -> None:
         """Remember a message. A burst stays for a second, because its receipts may come after its end."""
-        if is_user(message.client) and not message.answers:
-            self.failed_command = None
         self.messages[message.id] = message
         while len(self.messages) > MAX_MESSAGES:
             oldest = next(iter(self.messages.values()))
@@ -420,6 +425,8 @@ class State(ViewState, kw_only=True):
         news.era = self.era
         if news.is_failed_command:
             self.failed_command = news
+        elif news.kind in ("crashed", "server"):
+            self.failed_command = None
         news.is_isolated = self.latest.kind not in _TRAFFIC or news.t - self.latest.t >= _QUIET_TIME
         if news.kind in _TRAFFIC and news.t - self.notice.t <= _SAME_BURST:
             self.notice.is_isolated = False

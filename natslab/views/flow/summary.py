@@ -116,13 +116,12 @@ def _format_news(news: News, options: Options) -> list[str]:
     words, headline, note = _TEXTS[news.kind]
     if news.kind == "received" and not news.other:
         headline = "{client} received {message} on {subject}."
-    is_typed = is_user(news.client) and options.noun != DEFAULTS.noun  # a typed message is not an order
+    if is_typed := news.is_failed_command and options.noun != DEFAULTS.noun:
+        options, news = DEFAULTS, replace(news, number=0)  # a typed message is not one of the orders
     # With many lanes, the number alone is hard to find.
-    if news.kind == "dropped" and (is_typed or not options.height):
-        if is_typed:
-            what = "Several messages" if news.count else "Your message"
-        else:
-            what = "Several {messages}" if news.count else "{Message} from {client}"
+    if news.kind == "dropped" and not options.height:
+        what = "Several {messages}" if news.count else "{Message} from {client}"
+        what = "Your message" if is_typed else what
         headline, news = f"{what} on {{subject}} reached nobody.", replace(news)
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     elif news.kind == "dropped" and news.count:
@@ -218,12 +217,11 @@ def find_featured(state: State) -> list[Channel]:
 
 
 def _find_failed_command(state: State, options: Options) -> News | None:
-    """Return a typed command's recent failure, which only a later crash outranks in a running system."""
+    """Return a typed command's recent failure, which outranks the notices of a running system."""
     news = state.failed_command
-    if news is None or not options.has_steady_traffic or state.latest.t - news.t >= READING_TIME:
+    if news is None or not options.has_steady_traffic:
         return None
-    is_outranked = state.notice.kind == "crashed" and state.notice.t > news.t
-    return news if _is_shown(state, news) and not is_outranked else None
+    return news if state.latest.t - news.t < READING_TIME and _is_shown(state, news) else None
 
 
 def _find_notice(state: State, options: Options) -> News | None:

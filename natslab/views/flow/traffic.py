@@ -67,7 +67,7 @@ def on_publish(state: State, event: Pub) -> None:
     )
     message.checksum = zlib.crc32(event.payload)
     state.add_message(message)
-    state.ensure_sender(event.client)
+    state.begin_publish(event.client)
     if stream := find_stream(state, event.client, subject):
         _send_to_stream(state, message, stream)
         return
@@ -321,7 +321,7 @@ def on_many(state: State, event: Many) -> None:
     if is_plumbing(state, event.subject):
         return
     if event.way == "pub":
-        state.ensure_sender(event.client)
+        state.begin_publish(event.client)
         stream = find_stream(state, event.client, event.subject)
         key = "" if stream else ensure_subject(state, event.client, event.subject)
         _count_sent(
