@@ -202,7 +202,16 @@ def test_a_typed_message_is_named_by_its_subject_and_not_as_an_order(options, re
     for _ in range(repeats):
         system.publish("typo", by="you")
     headline = flow.describe(system.state, options)[0].lower()
-    assert mentions(headline, "typo") and not re.search(r"order|\d", headline)
+    assert mentions(headline, "your", "typo") and not re.search(r"order|\d", headline)
+
+
+@pytest.mark.parametrize("options", RUNNING)
+@pytest.mark.parametrize(("sender", "noun"), [("you", "message"), ("till", "order")])
+def test_only_a_program_sends_orders_while_the_shop_is_quiet(options, sender, noun):
+    system = System().server("n1", "up").server("n2", "up")
+    system.publish("shop.eu", "billing")
+    system.publish("typo", by=sender, after=6)
+    assert mentions(flow.describe(system.server("n2", "down").state, options)[0], "typo", noun)
 
 
 def test_headline_names_only_the_latest_exchange():

@@ -346,7 +346,8 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         return (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} {seen}.", "")
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
-    headline, details = describe_exchange(options, exchange)
+    is_typed = {is_user(name) for channel in exchange for name in channel.senders} == {True}
+    headline, details = describe_exchange(DEFAULTS if is_typed else options, exchange)
     if options.has_steady_traffic:
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
