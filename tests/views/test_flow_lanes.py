@@ -177,10 +177,11 @@ def test_a_failed_command_stays_in_a_paused_system_until_it_is_corrected(options
     assert "typo" not in summarise(system, options)
 
 
-def test_a_failed_command_has_no_headline_in_a_view_of_another_subject():
-    system = System("orders.eu")
-    system.publish("orders.eu", "billing")
+@pytest.mark.parametrize("argument", ["orders.eu", "since=1"])
+def test_a_failed_command_has_no_headline_in_a_view_of_another_subject_or_period(argument):
+    system = System(argument)
     system.publish("typo", by="you")
+    system.publish("orders.eu", "billing", after=2)
     assert "typo" not in summarise(system, EMBEDDED)
 
 
@@ -212,6 +213,14 @@ def test_only_a_program_sends_orders_while_the_shop_is_quiet(options, sender, no
     system.publish("shop.eu", "billing")
     system.publish("typo", by=sender, after=6)
     assert mentions(flow.describe(system.server("n2", "down").state, options)[0], "typo", noun)
+
+
+@pytest.mark.parametrize("options", RUNNING)
+@pytest.mark.parametrize(("sender", "noun"), [("you", "Messages"), ("shop", "Orders")])
+def test_only_a_program_is_the_source_of_orders_in_the_wiring(options, sender, noun):
+    system = System().connect("spy", "notes")
+    system.publish("notes", "spy", by=sender)
+    assert mentions(flow.describe(system.state, options)[0], noun, sender, "spy")
 
 
 def test_headline_names_only_the_latest_exchange():

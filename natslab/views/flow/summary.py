@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+
 from msgspec.structs import replace
 
 from natslab._util.subjects import overlaps
@@ -111,13 +113,18 @@ _NOTES = {
 }
 
 
+def _choose_noun(options: Options, senders: Iterable[str]) -> Options:
+    """Return the options for a sentence about these senders: what the user types is not an order."""
+    return DEFAULTS if set(map(is_user, senders)) == {True} else options
+
+
 def _format_news(news: News, options: Options) -> list[str]:
     """Return the step's words, the headline and the note."""
     words, headline, note = _TEXTS[news.kind]
     if news.kind == "received" and not news.other:
         headline = "{client} received {message} on {subject}."
-    if is_typed := news.is_failed_command and options.noun != DEFAULTS.noun:
-        options, news = DEFAULTS, replace(news, number=0)  # a typed message is not one of the orders
+    if is_typed := news.is_failed_command and options.has_steady_traffic:
+        options, news = DEFAULTS, replace(news, number=0)  # its number would be mistaken for an order's
     # With many lanes, the number alone is hard to find.
     if news.kind == "dropped" and not options.height:
         what = "Several {messages}" if news.count else "{Message} from {client}"
@@ -346,8 +353,8 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         return (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} {seen}.", "")
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
-    is_typed = {is_user(name) for channel in exchange for name in channel.senders} == {True}
-    headline, details = describe_exchange(DEFAULTS if is_typed else options, exchange)
+    senders = (name for channel in exchange for name in channel.senders)
+    headline, details = describe_exchange(_choose_noun(options, senders), exchange)
     if options.has_steady_traffic:
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
@@ -395,7 +402,8 @@ def _describe_wiring(state: State, options: Options, channels: list[Channel]) ->
     if len(senders) != 1 or not receivers:
         return ""
     through = f" through {short_name(channels[0].label)}" * ([c.kind for c in channels] == ["stream"])
-    return f"{options.noun.capitalize()}s flow from {_name_all(senders)}{through} to {_name_all(receivers)}."
+    noun = _choose_noun(options, [senders[0].name]).noun
+    return f"{noun.capitalize()}s flow from {_name_all(senders)}{through} to {_name_all(receivers)}."
 
 
 def table(state: State) -> Table:
