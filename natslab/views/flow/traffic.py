@@ -89,7 +89,7 @@ def reset_counts(state: State) -> None:
         client.missed = client.discarded = 0
         client.interests = {key: each for key, each in client.interests.items() if each.is_open}
     state.messages, state.trips, state.retired, state.numbered = {}, {}, {}, 0
-    state.latest, state.notice, state.failed_command = News(), News(), None
+    state.latest, state.notice = News(), News()
 
 
 def _ensure_edge(state: State, channel: Channel, edges: dict[str, Edge], client: str) -> Edge:
