@@ -128,7 +128,7 @@ def _format_news(news: News, options: Options) -> list[str]:
     # With many lanes, the number alone is hard to find.
     if news.kind == "dropped" and not options.height:
         what = "Several {messages}" if news.count else "{Message} from {client}"
-        what = "Your message" if is_typed else what
+        what = "Your last message" if is_typed else what
         headline, news = f"{what} on {{subject}} reached nobody.", replace(news)
         note, news.detail = "" if news.detail else "No subscription matched at that moment.", ""
     elif news.kind == "dropped" and news.count:
