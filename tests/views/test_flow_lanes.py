@@ -177,7 +177,7 @@ def test_a_failed_command_stays_in_a_paused_system_until_it_is_corrected(options
     assert "typo" not in summarise(system, options)
 
 
-@pytest.mark.parametrize("argument", ["orders.eu", "since=1"])
+@pytest.mark.parametrize("argument", ["orders.eu", "since=2"])
 def test_a_failed_command_has_no_headline_in_a_view_of_another_subject_or_period(argument):
     system = System(argument)
     system.publish("typo", by="you")
