@@ -55,9 +55,17 @@ def describe_unused(crew: Crew, ledger: Ledger, streams: dict[str, list[str]]) -
     read, consumers = [(worker.stream, worker.consumer) for worker in workers], _list_consumers(ledger)
     for _, name in (each for each in consumers if each not in read):
         return f"Nobody reads the consumer {one_line(name, 40)} yet. The menus below the chart offer it."
-    if streams and not consumers and not any(worker.consumer for worker in workers):
-        return f"Nobody reads {one_line(next(iter(streams)), 40)} yet: a stream is read through a consumer."
+    stream = _find_order_stream(streams)
+    if stream and not consumers and not any(worker.consumer for worker in workers):
+        return f"Nobody reads {one_line(stream, 40)} yet: a stream is read through a consumer."
     return ""
+
+
+def _find_order_stream(streams: dict[str, list[str]]) -> str:
+    """Return the name of the stream that stores the orders; "" if there is none."""
+    return next(
+        (name for name, subjects in streams.items() if any(matches(s, SUBJECT) for s in subjects)), ""
+    )
 
 
 def _list_consumers(ledger: Ledger) -> list[tuple[str, str]]:
@@ -67,9 +75,7 @@ def _list_consumers(ledger: Ledger) -> list[tuple[str, str]]:
 
 def _list_fills(ledger: Ledger, streams: dict[str, list[str]]) -> list[Action]:
     """Return the button that adds a stream or, once one stores the orders, the one that adds a consumer."""
-    stream = next(
-        (name for name, subjects in streams.items() if any(matches(s, SUBJECT) for s in subjects)), ""
-    )
+    stream = _find_order_stream(streams)
     if not stream:
         return [make_fill("+ Add a stream", f"nats stream add {STREAM} --subjects 'orders.>' --defaults")]
     names = itertools.chain((GROUP, BILLING), (f"consumer-{n}" for n in itertools.count(3)))

@@ -157,6 +157,16 @@ def test_a_short_stall_as_billing_leaves_neither_fails_a_good_design_nor_hides_a
         assert (row.state == "passed" or row.verdict == STALLED) if is_good else row.state == "failed", row
 
 
+def test_the_advice_to_add_a_consumer_is_about_the_stream_of_the_orders():
+    with playing(5) as playground:
+        build(playground, ["nats kv add PRICES", "nats stream add AUDIT --subjects audit --defaults", STREAM])
+        wait(playground, lambda: "fill/consumer" in get_controls(playground))
+        assert "ORDERS" in playground.build_panel().sale.advice
+        build(playground, ["nats stream rm ORDERS -f"])
+        wait(playground, lambda: "fill/stream" in get_controls(playground))
+        assert not playground.build_panel().sale.advice
+
+
 def test_clicks_build_a_design_whose_notebook_runs(tmp_path):
     with playing(5) as playground:
         for key, word in (("stream", "ORDERS"), ("consumer", "packers"), ("consumer", "billing")):
