@@ -48,7 +48,7 @@ def list_design_actions(crew: Crew, ledger: Ledger, streams: dict[str, list[str]
 
 
 def describe_unused(crew: Crew, ledger: Ledger, streams: dict[str, list[str]]) -> str:
-    """Return a sentence about a stream or consumer that no worker reads yet; "" if there is none."""
+    """Return a sentence about a consumer, or the orders' stream, that no worker reads yet, or ""."""
     workers = [_find_worker(crew, team) for team in (GROUP, BILLING)]
     if all(worker.consumer for worker in workers):
         return ""
