@@ -216,11 +216,22 @@ def test_only_a_program_sends_orders_while_the_shop_is_quiet(options, sender, no
 
 
 @pytest.mark.parametrize("options", RUNNING)
-@pytest.mark.parametrize(("sender", "noun"), [("you", "Messages"), ("shop", "Orders")])
-def test_only_a_program_is_the_source_of_orders_in_the_wiring(options, sender, noun):
-    system = System().connect("spy", "notes")
-    system.publish("notes", "spy", by=sender)
-    assert mentions(flow.describe(system.state, options)[0], noun, sender, "spy")
+@pytest.mark.parametrize("receivers", [[], ["spy"]])
+def test_a_message_typed_on_the_subject_of_the_shop_is_not_an_order(options, receivers):
+    system = System().connect("shop").connect("you")
+    system.publish("notes", *receivers)
+    system.connect("spy", "notes").publish("notes", "spy", by="you", after=1)
+    headline = flow.describe(system.state, options)[0].lower()
+    assert mentions(headline, "you", "spy") and "order" not in headline
+
+
+@pytest.mark.parametrize("options", RUNNING)
+def test_the_user_does_not_take_the_place_of_a_disconnected_shop_in_the_wiring(options):
+    system = System().connect("billing", "shop.eu").connect("spy", "notes").connect("shop")
+    system.publish("shop.eu", "billing")
+    system.add(Conn(client="shop", no=1, state="lost")).publish("notes", "spy", by="you", after=6)
+    headline = flow.describe(system.state, options)[0].lower()
+    assert mentions(headline, "you", "spy") and not re.search("order|billing", headline)
 
 
 def test_headline_names_only_the_latest_exchange():

@@ -67,6 +67,8 @@ def describe_exchange(options: Options, channels: list[Channel]) -> tuple[str, s
     senders, total = _list_clients(sent), sum(edge.count for edges in sent for edge in edges.values())
     if all(c.requests == c.sent > 0 for c in channels):
         options = Options("request")
+    elif "you" in senders:
+        options = Options()  # a typed message is not an order
     subjects = list(
         dict.fromkeys("other subjects" if c.name == ">" else format_sent(c.name) for c in channels)
     )

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
-
 from msgspec.structs import replace
 
 from natslab._util.subjects import overlaps
@@ -111,11 +109,6 @@ _NOTES = {
     ("dropped", "unexplained"): "The subject was {subject}.",
     ("no responders", "unexplained"): "It was sent to {subject}.",
 }
-
-
-def _choose_noun(options: Options, senders: Iterable[str]) -> Options:
-    """Return the options for a sentence about these senders: what the user types is not an order."""
-    return DEFAULTS if set(map(is_user, senders)) == {True} else options
 
 
 def _format_news(news: News, options: Options) -> list[str]:
@@ -353,8 +346,7 @@ def _describe_traffic(state: State, options: Options, channels: list[Channel]) -
         return (note, REMEDY) if note else (f"No {'matching ' * bool(state.of)}{plural} {seen}.", "")
     if (state.of or state.since) and not any(has_unknown_sender(state, channel) for channel in channels):
         note = note if state.unobserved.clients.keys() & state.of else ""
-    senders = (name for channel in exchange for name in channel.senders)
-    headline, details = describe_exchange(_choose_noun(options, senders), exchange)
+    headline, details = describe_exchange(options, exchange)
     if options.has_steady_traffic:
         if away := _name_all([c for c in state.clients.values() if c.status and c.missed and c._patterns]):
             note = f"Core NATS keeps no {plural} for a subscriber that is away, like {away}."
@@ -399,11 +391,10 @@ def _describe_wiring(state: State, options: Options, channels: list[Channel]) ->
         for client in state.clients.values()
         if any(_is_reading(state, client, c) and _has_share(client, c, options) for c in channels)
     ]
-    if len(senders) != 1 or not receivers:
+    if len(senders) != 1 or is_user(senders[0].name) or not receivers:
         return ""
     through = f" through {short_name(channels[0].label)}" * ([c.kind for c in channels] == ["stream"])
-    noun = _choose_noun(options, [senders[0].name]).noun
-    return f"{noun.capitalize()}s flow from {_name_all(senders)}{through} to {_name_all(receivers)}."
+    return f"{options.noun.capitalize()}s flow from {_name_all(senders)}{through} to {_name_all(receivers)}."
 
 
 def table(state: State) -> Table:
