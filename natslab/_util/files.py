@@ -199,6 +199,12 @@ def append_line(path: Path, line: str, header: str = "") -> None:
             raise
 
 
+def is_stream(path: Path) -> bool:
+    """Return whether `path` is a device, a pipe or an open descriptor, which a write only appends to."""
+    is_special = os.path.exists(path) and not os.path.isfile(path) and not os.path.isdir(path)
+    return is_special or bool(_DESCRIPTOR.match(str(path)))
+
+
 def is_temporary(path: Path) -> bool:
     """Return whether `path` is named like the temporary file of a running or killed write."""
     return path.name.startswith(".") and path.name.endswith(_TEMP_SUFFIX)

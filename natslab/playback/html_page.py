@@ -21,7 +21,8 @@ from typing import Any
 import msgspec
 
 from natslab import frontend
-from natslab._util.files import rewriting, write_atomic
+from natslab._util.files import write_atomic
+from natslab._util.generated import check_outputs, writing_output
 from natslab._util.text import join_names
 from natslab.drawing.scene import NARROW
 from natslab.drawing.svg import STATIC, to_svg
@@ -433,12 +434,15 @@ def export(
     opened: list[Player],
     player_of: Callable[..., Player],
     chosen: list[str | tuple[str, ...]] | None,
+    force: bool = False,
 ) -> Path:
     """Write an HTML page of the `chosen` views of `tape`, or if None the `opened` ones; return its path.
 
     `player_of(name, *filters)` returns a chosen view's player. Raises LabError if there is nothing to show or
-    the page cannot be written.
+    the page cannot be written. `force` is as in `may_replace`.
     """
+    target = Path(path)
+    check_outputs(target, force=force)
     players = opened
     if chosen is not None:
         players = [player_of(*([key] if isinstance(key, str) else key)) for key in chosen]
@@ -447,9 +451,8 @@ def export(
             "There is nothing to export because no view has been opened.",
             "Name the views to export, for example: %natslab export page.html routing",
         )
-    target = Path(path)
     try:
-        with rewriting(target) as out:
+        with writing_output(target, force=force) as out:
             page_data, figures = PageData(), []
             for player in players:
                 svg = to_svg(player.scene(mode="paused"), patterns=True)

@@ -9,6 +9,7 @@ from types import TracebackType
 from typing import TYPE_CHECKING
 
 from natslab._util.files import describe_lines
+from natslab._util.generated import check_outputs
 from natslab.errors import CommandError, LabError
 from natslab.tape.event import Event
 from natslab.tape.tape import Tape
@@ -60,22 +61,27 @@ class Recording:
             self._views[key] = View(self.tape, name, of)
         return self._views[key]
 
-    def save(self, path: str | Path) -> Path:
-        """Write the tape to the file `path` for `natslab.open`, and return the path. Raises LabError."""
-        return self.tape.save(path)
+    def save(self, path: str | Path, *, force: bool = False) -> Path:
+        """Write the tape to the file `path` for `natslab.open`, and return the path. Raises LabError.
 
-    def export(self, path: str | Path, views: list[str | tuple[str, ...]] | None = None) -> Path:
+        A file that natslab did not write, or that has changed, is replaced only with `force`.
+        """
+        return self.tape.save(path, force=force)
+
+    def export(
+        self, path: str | Path, views: list[str | tuple[str, ...]] | None = None, *, force: bool = False
+    ) -> Path:
         """Write an HTML page on which views can be replayed without a kernel or network, and return its path.
 
         Each of `views` is a name, or a tuple of a name and filters; by default the views opened so far.
-        Raises LabError if there are none, or if the file cannot be written.
+        Raises LabError if there are none, or if the file cannot be written. `force` is as in `save`.
 
         >>> page = recording.export("orders.html", ["routing"])
         """
         from natslab.playback.html_page import export
 
         opened = [view.player for view in self._views.values()]
-        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views)
+        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views, force)
 
     def _ipython_display_(self) -> None:
         """Display the views that were shown last during the recording, after a note on any damage.
@@ -116,6 +122,7 @@ class Block(Recording):
     tape: the lab's tape.
     settle: waits until the tape has everything that was done so far.
     path: the file to which the recording is saved when it ends, if any.
+    force: whether that may replace a file that natslab did not write; if not, creating the block raises.
 
     Examples
     --------
@@ -125,8 +132,13 @@ class Block(Recording):
     'orders.new'
     """
 
-    def __init__(self, tape: Tape, settle: Callable[[], None], path: str | Path | None = None) -> None:
+    def __init__(
+        self, tape: Tape, settle: Callable[[], None], path: str | Path | None = None, force: bool = False
+    ) -> None:
+        if path is not None:
+            check_outputs(Path(path), force=force)
         super().__init__(tape)
+        self._force = force
         self._source = tape
         self._settle = settle
         self._path = path
@@ -148,7 +160,7 @@ class Block(Recording):
             self._tape = self._source.part(self._first, self._source.head)
             self._ended = True
             if self._path is not None:
-                self._tape.save(self._path)
+                self._tape.save(self._path, force=self._force)
 
     @property
     def tape(self) -> Tape:

@@ -25,8 +25,8 @@ from natslab._util.files import (
     check_depth,
     decode_text,
     read_bytes,
-    rewriting,
 )
+from natslab._util.generated import writing_output
 from natslab._util.listeners import Listeners
 from natslab._util.user_secrets import Secrets
 from natslab.errors import LabError
@@ -230,10 +230,11 @@ class Tape:
         part._ended_at = max((e.t for e in self.between(last - 1, last)), default=0.0)
         return part
 
-    def save(self, path: str | os.PathLike[str]) -> Path:
+    def save(self, path: str | os.PathLike[str], *, force: bool = False) -> Path:
         """Write all retained events to the file `path`, atomically, and return the path.
 
-        Raises LabError if the file cannot be written, or if `close` has deleted the journal.
+        A file that natslab did not write, or that has changed, is replaced only with `force`. Raises LabError
+        if the file cannot be written, or if `close` has deleted the journal.
         """
         target = Path(path)
         from natslab import __version__
@@ -249,7 +250,7 @@ class Tape:
                 __version__, self.views, tuple(self.pictures),
             )  # fmt: skip
             try:
-                with rewriting(target) as out:
+                with writing_output(target, force=force) as out:
                     out.write(_encoder.encode(head) + b"\n")
                     out.write(_encoder.encode(_Last(self._journal.write_to(out))))
             except OSError as e:

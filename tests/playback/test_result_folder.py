@@ -56,15 +56,16 @@ def test_file_of_the_user_is_not_replaced(tmp_path, name, kind):
     assert contents(tmp_path) == before
 
 
-def test_result_without_digests_is_replaced(tmp_path):
+def test_result_without_digests_is_replaced_only_with_force(tmp_path):
     recording = Recording(Tape("first-run"))
     recording.save(tmp_path / "run.tape")
     recording.export(tmp_path / "run.html", ["sequence"])
-    (tmp_path / "output.log").write_text("first-run")
-    (tmp_path / "output.old.log").write_text("my notes on second-run")
-    save(tmp_path, "second-run")
-    assert (tmp_path / "output.old.log").exists()
-    assert all(b"second-run" in content for content in contents(tmp_path).values())
+    (tmp_path / "output.log").write_text("first-run, with my notes")
+    with pytest.raises(LabError, match=r"output\.log"):
+        save(tmp_path, "second-run")
+    assert "my notes" in (tmp_path / "output.log").read_text()
+    save_result(tmp_path, "run", recording, ["sequence"], {"output.log": "second-run"}, force=True)
+    assert (tmp_path / "output.log").read_text() == "second-run"
 
 
 @pytest.mark.slow

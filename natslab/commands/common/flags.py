@@ -176,6 +176,7 @@ def switch(
 
 #: Flags that many commands share. JSON has the CLI's -j; the --json that natslab adds has no short form.
 FORCE = switch("--force", "-f", help="confirm the operation")
+REPLACE = switch("--force", "-f", help="replace a file that natslab did not write, or that has changed")
 JSON = switch("--json", "-j", help="show the result as JSON")
 
 

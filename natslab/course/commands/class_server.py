@@ -58,8 +58,9 @@ def write_configuration(
     seed = keys.generate_seed("user") if is_new else read_teacher_seed(path)
     files = server_config.server_files(addresses, seed, cluster_ports, certificate)
     if is_new:  # first, because the configuration is useless without it
-        write_files({path.name: f"{seed}\n"}, path.parent, force=False, private=[path.name])
-    write_files(files, folder, force, private=[name for name in files if name.endswith(".key")])
+        write_files({path.name: f"{seed}\n"}, path.parent, force=False, private=[path.name], record=False)
+    # New certificates would lock out the learners, so a second run needs --force.
+    write_files(files, folder, force, [name for name in files if name.endswith(".key")], record=False)
 
     opening = ["%natslab class open --server", ",".join(address.url for address in addresses)]
     opening += ["--nkey", shlex.quote(str(key_path))] if key_path else []
