@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import ast
+import contextlib
 import shlex
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from hypothesis import given, settings
@@ -75,6 +78,25 @@ def test_documented_lines_split_as_the_shell_does() -> None:
     done = subprocess.run(["sh"], input=script.encode(), capture_output=True, timeout=30, check=True)
     want = [chunk.split("\0")[:-1] for chunk in done.stdout.decode().split("\n\0")[:-1]]
     assert [shell_words.split(text) for text in quiet] == want
+
+
+@pytest.mark.parametrize("opening", ["{=(", "{={", '{="', "{='{=", "{=\\"])
+def test_a_line_of_braces_is_parsed_once_for_each_opening(opening, monkeypatch):
+    parsed = []
+
+    def parse(code, mode):
+        parsed.append(code)
+        return ast.parse(code, mode=mode)
+
+    monkeypatch.setattr(shell_words, "ast", SimpleNamespace(parse=parse))
+    with contextlib.suppress(CommandError):
+        shell_words.split("pub a " + opening * 300 + "}" * 600)
+    assert sum(map(len, parsed)) < 3000
+
+
+@pytest.mark.parametrize("code", ["{'a': {1}}", "'}'", "'{='", r'"\"}"', "'''it's }'''", "f'{1}}}'"])
+def test_an_expression_ends_at_its_own_brace(code):
+    assert shell_words.find_expressions(f"a{{={code}}}.{{=2}}}}") == [code, "2"]
 
 
 def test_escaped_dollar_in_double_quotes() -> None:

@@ -29,6 +29,8 @@ _CLOSING_QUOTES = {
 }
 _FLAG_PREFIX = re.compile(r"--?[\w-]+=")
 _PROVES = re.compile(r"\s*%{0,2}natslab\s+proves\s+([^\s-].*?)\s*", re.DOTALL)
+#: In Python code, a string literal or a brace.
+_EXPRESSION_TOKEN = re.compile(r"""("{3}|'{3}|"|')(?:\\.|(?!\1)[^\\])*+\1|\{=?|\}""", re.DOTALL)
 _SHELL_OPERATOR = re.compile(r"\||\|\||&|&&|;|\d?>>?|<<?|\d?>&\d|\d?>>?[\w./~-]+")
 
 
@@ -307,16 +309,17 @@ def _parse_expression(word: str, start: int) -> tuple[str, int]:
 
     Raises CommandError if it is not a Python expression.
     """
-    # It may contain braces, so it ends at the first brace at which it parses.
-    end = word.find("}", start)
-    while end >= 0:
-        code = word[start:end].strip()
-        try:
-            ast.parse(code, mode="eval")
-        except (SyntaxError, ValueError, RecursionError, MemoryError):
-            end = word.find("}", end + 1)
-        else:
-            return code, end + 1
+    depth = 1
+    for token in _EXPRESSION_TOKEN.finditer(word, start):
+        depth += {"{": 1, "}": -1}.get(token[0], 0)
+        if token[0] == "{=":  # never Python; stopping here keeps a line of them from taking quadratic time
+            break
+        if depth == 0:
+            code = word[start : token.start()].strip()
+            with contextlib.suppress(SyntaxError, ValueError, RecursionError, MemoryError):
+                ast.parse(code, mode="eval")
+                return code, token.end()
+            break
     raise CommandError(
         f"{_excerpt(word[start - 2 :])} does not contain a valid Python expression between {{= and }}.",
         "For example: {=lab.url}",
