@@ -1,16 +1,12 @@
-"""Load only the module that declares a command, so that a terminal command starts quickly.
-
-`index.json` lists, for each command group, which module declares which names. `make docs` regenerates it.
-"""
+"""Load only the module that declares a command, so that a terminal command starts quickly."""
 
 from __future__ import annotations
 
 import importlib
 import json
 import threading
-from functools import cache
-from pathlib import Path
 
+from natslab.commands.common.command_index import list_declaring_modules
 from natslab.commands.common.registry import JETSTREAM_GROUPS, JS, NATS, NATSLAB, Group, Verb
 
 #: The commands that help lists first, by group. All others follow them.
@@ -28,7 +24,6 @@ _LISTED_FIRST = {
 
 #: The packages whose modules declare the built-in commands.
 _PACKAGES = ("natslab.commands", "natslab.course.commands")
-INDEX_FILE = Path(__file__).with_name("index.json")
 _load_lock = threading.RLock()
 _loaded_groups: set[Group] = set()
 
@@ -54,34 +49,13 @@ def load_command(group: Group, name: str) -> None:
                 name: command for name in _LISTED_FIRST[JS] if (command := NATS.find(name)) is not None
             }
         else:
-            for module in declaring_modules(group, name):
+            for module in list_declaring_modules(group.path, name):
                 importlib.import_module(module)
                 if name and group.find_loaded(name) is not None:
                     return
         if group is JS or not name:
             _sort_commands(group)
             _loaded_groups.add(group)
-
-
-def declaring_modules(group: Group, name: str = "") -> list[str]:
-    """Return the dotted names of the modules that declare this command or alias of `group`.
-
-    Without a name, return all of the group's modules. Nothing is imported.
-    """
-    modules = _read_index().get(group.path, {})
-    return [f"natslab.{module}" for module, names in modules.items() if not name or name in names.split()]
-
-
-def list_builtin_names(group: Group) -> list[str]:
-    """Return the names and aliases of a group's built-in commands. Nothing is imported."""
-    return [name for names in _read_index()[group.path].values() for name in names.split()]
-
-
-@cache
-def _read_index() -> dict[str, dict[str, str]]:
-    """Return the contents of `index.json`: group path -> module -> space-separated command names."""
-    index: dict[str, dict[str, str]] = json.loads(INDEX_FILE.read_bytes())
-    return index
 
 
 def build_index() -> str:

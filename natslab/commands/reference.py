@@ -12,7 +12,8 @@ from pathlib import Path
 import click
 
 from natslab._util.files import write_atomic
-from natslab.commands.catalogue import INDEX_FILE, build_index, load_all
+from natslab.commands.catalogue import build_index, load_all
+from natslab.commands.common.command_index import INDEX_FILE
 from natslab.commands.common.registry import LEFT_OUT, NATS, NATSLAB, Group, Verb, flag_help_rows
 
 INTRO = """\

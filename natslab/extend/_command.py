@@ -73,11 +73,11 @@ def command(name: str, *, example: str = "") -> Callable[[F], F]:
     """
     registration = Registration("command", name)
     from natslab import cli
-    from natslab.commands.catalogue import list_builtin_names
+    from natslab.commands.common.command_index import list_builtin_names
     from natslab.commands.common.registry import NATSLAB
 
     if not registration.claim_name(
-        {*list_builtin_names(NATSLAB), *cli.main.commands, "help"} - {*LATER_COMMANDS}
+        {*list_builtin_names(NATSLAB.path), *cli.main.commands, "help"} - {*LATER_COMMANDS}
     ):
         return lambda function: function
 

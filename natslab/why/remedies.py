@@ -7,6 +7,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from natslab.course.lessons import lessons
+from natslab.errors import CommandError
 from natslab.explain.catalogue import Entry, find_lesson
 
 MAX_CAUSES = 2  # of an error
@@ -24,8 +25,12 @@ class Remedy(NamedTuple):
 
     @property
     def file(self) -> str:
-        """The name of the lesson's file."""
-        return find_lesson(self.lesson, sorted(lessons.catalogue()))[0]
+        """The name of the lesson's file; only its number where the lessons are missing, as on the site."""
+        try:
+            files = sorted(lessons.catalogue())
+        except CommandError:
+            files = []
+        return find_lesson(self.lesson, files)[0]
 
     @property
     def section(self) -> str:
@@ -35,8 +40,8 @@ class Remedy(NamedTuple):
     @property
     def reference(self) -> str:
         """The lesson and its section, for a reader; "" if it has none."""
-        text = f"Lesson {self.file[:2]}: {self.section.replace('`', '')}"
-        return text.removesuffix(": ") if self.file else ""
+        text = f"Lesson {self.lesson[:2]}: {self.section.replace('`', '')}"
+        return text.removesuffix(": ") if self.lesson else ""
 
 
 def build_remedy(entry: Entry) -> Remedy:

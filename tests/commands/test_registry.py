@@ -14,8 +14,9 @@ import click
 import pytest
 
 from natslab.commands import parse
-from natslab.commands.catalogue import INDEX_FILE, build_index, load_all
+from natslab.commands.catalogue import build_index, load_all
 from natslab.commands.common import registry
+from natslab.commands.common.command_index import INDEX_FILE
 from natslab.commands.common.flags import parse_seconds
 from natslab.commands.run import Command
 from natslab.errors import CommandError, NatslabError

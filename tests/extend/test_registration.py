@@ -9,6 +9,7 @@ import pytest
 from natslab import NatslabError, extend
 from natslab._util import plugins
 from natslab.commands import catalogue, reference
+from natslab.commands.common.command_index import INDEX_FILE
 from tests.extend.examples import COMMAND, RULE, VIEW, define
 from tests.manual import ROOT
 
@@ -46,7 +47,7 @@ def test_mistake_is_refused_and_nothing_is_added(example, old, new, word):
 def test_generated_files_have_no_extensions():
     define(VIEW + COMMAND)
     assert reference.build_page() == (ROOT / "docs" / "commands.md").read_text(encoding="utf-8")
-    assert catalogue.build_index() == catalogue.INDEX_FILE.read_text(encoding="utf-8")
+    assert catalogue.build_index() == INDEX_FILE.read_text(encoding="utf-8")
 
 
 def test_every_public_name_is_documented():

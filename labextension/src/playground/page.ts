@@ -11,6 +11,7 @@ import { Connection, type Interruption } from './connection';
 import { downloadNotebook } from './download';
 import { createButton } from './elements';
 import { Ending } from './ending';
+import { Leaving } from './leaving';
 import { Results } from './results';
 import { Side } from './side';
 import type { Control, HostRequest, LevelKey, Panel, PlaygroundModel, Reply, Request, Script, Update } from './wire';
@@ -30,6 +31,7 @@ export class Page {
   private commandLine: CommandLine;
   private results: Results;
   private ending: Ending;
+  private leaving = new Leaving();
   private title = h('h1', {}, 'Break a shop on real NATS');
   private levels = h('nav', { class: 'pg-levels', 'aria-label': 'Levels' });
   private links = h('div', { class: 'pg-links', hidden: true });
@@ -89,7 +91,8 @@ export class Page {
     this.el = h(
       'div',
       { class: `natslab nl-playground${isTab ? ' pg-tab' : ''}`, 'data-lm-suppress-shortcuts': 'true' },
-      h('div', { class: 'pg-layout' }, heading, main, this.side.el, footer)
+      h('div', { class: 'pg-layout' }, heading, main, this.side.el, footer),
+      this.leaving.el
     );
     host.append(this.el);
     followTheme(this.el, signal);
@@ -189,7 +192,7 @@ export class Page {
       const button: Element =
         this.levels.children.item(i) ??
         this.levels.appendChild(
-          createButton('', 'pg-button', () => button.hasAttribute('aria-current') || this.openLevel(key))
+          createButton('', 'pg-button', () => button.hasAttribute('aria-current') || this.changeLevel(key))
         );
       setText(button, key === 'sandbox' ? title : `${isComplete ? '✓' : key} ${title}`);
       setAttr(button, 'aria-current', key === chosen ? 'page' : '');
@@ -228,6 +231,11 @@ export class Page {
       this.results.dismiss(); // the completions open in its place
     }
     return reply;
+  }
+
+  private changeLevel(level: LevelKey): void {
+    const work = this.opening.length ? '' : (this.latest?.panel.work ?? '');
+    this.leaving.confirm(work, () => this.openLevel(level));
   }
 
   private async openLevel(level: LevelKey): Promise<void> {

@@ -93,6 +93,8 @@ export interface Panel {
   sale: Sale | null;
   examples: Example[];
   steps: Step[];
+  /** What a change of level would discard, such as "your sandbox"; else ''. */
+  work: string;
   warning: string;
 }
 

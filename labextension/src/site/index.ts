@@ -72,7 +72,7 @@ function run(files: Files, manifest: Manifest, start: Start): void {
     off: (_, listener) => listeners.delete(listener)
   };
   const pace = new Pace();
-  let [isStarted, isSaved, silence] = [false, true, 0];
+  let [isStarted, isSaved, hasWork, silence] = [false, true, false, 0];
   const followVisibility = (): void => {
     if (document.hidden) {
       pace.noteHidden();
@@ -94,6 +94,7 @@ function run(files: Files, manifest: Manifest, start: Start): void {
       [...listeners].forEach(listener => listener(message));
       if (message.op === 'panel') {
         followLevel(message);
+        hasWork = message.panel.work !== '';
       }
     }
   };
@@ -122,6 +123,7 @@ function run(files: Files, manifest: Manifest, start: Start): void {
   lifetime.signal.addEventListener('abort', () => clearInterval(watchdog));
   worker.onerror = event => fail(event.message || 'Its worker did not start.');
   lifetime.signal.addEventListener('abort', () => worker.terminate());
+  window.addEventListener('beforeunload', event => hasWork && event.preventDefault(), { signal: lifetime.signal });
   shell.host.addEventListener('natslab:playground', serveRenderer);
   const servers = start.script?.servers ?? (start.level === 4 ? 3 : 1);
   post({ op: 'boot', files, serverVersion: manifest.serverVersion, servers });

@@ -19,6 +19,7 @@ import click
 from natslab._util import plugins
 from natslab._util.text import closest, did_you_mean
 from natslab.commands.common import shell_words as shell
+from natslab.commands.common.command_index import list_builtin_names
 from natslab.commands.common.flag_effects import describe_unused_flags
 from natslab.commands.common.flags import common_flags, parse_seconds, parse_size
 from natslab.errors import CommandError
@@ -368,8 +369,13 @@ class Group(click.Command):
         return commands.get(name) or next((c for c in commands.values() if name in c.aliases), None)
 
     def names(self) -> list[str]:
-        """Load all of the group's commands and subgroups, and return their names and aliases."""
-        return [n for c in self.list_all().values() for n in (c.name or "", *c.aliases)]
+        """Return the names and aliases of the group's commands and subgroups, without importing them."""
+        if self is JS:  # which borrows its commands, and so is not in the index
+            load_command(self, "")
+        added = plugins.COMMANDS.load_all() if self is NATSLAB else {}
+        loaded = (self.commands | added).values()
+        names = [name for each in loaded for name in (each.name or "", *each.aliases)]
+        return sorted({*list_builtin_names(self.path), *names})
 
     def list_all(self) -> dict[str, Verb | Group]:
         """Load and return the group's commands and subgroups in help order; added commands come last."""
@@ -655,7 +661,7 @@ def _unknown_command_error(group: Group, name: str) -> CommandError:
             name,
         )
     # Short aliases are similar to almost anything, so do not suggest them.
-    candidates = [n for n in group.names() if len(n) > 2 or n in group.commands]
+    candidates = [n for n in group.names() if len(n) > 2 or ((found := group.find(n)) and found.name == n)]
     hint = (
         did_you_mean(name, [*candidates, "help"], 0.65) or f"To list the commands, run: %{group.path} --help"
     )

@@ -37,6 +37,7 @@ _ENDPOINT: Schema = {"name": TEXT, "subject": TEXT, "queue_group": TEXT}
 #: For each message type, its fields and the names of the required ones.
 _JETSTREAM: dict[str, tuple[Schema, tuple[str, ...]]] = {
     "account_info_response": ({**_USAGE, "domain": TEXT}, ("memory", "storage", "streams", "consumers")),
+    "consumer_configuration": (CONSUMER, ()),
     "consumer_create_request": (
         {"stream_name": TEXT, "config": CONSUMER, "action": TEXT, "pedantic": BOOL},
         ("stream_name", "config"),
@@ -67,6 +68,7 @@ _JETSTREAM: dict[str, tuple[Schema, tuple[str, ...]]] = {
         },
         ("stream",),
     ),
+    "stream_configuration": (STREAM, ()),
     "stream_create_request": ({**STREAM, "pedantic": BOOL}, ("name",)),
     "stream_create_response": (STREAM_INFO, ("config", "state")),
     "stream_delete_response": (_SUCCESS, ("success",)),

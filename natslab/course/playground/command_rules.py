@@ -11,12 +11,12 @@ import click
 
 from natslab._util.escaping import one_line
 from natslab._util.plugins import BUILTIN_PREFIX
-from natslab._util.text import ESCAPED_BRACE
+from natslab._util.text import ESCAPED_BRACE, did_you_mean
 from natslab.commands import Command
-from natslab.commands.catalogue import list_builtin_names
 from natslab.commands.common import shell_words
+from natslab.commands.common.command_index import list_builtin_names, list_declaring_modules
 from natslab.commands.common.flags import File, Location
-from natslab.commands.common.registry import NATS, NATSLAB, ROOTS, Parsed, parse_command
+from natslab.commands.common.registry import NATS, NATSLAB, ROOTS, Group, Parsed, Verb, parse_command
 from natslab.commands.completion import Candidate, complete, split_last_word
 from natslab.errors import CommandError
 
@@ -72,7 +72,7 @@ def add_root(line: str) -> str:
     first = line.split(maxsplit=1)[0] if line else ""
     if first in ROOTS:
         return line
-    is_natslab = first in list_builtin_names(NATSLAB) and first not in list_builtin_names(NATS)
+    is_natslab = first in list_builtin_names(NATSLAB.path) and first not in list_builtin_names(NATS.path)
     return f"{'natslab' if is_natslab else 'nats'} {line}".strip()
 
 
@@ -84,19 +84,48 @@ def parse_typed(line: str) -> Command:
         raise CommandError(f"The line has the control character {hidden[0]!a}.", "Type one line of text.")
     line = add_root(line)
     root, *words = shell_words.split(line) or [""]
-    if root == "natslab" and words and words[0] not in ("help", "--help", "-h"):
-        # Before parsing, which would load and prefer a plugin's command.
-        name = words[0]
-        command = NATSLAB.find(BUILTIN_PREFIX + name) if name in list_builtin_names(NATSLAB) else None
-        if command is None or command.name not in _NATSLAB_COMMANDS or NATSLAB.find(name) is not command:
+    if root == "natslab":
+        # Before parsing, which would load and prefer a plugin's command, or load all commands for the help.
+        name = next((word for word in words if word != "help"), "--help")
+        if name in ("--help", "-h"):
+            return Command(line, _build_natslab_help(), None)
+        if _find_natslab_command(name) is None:
             raise CommandError(
                 f"natslab {one_line(name, 40)} is not available in the playground.",
-                f"It has these commands: {', '.join(_NATSLAB_COMMANDS)}.",
+                did_you_mean(name, _NATSLAB_COMMANDS) * (name not in NATSLAB.names())
+                or f"It has these commands: {', '.join(_NATSLAB_COMMANDS)}.",
             )
     parsed = parse_command(line, python=False)
     if parsed.verb is not None and parsed.root is not NATSLAB:
         _check_nats_command(parsed)
     return Command(line, parsed, None)
+
+
+def _find_natslab_command(name: str) -> Verb | Group | None:
+    """Return the built-in `natslab` command of this name or alias, if the playground allows it."""
+    modules = {module for each in _NATSLAB_COMMANDS for module in list_declaring_modules(NATSLAB.path, each)}
+    # The site cannot import every other module.
+    if not name or modules.isdisjoint(list_declaring_modules(NATSLAB.path, name)):
+        return None
+    command = NATSLAB.find(BUILTIN_PREFIX + name)
+    is_allowed = command is not None and command.name in _NATSLAB_COMMANDS
+    return command if is_allowed and NATSLAB.find(name) is command else None
+
+
+def _describe_natslab_commands() -> list[Candidate]:
+    """Return (name, summary) for each `natslab` command that the playground allows."""
+    commands = filter(None, map(_find_natslab_command, _NATSLAB_COMMANDS))
+    return [(command.name or "", command.short_help or "") for command in commands]
+
+
+def _build_natslab_help() -> Parsed:
+    formatter = click.HelpFormatter(width=100)
+    formatter.write_usage("natslab", "COMMAND …")
+    with formatter.section("Commands"):
+        formatter.write_dl(_describe_natslab_commands())
+    parsed = Parsed(NATSLAB, NATSLAB.path, None, {}, {})
+    parsed.help = formatter.getvalue().rstrip()
+    return parsed
 
 
 def _check_nats_command(parsed: Parsed) -> None:
@@ -133,12 +162,13 @@ def list_completions(line: str) -> list[Candidate]:
         return matches or list_completions(f"nats {typed}")
     root, _, rest = add_root(f"{before}_")[:-1].partition(" ")
     words = rest.split()
-    if root == "natslab" and words[:1] and words[0] not in _NATSLAB_COMMANDS:
+    if root == "natslab" and not words:
+        return [each for each in _describe_natslab_commands() if each[0].startswith(typed)]
+    if root == "natslab" and words[0] not in _NATSLAB_COMMANDS:
         return []
     candidates = complete(root, rest + line[len(before) : MAX_LINE])[0]
-    if not words and not typed.startswith("-"):
-        refused = _REFUSED_COMMANDS if root != "natslab" else {*NATSLAB.names()} - {*_NATSLAB_COMMANDS}
-        candidates = [each for each in candidates if each[0] not in refused]
+    if not words:
+        candidates = [each for each in candidates if each[0] not in _REFUSED_COMMANDS]
     return [each for each in candidates if each[0].isprintable() and "context" not in each[1]]
 
 

@@ -6,6 +6,7 @@ import contextlib
 import itertools
 import threading
 import time
+import traceback
 from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
@@ -90,6 +91,12 @@ class Console:
         """Return the entries, oldest first."""
         return list(self._entries)
 
+    @property
+    def has_changes(self) -> bool:
+        """Whether a command that can change the lab has run since the entries were last cleared."""
+        commands = (entry.command for entry in self.list_entries() if entry.state != "failed")
+        return any(command and not command.is_read_only for command in commands)
+
     def list_running(self) -> list[Entry]:
         """Return the entries whose commands or jobs are running, oldest first."""
         return [entry for entry in tuple(self._running) if entry.is_running]
@@ -138,8 +145,10 @@ class Console:
                 check(command)
                 self._check_room(command)
                 entry.command = command
-        except NatslabError as error:
+        except Exception as error:  # also a bug in natslab, which must not end a shared link
             entry.state, entry.output = "failed", format_error(error)
+            if not isinstance(error, NatslabError):
+                traceback.print_exc()
         self._running = [*self.list_running(), entry]
         self._entries.append(entry)
         return entry
@@ -166,15 +175,12 @@ class Console:
                     loop().submit(lab._poll())  # so that the picture and the controls need not wait for it
         except Cancelled:
             entry.state, entry.output = "stopped", entry.output or "Stopped. What was sent stays sent."
-        except NatslabError as error:
+        except (NatslabError, ModuleNotFoundError) as error:
             entry.state, entry.output = "failed", format_error(error)
             if self._was_killed(entry):
                 entry.state, entry.output = "stopped", f"{entry.client_name} was killed."
-        except ModuleNotFoundError as error:  # the site's playground has no compiled packages but one
-            entry.state = "failed"
-            entry.output = f"This needs the package {error.name}, which is not installed here."
         except Exception as error:  # a bug in natslab must not leave the command running
-            entry.state, entry.output = "failed", f"That failed with {type(error).__name__}. Reset the level."
+            entry.state, entry.output = "failed", format_error(error)
             raise
         finally:
             entry.ended = time.monotonic()
@@ -229,8 +235,12 @@ class Console:
         self._entries.clear()
 
 
-def format_error(error: NatslabError) -> str:
+def format_error(error: Exception) -> str:
     """Return an error's problem and remedy, with commands as they are typed in the playground."""
+    if isinstance(error, ModuleNotFoundError):  # the site's playground has no compiled packages but one
+        return f"This needs the package {error.name}, which is not installed here. Run it in a notebook."
+    if not isinstance(error, NatslabError):
+        return f"That failed with {type(error).__name__}, which is a bug in natslab. Please report it."
     return escape_controls(command_rules.reword(f"{error.message} {error.hint}".strip()))
 
 

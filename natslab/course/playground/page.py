@@ -135,7 +135,7 @@ class Page:
             except NatslabError as error:
                 reply["error"] = format_error(error)
             except Exception as error:  # a bug in natslab must not leave the control waiting
-                reply["error"] = f"That failed with {type(error).__name__}. Reset the level."
+                reply["error"] = format_error(error)
                 raise
             finally:
                 loop().post(self._send, reply)

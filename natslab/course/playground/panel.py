@@ -139,4 +139,5 @@ class Panel(msgspec.Struct, kw_only=True, frozen=True):
     sale: Sale | None = None
     examples: tuple[Example, ...] = ()
     steps: list[Step] = []
+    work: str = ""  # what a change of level would discard, such as "your sandbox"
     warning: str = ""  # about the learner's progress file

@@ -100,6 +100,7 @@ class SaleGame(Game):
         self._script: script.Script | None = None  # of the latest run
         self._playing: concurrent.futures.Future[None] | None = None
         self._bars: list[Bar] = []
+        self._is_designed = False  # by commands that a run has since cleared from the console
 
     def list_actions(self) -> list[Action]:
         """Return the design's controls, which are locked during a sale, and the sale's own button."""
@@ -138,6 +139,7 @@ class SaleGame(Game):
         self._script, self._bars = script.Script(stage.crew, stage.judge), []
         self._stage, self.lab = stage, stage.lab
         had_commands = bool(self._console.list_running())
+        self._is_designed |= self._console.has_changes
         self._console.clear()
         if had_commands:
             self._console.record("# The sale runs on a new server, so your running commands have ended.")
@@ -209,7 +211,8 @@ class SaleGame(Game):
             best=self._saved.list_goals(self._level)[0].reason,
             advice="" if judge else describe_unused(stage.crew, stage.ledger, stage.subjects),
         )  # fmt: skip
-        return Panel(level=self.key, intro=self._level.intro, sale=table)
+        work = "your design for the sale" * (self._is_designed or self._console.has_changes)
+        return Panel(level=self.key, intro=self._level.intro, sale=table, work=work)
 
     def build_notebook(self) -> dict[str, Any]:
         """Return a notebook that rebuilds the present design."""

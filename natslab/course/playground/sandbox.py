@@ -147,9 +147,10 @@ class Sandbox(Game):
 
     def build_panel(self) -> Panel:
         """Return the steps of a shared link, or else the examples."""
+        work = "your sandbox" * self._console.has_changes
         if replay := self._replay:
-            return Panel(level=self.key, intro=_SHARED_INTRO, steps=replay.list_steps())
-        return Panel(level=self.key, intro=_INTRO, examples=EXAMPLES)
+            return Panel(level=self.key, intro=_SHARED_INTRO, steps=replay.list_steps(), work=work)
+        return Panel(level=self.key, intro=_INTRO, examples=EXAMPLES, work=work)
 
     def build_notebook(self) -> dict[str, Any]:
         """Return a notebook with the commands that have succeeded."""
