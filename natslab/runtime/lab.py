@@ -1148,33 +1148,37 @@ class Lab(metaclass=_LabType):
         self.refresh()
         self.settle()
 
-    def save(self, path: str | Path) -> Path:
+    def save(self, path: str | Path, *, force: bool = False) -> Path:
         """Write the tape to the file `path` and return the path; `natslab.open` shows it without a server.
 
-        Raises LabError if the file cannot be written, or the lab has stopped. It settles the tape first.
+        A file that natslab did not write, or that has changed, is replaced only with `force`. Raises LabError
+        if the file cannot be written, or the lab has stopped. It settles the tape first.
 
         >>> recording = natslab.open(lab.save("orders.tape"))
         """
         self.settle()
-        return self.tape.save(path)
+        return self.tape.save(path, force=force)
 
-    def record(self, path: str | Path | None = None) -> Block:
+    def record(self, path: str | Path | None = None, *, force: bool = False) -> Block:
         """Return a `Block` that records the events of a `with` or `async with` block.
 
-        With `path`, the recording is saved there when the block ends.
+        With `path`, the recording is saved there when the block ends. `force` is as in `save`.
 
         >>> with lab.record() as block:
         ...     lab.run("pub orders.new hello")
         >>> block.view("routing").state.last.subject
         'orders.new'
         """
-        return Block(self.tape, self.settle, path)
+        return Block(self.tape, self.settle, path, force)
 
-    def export(self, path: str | Path, views: list[str | tuple[str, ...]] | None = None) -> Path:
+    def export(
+        self, path: str | Path, views: list[str | tuple[str, ...]] | None = None, *, force: bool = False
+    ) -> Path:
         """Write an HTML page on which views can be replayed without a kernel or network, and return its path.
 
         Each of `views` is a name, or a tuple of a name and filters; by default the views opened so far.
         Raises LabError if there are none, or if the file cannot be written. It settles the tape first.
+        `force` is as in `save`.
 
         >>> page = lab.export("orders.html", ["routing", ("stream", "ORDERS")])
         """
@@ -1182,7 +1186,7 @@ class Lab(metaclass=_LabType):
 
         self.settle()
         opened = [view.player for view in self._views.values()]
-        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views)
+        return export(path, self.tape, opened, lambda *key: self.view(*key).player, views, force)
 
 
 def open(path: str | Path) -> Recording:

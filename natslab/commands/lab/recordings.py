@@ -9,7 +9,7 @@ import click
 from natslab._util.text import quoted
 from natslab.commands.common import shell_words
 from natslab.commands.common.context import Context
-from natslab.commands.common.flags import FILE
+from natslab.commands.common.flags import FILE, REPLACE
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Text
 from natslab.errors import CommandError
@@ -44,10 +44,11 @@ def record(context: Context, what: str) -> Text | Recording:
 
 @NATSLAB.verb("save", example="%natslab save run1", records="")
 @click.argument("path", type=FILE)
-def save(context: Context, path: Path) -> Text:
+@REPLACE
+def save(context: Context, path: Path, force: bool) -> Text:
     """Save the tape (the log of all events) to a file."""
     target = context.session.target()
-    saved = target.save(path)
+    saved = target.save(path, force=force)
     cut = target.tape.cut
     truncation = (
         f" It was too long, so its first {cut:,} events were dropped, except for those still in effect."
@@ -77,7 +78,8 @@ def open_(context: Context, path: Path) -> Recording:
 @NATSLAB.verb("export", example="%natslab export page.html routing 'acks ORDERS'", records="")
 @click.argument("path", type=FILE)
 @click.argument("chosen", metavar="[VIEW]...", nargs=-1)
-def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
+@REPLACE
+def export(context: Context, path: Path, chosen: tuple[str, ...], force: bool) -> Text:
     """Export views to an HTML page that can replay them without a kernel or a network connection.
 
     By default, the views that you opened in this lab are exported. To choose the views, list them by name,
@@ -86,5 +88,5 @@ def export(context: Context, path: Path, chosen: tuple[str, ...]) -> Text:
     specs: list[tuple[str, ...]] = [tuple(shell_words.split(spec)) for spec in chosen]
     for name in specs:
         views.load_view(name[0] if name else "")
-    written = context.session.view_source().export(path, [*specs] or None)
+    written = context.session.view_source().export(path, [*specs] or None, force=force)
     return Text(f"The page is in {path}.", path=str(written))
