@@ -29,6 +29,7 @@ collect_ignore = ["data"]  # it has a project with tests of its own
 pytest_plugins = [
     "tests.plugins.tiers",  # before missing_programs imports it
     "tests.plugins.coverage_contexts",
+    "tests.plugins.default_port",
     "tests.plugins.failed_labs",
     "tests.plugins.forked_kernels",
     "tests.plugins.leaks",

@@ -19,8 +19,8 @@ EXEMPT = {
     "natslab.course.fence.preload.sitecustomize",  # appends to a log in the lab's temporary folder
     "natslab.course.rewind.lesson_files",  # exclusive creation, so that a backup never replaces a file
     "natslab.servers.process.supervisor_child",  # exclusive creation
-    "natslab.tools.snippets.children",  # exclusive creation, in a snippet's temporary folder
-    "natslab.tools.snippets.redirection",  # empties those files
+    "natslab.servers.programs.confinement.children",  # exclusive creation, in a temporary folder
+    "natslab.servers.programs.hooks",  # empties those files
     "natslab.tape.journal",  # anonymous temporary files, which are removed when the process exits
     "natslab.playback.spill",  # likewise
     # These fill locked folders in the cache, which count only once they are marked as complete.

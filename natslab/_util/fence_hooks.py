@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Sequence
 from typing import Any, TypeVar
 
 T = TypeVar("T")
@@ -26,6 +26,9 @@ class FenceHooks:
     def bind_job(self, work: Awaitable[T]) -> Awaitable[T]:
         """Return `work` with the caller's restrictions, which a background task would not inherit."""
         return work
+
+    def check_program(self, launch: Any, own_ports: Sequence[int]) -> None:
+        """Check that the caller may start a `Launch` as a program of the lab that has these ports."""
 
     def confine_program(self, env: dict[str, str] | None) -> dict[str, str] | None:
         """Return the environment for a lab's program; None stands for that of this process."""

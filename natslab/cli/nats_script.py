@@ -17,7 +17,7 @@ from natslab._patches import lazy_imports
 from natslab._system.terminal import detect_closed_pipe
 from natslab._util.times import parse_duration
 from natslab.errors import CommandError, NatslabError, render
-from natslab.tools.snippets.children import LAB
+from natslab.servers.programs.confinement.children import LAB
 
 if TYPE_CHECKING:
     from natslab.commands.jobs.job import Handle

@@ -18,6 +18,7 @@ from natslab import Lab
 from natslab._patches import pytest_internals
 from natslab.errors import NatslabError
 from natslab.runtime.program import Program
+from natslab.servers.programs.hooks import Policy
 from natslab.tape.event import Conn
 from natslab.testing import evidence
 from natslab.testing.options import (
@@ -200,8 +201,11 @@ class Labs:
     def _start(self, options: Options, *, is_port_for_url: bool) -> _HeldLab:
         """Start a lab that the current test holds. Fails the test without a traceback if that fails."""
         port = (options.get("port") or 0) if is_port_for_url else 0
+        lab_options = options | {"port": None} if port else dict(options)
+        policy = Policy(bool(lab_options.pop("allow_unconfined", False)))
         with _failing_plainly("The lab for this test did not start."):
-            lab = Lab.start(**(options | {"port": None} if port else options))
+            lab = Lab.start(**lab_options)
+        lab.program_manager.policy = policy
         held = _HeldLab(lab.__enter__(), options, port)  # the user's own `with` block must not stop it
         self._running.append(held)
         self._join(held)

@@ -19,6 +19,7 @@ XDIST_HINT = (
     'to nats_url, or mark these tests with xdist_group("nats") and run with --dist loadgroup.'
 )
 _DEFAULTS = {name: option.default for name, option in inspect.signature(Lab.start).parameters.items()}
+_DEFAULTS["allow_unconfined"] = False
 
 
 def read_options(item: pytest.Item) -> Options:

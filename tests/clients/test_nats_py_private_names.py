@@ -20,7 +20,7 @@ from tests.kit.standalone import Standalone
 
 FEATURES = [value for value in vars(nats_py).values() if isinstance(value, nats_py.Feature)]
 #: It runs in the user's interpreter, which may not have natslab, and tolerates each missing name.
-EXEMPT = "tools/snippets/redirect.py"
+EXEMPT = "servers/programs/confinement/redirect.py"
 #: Names that are natslab's own in these files, or another library's.
 NAMESAKES = {
     "_patches/comms.py": {"_closed"},

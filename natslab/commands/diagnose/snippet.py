@@ -24,9 +24,11 @@ from natslab.commands.common.flags import DURATION, FILE, flag, switch
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.diagnose.run_reports import record_report
 from natslab.commands.diagnose.why import MAX_SHOWN, WhyCard
+from natslab.commands.lab.programs import ALLOW_UNCONFINED
 from natslab.errors import Cancelled, CommandError, NatslabError
 from natslab.playback.view import ReplayView, View, omit_headline
 from natslab.runtime.lab import Lab
+from natslab.servers.programs.hooks import Policy
 from natslab.tape.event import Conn, Many, Pub
 from natslab.tape.observations.texts.kinds import ROUTINE
 from natslab.tools.snippets.launching import check
@@ -221,6 +223,7 @@ def _write_output(snippet: Snippet, text: str) -> None:
 @flag("--python", type=FILE, help="Python interpreter to use, such as that of another environment")
 @flag("--report", type=FILE, help="write a reproduction to this Markdown file, for a bug tracker")
 @switch("--all", help="also remark on ordinary facts, not only on losses, repeats, refusals and stalls")
+@ALLOW_UNCONFINED
 def snippet(
     context: Context,
     words: tuple[str, ...],
@@ -232,6 +235,7 @@ def snippet(
     python: str | None,
     report: str | None,
     all: bool,
+    allow_unconfined: bool,
 ) -> SnippetCard:
     """Run pasted NATS code unchanged, show what it does, and explain any surprise.
 
@@ -260,13 +264,15 @@ def snippet(
     else:
         raise CommandError("There is no code to run.", "Name a file, or paste code below %%natslab snippet.")
     target = _check_report(report, source)
-    check(source, words, python)  # before --fresh replaces the lab
+    policy, current = Policy(allow_unconfined, is_snippet=True), context.session.lab
+    own_ports = current.program_manager.list_ports() if current else []
+    check(source, words, python, policy, own_ports)  # before --fresh replaces the lab
     if as_name is not None:
         check_given_name(as_name, context.session.lab.servers if context.session.lab else ())
     is_first = not (snippets := context.session.state(Snippets))
     lab = _prepare_lab(context, servers, fresh)
     key = identify(source, frontend.find_cell_id(), as_name or "")
-    running = snippets.start(lab, key, source, words, python, as_name or "")
+    running = snippets.start(lab, key, source, words, python, as_name or "", policy)
     is_terminal, signalled = frontend.streams_output(), 0
     try:
         running.follow(
@@ -279,7 +285,7 @@ def snippet(
         signalled = Signal.SIGINT
     except BrokenPipeError:  # the reader has closed the pipe
         signalled = Signal.SIGPIPE
-    result, code = SnippetCard(running, all), -signalled or running.exit_code or 0
+    result, code = SnippetCard(running, all), -signalled or running.exit_code or int(running.was_refused)
     result.exits(code if code >= 0 else _SIGNALLED - code)
     result.notes += [*source.notes, *running.notes]
     if is_first:

@@ -14,7 +14,7 @@ from natslab._system.files import is_executable
 from natslab.commands.common.context import Context
 from natslab.commands.common.flags import COUNT, DURATION, FILE, flag, multi_flag, split_commas, switch
 from natslab.commands.common.registry import NATSLAB
-from natslab.commands.lab.programs import parse_secrets, parse_variables
+from natslab.commands.lab.programs import ALLOW_UNCONFINED, parse_secrets, parse_variables
 from natslab.errors import CommandError, LabError
 from natslab.playback.result_folder import find_result
 from natslab.playback.view import Picture
@@ -96,6 +96,7 @@ if TYPE_CHECKING:
 )
 @flag("--user", help="with --from, the user that the program logs in as")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
+@ALLOW_UNCONFINED
 def explore(
     context: Context,
     words: tuple[str, ...],

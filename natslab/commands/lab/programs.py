@@ -25,6 +25,11 @@ PROGRAM = NATSLAB.group(
     "views.",
 )
 
+ALLOW_UNCONFINED = switch(
+    "--allow-unconfined",
+    help="start a program whose connections natslab cannot redirect, even if it might reach another NATS",
+)
+
 
 def parse_variables(assignments: tuple[str, ...]) -> dict[str, str]:
     """Return the values of --env as a dict; NAME alone passes on that variable. Raises CommandError."""

@@ -17,6 +17,7 @@ from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import run
 from natslab.runtime.lab import Lab
 from natslab.runtime.program import READY_TIMEOUT, Program, launch_program
+from natslab.servers.programs.hooks import Policy
 from natslab.servers.programs.launch import prepare
 from natslab.tools.explorer.workspace import describe_files, isolate
 
@@ -54,6 +55,7 @@ class Attempt:
     output: what the learner's program has printed, for a judge that does not use `start_program`.
     cleanup: callbacks that run after the judge, before its lab stops.
     notes: remarks for the learner, which are shown with the grade.
+    policy: how `start_program` keeps the program from any other NATS.
     """
 
     stage: str
@@ -64,6 +66,7 @@ class Attempt:
     output: str = ""
     cleanup: contextlib.ExitStack = field(default_factory=contextlib.ExitStack)
     notes: list[str] = field(default_factory=list)
+    policy: Policy = field(default_factory=Policy)
 
     def start_program(
         self,
@@ -76,14 +79,14 @@ class Attempt:
         timeout: float = READY_TIMEOUT,
     ) -> Program:
         """Start the learner's program in a new folder; the stage fails if it does not become ready."""
-        launch = prepare(self.command, None, env)
+        launch, manager = prepare(self.command, None, env), lab.program_manager
+        self.policy.check(launch, manager.list_ports())
         self.notes += [note for note in describe_files(launch) if note not in self.notes]
         launch = isolate(launch, Path(tempfile.mkdtemp(dir=self.folder)))
         lab.hub.push()
+        manager.policy = self.policy
         with _failing_the_stage():
-            return launch_program(
-                lab.program_manager, name, launch, user=user, timeout=timeout if wait else None
-            )
+            return launch_program(manager, name, launch, user=user, timeout=timeout if wait else None)
 
     def restart_program(self, program: Program) -> None:
         """Start the learner's program again in its folder; the stage fails if it does not become ready."""

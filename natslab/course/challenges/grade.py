@@ -8,6 +8,8 @@ from typing import Literal, TypeAlias
 from natslab._util.escaping import escape_controls, escape_line
 from natslab._util.varying import mark_varying
 from natslab.course.challenges.definition import Challenge, Stage
+from natslab.servers.programs.confinement.other_nats import FLAG
+from natslab.servers.programs.hooks import Policy
 from natslab.tools.explorer.replay import Replay
 from natslab.tools.explorer.result import ExplorationFailed, Finding, display_report
 
@@ -54,6 +56,7 @@ class Grade:
     results: list[StageResult] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     prefix: str = "natslab"  # how the user runs commands
+    policy: Policy = field(default_factory=Policy)
 
     @property
     def status(self) -> Status:
@@ -87,6 +90,7 @@ class Grade:
         """Return the Replay of a stage."""
         only = ["--only", result.finding.schedule] if result.finding and result.finding.schedule else []
         options = ["--stage", result.stage.name, "--seed", str(self.seed), *only]
+        options += [FLAG] * self.policy.allow_unconfined
         return Replay(f"{self.prefix} challenge check", [self.reference, *options], self.command)
 
     def text(self) -> str:

@@ -14,6 +14,7 @@ from natslab.course.challenges.judging import judge_stage
 from natslab.errors import CommandError, LabError, ServerError
 from natslab.loop import run
 from natslab.servers.process.server import HAS_LAME_DUCK, NO_LAME_DUCK
+from natslab.servers.programs.hooks import Policy
 from natslab.servers.programs.launch import CommandLike, prepare, split_command
 from natslab.tools.explorer import explorer
 from natslab.tools.explorer.labs import LabSupply
@@ -45,6 +46,7 @@ def check_challenge(
     only: str | None = None,
     jobs: int = JOBS,
     course: Path | None = None,
+    allow_unconfined: bool = False,
     on_progress: Callable[[str], None] | None = None,
     on_stage: Callable[[Grade], None] | None = None,
 ) -> Grade:
@@ -59,10 +61,11 @@ def check_challenge(
     only: run only this schedule of `stage`.
     jobs: how many schedules run at once.
     course: the folder whose added challenges count too; by default the current one.
+    allow_unconfined: as for `natslab.explore`.
     on_progress: called, possibly on another thread, with a line about what begins now.
     on_stage: called with the grade so far after each stage.
 
-    Raises CommandError for a bad argument or a broken challenge.
+    Raises CommandError for a bad argument or a broken challenge, or if the program might reach another NATS.
     """
     challenge = find_challenge(name, course or Path.cwd())
     stages = challenge.stages if stage is None else [challenge.find_stage(stage)]
@@ -71,6 +74,7 @@ def check_challenge(
     grade = Grade(
         challenge, name, split_command(command), secrets.randbelow(_MAX_SEED) if seed is None else seed
     )
+    grade.policy = Policy(allow_unconfined)
     for current in stages:
         progress = frontend.Progress(f"stage {current.name}, ", on_progress)
         if current.judge:
@@ -113,6 +117,7 @@ def _explore_stage(
         keep=chosen is not None,
         labs=LabSupply(stage.servers),
         confirm=True,
+        policy=grade.policy,
         first_retry=FIRST_RETRY,  # a learner should not wait long to see a wrong result
     )
     grade.notes += [note for note in describe_files(launch) if note not in grade.notes]

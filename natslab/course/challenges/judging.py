@@ -38,11 +38,23 @@ def judge_stage(grade: Grade, stage: Stage, progress: frontend.Progress) -> Stag
         session.activate(),
         progress.showing() as show,
     ):
-        attempt = Attempt(stage.name, grade.command, Random(grade.seed), folder, show, notes=grade.notes)
+        attempt = Attempt(
+            stage.name,
+            grade.command,
+            Random(grade.seed),
+            folder,
+            show,
+            notes=grade.notes,
+            policy=grade.policy,
+        )
 
         def call_judge() -> str:
             with attempt.cleanup:
-                return str(judge(attempt) or "")
+                try:
+                    return str(judge(attempt) or "")
+                finally:  # a refusal explains a failure, and makes a pass doubtful
+                    for copy in session.lab.program_manager.list_copies() if session.lab else ():
+                        copy.check_refusals()
 
         try:
             try:

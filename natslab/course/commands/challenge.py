@@ -16,6 +16,7 @@ from natslab.commands.common.flags import COUNT, FILE, flag
 from natslab.commands.common.registry import NATSLAB
 from natslab.commands.common.results import Rows, Text
 from natslab.commands.lab.explore import check_out_folder, expand_folder, save_finding
+from natslab.commands.lab.programs import ALLOW_UNCONFINED
 from natslab.course.commands.lessons import lesson_folder
 from natslab.course.lessons import course, languages, progress
 from natslab.errors import CommandError
@@ -130,6 +131,7 @@ def start(context: Context, name: str, folder: Path, language: str | None) -> Te
 @flag("--only", metavar="SCHEDULE", help="run only this schedule of the stage")
 @flag("--jobs", type=COUNT, default=2, help="number of schedules to run at once (default: 2)")
 @flag("--out", type=FILE, help="folder for the recording, diagram and output of a failure")
+@ALLOW_UNCONFINED
 def check(
     context: Context,
     name: str,
@@ -139,6 +141,7 @@ def check(
     only: str | None,
     jobs: int,
     out: Path | None,
+    allow_unconfined: bool,
 ) -> Grade:
     """Grade your solution: run the challenge's stages in order, until one does not pass.
 
@@ -173,6 +176,7 @@ def check(
 
     grade = check_challenge(
         name, list(map(fill_in, argv)), stage=stage, seed=seed, only=only, jobs=jobs, course=folder,
+        allow_unconfined=allow_unconfined,
         on_stage=record_stage, on_progress=frontend.show_note if frontend.streams_output() else None,
     )  # fmt: skip
     grade.prefix = "%natslab" if in_notebook else "natslab"

@@ -2,6 +2,7 @@
 
 Nothing can follow a process everywhere, so one that the learner's own line asks for is refused. Those of the
 lesson's lines, and the lab's programs, start; if they are Python or Node.js, they load a check of their own.
+Any other program of the lab starts only if nothing suggests that it could reach another NATS.
 """
 
 from __future__ import annotations
@@ -15,7 +16,7 @@ import re
 import subprocess
 import sys
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -26,7 +27,11 @@ from natslab.course.fence.servers import LOCAL_HOSTS
 from natslab.course.lessons.lesson_copy import LessonCopy
 from natslab.loop import loop
 from natslab.runtime.session import Session
-from natslab.tools.snippets.children import VARIABLE as SNIPPET_VARIABLE
+from natslab.servers.programs.confinement.children import VARIABLE as CONFINEMENT_VARIABLE
+from natslab.servers.programs.confinement.children import is_python_or_node
+from natslab.servers.programs.confinement.other_nats import find_other_nats
+from natslab.servers.programs.hooks import find_default_port
+from natslab.servers.programs.launch import Launch
 
 #: How the refusal of a process begins.
 PROCESS = "started a process"
@@ -85,6 +90,20 @@ class ChildGuard:
             frame = sys._current_frames()[thread.ident or 0]
             self._refuse_learner(self._authorship.find_caller(frame, skip_natslab=True))
 
+    def check_program(self, launch: Launch, own_ports: Sequence[int]) -> None:
+        """Raise OutsideLesson if a lab's program loads no check, and might reach another NATS."""
+        if CONFINEMENT_VARIABLE not in launch.env and not is_python_or_node(launch.argv[0]):
+            reason = find_other_nats(
+                launch.argv,
+                launch.env,
+                str(launch.cwd),
+                own_ports=own_ports,
+                default_port=find_default_port(),
+            )
+            if reason:
+                name, reason = Path(launch.argv[0]).name, launch.secrets.mask_names(reason)
+                self._fence.refuse(f"{PROCESS}, {name}, whose connections natslab cannot see, while {reason}")
+
     def _check_process(self, *_: object) -> None:
         __tracebackhide__ = True
         if self._fence.applies():
@@ -137,9 +156,9 @@ class ChildGuard:
             self._logs.add(log := lab.fleet.folder / "refused-addresses")
         rules = {"hosts": LOCAL_HOSTS, "ports": [*self._fence.servers.list_other_ports()], "log": str(log)}
         script = json.dumps(str(_PRELOAD / "fence.cjs"), ensure_ascii=False)
-        # Python runs the first sitecustomize, which runs the next. A snippet's redirects before this checks.
+        # Python runs the first sitecustomize, which runs the next. A redirection precedes this check.
         folders = env.get("PYTHONPATH", "").split(os.pathsep)
-        folders.insert(1 if SNIPPET_VARIABLE in env else 0, str(_PRELOAD))
+        folders.insert(1 if CONFINEMENT_VARIABLE in env else 0, str(_PRELOAD))
         return env | {
             _VARIABLE: json.dumps(rules),
             "PYTHONPATH": os.pathsep.join(filter(None, folders)),

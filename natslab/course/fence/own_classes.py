@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable
+from collections.abc import Awaitable, Sequence
 from typing import TypeVar
 
 import nats.aio.client
@@ -12,6 +12,7 @@ from natslab.course.fence.children import ChildGuard
 from natslab.course.fence.connections import check_client
 from natslab.course.fence.fence import Fence, attribute_to
 from natslab.runtime.lab import Lab
+from natslab.servers.programs.launch import Launch
 
 T = TypeVar("T")
 
@@ -49,6 +50,11 @@ class LessonHooks(FenceHooks):
                 return await work
 
         return run_job()
+
+    def check_program(self, launch: Launch, own_ports: Sequence[int]) -> None:
+        """Refuse a program whose connections cannot be checked, if it might reach another NATS."""
+        if self._fence.applies():
+            self._children.check_program(launch, own_ports)
 
     def confine_program(self, env: dict[str, str] | None) -> dict[str, str] | None:
         """Add the variables that confine Python and Node.js."""

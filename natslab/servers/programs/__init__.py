@@ -5,5 +5,6 @@ The proxy is a separate process (`child`), so that a busy cell delays neither me
 copy has an `endpoint`, and each connection a `relay`, which passes `frames` on, has them reported by an
 `observer`, and asks the `injector` whether a fault is due. In a lab with TLS, `tls` encrypts the relay's
 connection to the server. A workload's relay is `shielded` from faults. Back in the kernel, `labels` replaces
-a snippet's numbered labels by the names that the user gave it.
+a snippet's numbered labels by the names that the user gave it. `hooks` installs `confinement`, which keeps a
+program under test away from the user's own NATS.
 """

@@ -109,6 +109,10 @@ class Control(Channel):
         self._endpoints[label] = endpoint
         return port
 
+    async def get_port(self, label: str, server: str) -> int:
+        """Return the port of a copy's address for `server`; 0 if it has none."""
+        return self._endpoints[label].ports.get(server, 0)
+
     async def close(self, label: str) -> None:
         """Close a copy's addresses and connections."""
         self._endpoints.pop(label).close()

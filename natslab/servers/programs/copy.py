@@ -6,15 +6,20 @@ import asyncio
 import contextlib
 import secrets
 import time
+from collections.abc import Callable, Sequence
+from dataclasses import replace
 from typing import Literal
 
 from natslab._system.python import bypass_launcher
 from natslab._system.signals import Signal, signal_group
+from natslab._util import fence_hooks
 from natslab._util.text import command
 from natslab.clients import records
 from natslab.clients.registry import ClientRegistry
 from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.fleet import Fleet
+from natslab.servers.programs.confinement import children
+from natslab.servers.programs.hooks import ConfinementError, Hooks, Policy, list_server_ports
 from natslab.servers.programs.launch import Launch, find_identity, insert_url, login_variables
 from natslab.servers.programs.messages import Status
 from natslab.servers.programs.output import Output
@@ -33,7 +38,8 @@ class Copy:
     """One process of a program, called `label` in views unless the proxy has `labels` for it.
 
     Use it on natslab's loop. It logs in as the lab's `user`, and connects to `server` first. Without
-    `launch` it is only an address. An exploration injects no faults into a `shielded` copy.
+    `launch` it is only an address. An exploration injects no faults into a `shielded` copy. With a
+    `policy`, its processes are kept from any other NATS; `list_copies` returns the lab's copies for that.
 
     Attributes
     ----------
@@ -53,6 +59,8 @@ class Copy:
         registry: ClientRegistry,
         proxy: ClientProxy,
         shielded: bool = False,
+        policy: Policy | None = None,
+        list_copies: Callable[[], Sequence[Copy]] = tuple,
     ) -> None:
         self.label, self.launch, self.port = label, launch, port
         self.state: State = "exited" if launch else "external"
@@ -62,6 +70,8 @@ class Copy:
         self.output = Output(fleet.folder / f"output-{secrets.token_hex(4)}", fleet.secrets)
         self._user, self._server, self._shielded = user, server, shielded
         self._fleet, self._registry, self._proxy = fleet, registry, proxy
+        self._policy, self._list_copies = policy, list_copies
+        self._hooks: Hooks | None = None
         self._opened_at_start = 0  # the proxy process that has its addresses
         self._group = 0  # a process group that may still have members
         self._exited = asyncio.Event()
@@ -134,25 +144,52 @@ class Copy:
             self._note("added")
 
     async def start(self) -> None:
-        """Start its process, without waiting for it to connect. Raises LabError if that fails."""
+        """Start its process, without waiting for it to connect. Raises LabError or ConfinementError."""
         assert self.launch is not None
         if self._cleanup is not None:
             await self._cleanup
         await self.open()
+        launch = insert_url(self.launch, self.url, self._fleet.secrets)
+        launch = await self._confine(replace(launch, env=self.variables | launch.env))
         await self._proxy.request("reset", label=self.label)
         self._note("started")
         self.output.mark_start()
         self._exited.clear()
         self.state, self.exit_code, self._stopping = "running", None, False
-        launch = insert_url(self.launch, self.url, self._fleet.secrets)
-        starting = asyncio.ensure_future(
-            self._spawn(*bypass_launcher(launch.argv, self.variables | launch.env))
-        )
+        starting = asyncio.ensure_future(self._spawn(*bypass_launcher(launch.argv, launch.env)))
         try:
             await asyncio.shield(starting)
         except asyncio.CancelledError:
             await asyncio.wait([starting])  # or nothing would know the process
             raise
+
+    async def _confine(self, launch: Launch) -> Launch:
+        """Return what to start, so that it reaches no other NATS. Raises ConfinementError or LabError."""
+        copies = self._list_copies()
+        if self._policy is None:
+            ports = [*list_server_ports(self._fleet), *(copy.port for copy in copies)]
+            fence_hooks.active.check_program(launch, ports)
+            return launch
+        if self._hooks is None:
+            (folder := self._fleet.folder / f"hooks-{secrets.token_hex(4)}").mkdir(0o700)
+            texts = [*launch.argv, *launch.env.values()]
+            self._hooks = Hooks(self._fleet, folder, self._policy, texts, user=self._user)
+        servers = self._fleet.topology.default_servers
+        ports = [await self._proxy.request("get_port", label=self.label, server=name) for name in servers]
+        ports += [copy.port for copy in copies if copy.launch is None]
+        self._hooks.set_address(self.url, ports, [copy.port for copy in copies])
+        return self._hooks.confine(launch)
+
+    def check_refusals(self) -> None:
+        """Raise ConfinementError if one of its connections or child processes has been refused."""
+        for text in self._hooks.take_announcements(children.REFUSED) if self._hooks else ():
+            what, _, hint = self._fleet.secrets.mask_names(text).rpartition("\n")
+            raise ConfinementError(f"In {self.label}, {what}", hint)
+
+    def take_notes(self) -> list[str]:
+        """Return a sentence on each of its connections that has been redirected since the last call."""
+        texts = self._hooks.take_announcements(children.NOTE) if self._hooks else ()
+        return [f"In {self.label.partition('#')[0]}, {text}" for text in texts]
 
     async def _spawn(self, argv: list[str], env: dict[str, str]) -> None:
         """Have the supervisor start the process, and give the proxy its ID."""
@@ -249,9 +286,11 @@ class Copy:
         """Wait until it is `ready`.
 
         Raises LabError if it exits, if its TLS handshake fails, or if it has not connected after `timeout` s.
+        Raises ConfinementError as `check_refusals` does.
         """
         deadline = time.monotonic() + timeout
         while not self.ready:
+            self.check_refusals()
             if self.state == "exited":
                 await self._proxy.sync(1.0)  # its last frames may not have been reported yet
                 if not self.finished:

@@ -13,6 +13,7 @@ from natslab.clients.registry import ClientRegistry
 from natslab.errors import CommandError
 from natslab.servers.cluster.fleet import Fleet
 from natslab.servers.programs.copy import Copy
+from natslab.servers.programs.hooks import Policy, list_server_ports
 from natslab.servers.programs.labels import Labels, Naming
 from natslab.servers.programs.launch import Launch
 from natslab.servers.programs.proxy import ClientProxy
@@ -34,21 +35,30 @@ class Programs:
     """The user's programs in one lab. Use it on natslab's loop.
 
     `copies` maps each program's name to its copies. A single copy is labelled with that name, and several
-    with NAME#1, NAME#2 and so on. A snippet also has the labels that its `Naming` gives it.
+    with NAME#1, NAME#2 and so on. A snippet also has the labels that its `Naming` gives it. If `policy` is
+    set, the programs that are added from then on are kept from any other NATS. A snippet brings its own.
     """
 
     def __init__(self, fleet: Fleet, registry: ClientRegistry) -> None:
         self.proxy = ClientProxy(fleet, registry)
         self.copies: dict[str, list[Copy]] = {}
         self.folder = fleet.folder
+        self.policy: Policy | None = None
         self._reserved: dict[str, set[str]] = {}  # the labels of each program
         self._fleet, self._registry = fleet, registry
+
+    def list_copies(self) -> list[Copy]:
+        """Return the copies of all programs."""
+        return [copy for copies in tuple(self.copies.values()) for copy in copies]
+
+    def list_ports(self) -> list[int]:
+        """Return the ports of the lab's servers, and those of its programs' addresses."""
+        return [*list_server_ports(self._fleet), *(copy.port for copy in self.list_copies())]
 
     def find(self, name: str) -> list[Copy]:
         """Return the copies of the program `name`, or the copy with that label; [] if there is neither."""
         label = name.partition("+")[0]  # a copy's further connections are LABEL+2 and so on
-        everything = (copy for copies in tuple(self.copies.values()) for copy in copies)
-        copies = self.copies.get(name) or [copy for copy in everything if copy.label == label]
+        copies = self.copies.get(name) or [copy for copy in self.list_copies() if copy.label == label]
         return copies or self.copies.get(self.find_snippet(name), [])
 
     def find_snippet(self, name: str) -> str:
@@ -125,7 +135,8 @@ class Programs:
                 server = servers[n % len(servers)]
                 copies.append(
                     Copy(label, launch, user, server, port, fleet=self._fleet, registry=self._registry,
-                         proxy=self.proxy, shielded=shielded)
+                         proxy=self.proxy, shielded=shielded, policy=None if naming else self.policy,
+                         list_copies=self.list_copies)
                 )  # fmt: skip
                 await copies[-1].open()
         except BaseException:

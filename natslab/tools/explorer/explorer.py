@@ -16,6 +16,7 @@ from natslab._util.user_secrets import Secrets
 from natslab.errors import Cancelled, CommandError, LabError
 from natslab.loop import run
 from natslab.runtime.session import current_session
+from natslab.servers.programs.hooks import Policy
 from natslab.servers.programs.injector import RESTART_ACTIONS, UPGRADE_ACTIONS
 from natslab.servers.programs.launch import CommandLike, merge_variables, prepare, split_command
 from natslab.servers.programs.manager import check_name
@@ -79,6 +80,7 @@ def explore(
     files: Files | None = None,
     ignore_external: bool = False,
     user: str | None = None,
+    allow_unconfined: bool = False,
     on_progress: Callable[[str], None] | None = None,
 ) -> Exploration:
     """Inject each fault at each protocol point of a program, and return what was found.
@@ -116,11 +118,14 @@ def explore(
     port: the port of the program's address on 127.0.0.1, for a program whose address is fixed.
     files, ignore_external: start the servers from your own files, as `Lab.up` does.
     user: the user of those files that the program logs in as.
+    allow_unconfined: start a program whose connections cannot be redirected, such as a compiled one, even if
+        another server listens on localhost:4222 or the program's settings name another NATS.
     on_progress: called on another thread with a line about each schedule as it begins.
 
-    Raises CommandError for a bad argument or scenario, and LabError if the program does not start or connect,
-    or if commands currently go to an attached NATS. Once a schedule has been judged, an interrupt raises a
-    KeyboardInterrupt whose `result` has what was found so far.
+    Raises CommandError for a bad argument or scenario, or if the program might reach another NATS. Raises
+    LabError if the program does not start or connect, or if commands currently go to an attached NATS. Once a
+    schedule has been judged, an interrupt raises a KeyboardInterrupt whose `result` has what was found so
+    far.
 
     Examples
     --------
@@ -160,6 +165,7 @@ def explore(
         "--secret": [f"{variable}={value}" for variable, value in (secrets or {}).items()],
         "--faults": ",".join(faults),
         "--real-time": real_time,
+        "--allow-unconfined": allow_unconfined,
     }
     _check_combination(flags, has_scenario=scenario is not None, jobs=jobs, timeout=timeout)
     source: Scenario | Workload
@@ -202,7 +208,7 @@ def explore(
     }
     plan = Plan(
         source, settings, tuple(services), real_time, timeout, keep=chosen is not None,
-        labs=LabSupply(topology or size), preparations=preparations,
+        labs=LabSupply(topology or size), preparations=preparations, policy=Policy(allow_unconfined),
     )  # fmt: skip
     arguments = [*([source.name] if isinstance(source, Scenario) else ()), *_format_flags(flags)]
     result = Exploration(arguments, argv, notes=_describe_plan(plan, size, declared_faults(chosen or ())))

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol, TypeAlias
 
+from natslab.servers.programs.hooks import Policy
 from natslab.servers.programs.launch import Launch
 from natslab.servers.programs.messages import Step
 from natslab.tape.tape import Tape
@@ -52,6 +53,7 @@ class Plan:
     preparations: the commands that precede each run, in order and by name.
     confirm: whether a run that fails after a skipped ack wait counts only if it also fails in real time.
     first_retry: how long the invariant may fail without faults; by default `timeout`.
+    policy: how the programs and commands are kept from any other NATS.
     """
 
     source: Scenario | Workload
@@ -64,7 +66,14 @@ class Plan:
     preparations: dict[str, Launch] = field(default_factory=dict)
     confirm: bool = False
     first_retry: float | None = None
+    policy: Policy = field(default_factory=Policy)
     on_progress: Callable[[str], None] = lambda text: None
+
+    def check_confinement(self) -> None:
+        """Raise ConfinementError if one of its programs or commands would be refused."""
+        launches = [*(service.launch for service in self.services), *self.preparations.values()]
+        for launch in [*launches, self.source.launch] if isinstance(self.source, Workload) else launches:
+            self.policy.check(launch)
 
 
 class Startup(NamedTuple):

@@ -72,6 +72,7 @@ async def _run_in_new_lab(
 ) -> Outcome:
     """Return the outcome of one run. Raises ClientError or nats-py's error if natslab loses a connection."""
     async with plan.labs.take() as lab:
+        lab.program_manager.policy = plan.policy
         users = find_unrestricted_users(lab, plan.services[0].user)
         tenants, accounts = lab.fleet.accounts.tenants, [lab.fleet.accounts.user(user)[0] for user in users]
         clients = [
@@ -136,6 +137,7 @@ class _Run:
             await self._play()
         except Ended as ended:
             outcome.status, outcome.reason = ended.status, lab.fleet.secrets.mask_names(ended.reason)
+        services.check_refusals()
         self._require_own_connections()
         if self._baseline is None and self._workload and outcome.lazy:
             services.require_connections()
@@ -160,13 +162,15 @@ class _Run:
             raise ClientError("The server closed it.")
 
     def _add_notes(self) -> None:
-        """Add remarks on a slow recovery and on a missing permission, and mask the secrets in all."""
+        """Add remarks on a slow recovery, redirections and a missing permission, and mask their secrets."""
         outcome, secrets, waited = self._outcome, self._lab.fleet.secrets, self._stalls.longest
         if outcome.status == "held" and outcome.schedule and waited > MIN_PATIENCE + self._pace.waiting:
             outcome.notes["recovery"] = (
                 f"After '{format_schedule(outcome.schedule)}', it took no work for {waited:.0f} s before it "
                 "recovered. Shorter pull requests, heartbeats and reconnect waits make that faster."
             )
+        for copy in (*self._services.copies, *self._services.commands):
+            outcome.notes |= {note: note for note in copy.take_notes()}
         if refused := self._tracker.refused:
             outcome.notes["refused"] = (
                 f"The server refused something from {refused.label}: {refused.subject}."
@@ -288,6 +292,7 @@ class _Run:
         """Keep the programs running until `describe()` returns ""; at the deadline, end with what it says."""
         while True:
             self._require_own_connections()
+            self._services.check_refusals()
             await self._services.restart_dead()
             for task in self._faults:
                 if task.done() and isinstance(error := task.exception(), LabError):

@@ -63,8 +63,9 @@ def search(
     """Run a plan's schedules, fill in `result` even if interrupted, and stop the plan's labs.
 
     `limit` is the largest number of faults that are tried after each run. The rest is as in `explore`.
+    Raises ConfinementError if a program might reach another NATS.
     """
-
+    plan.check_confinement()
     searcher = _Search(dataclasses.replace(plan, on_progress=progress.update), result, limit, budget)
 
     async def run_search() -> None:

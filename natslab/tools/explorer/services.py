@@ -91,6 +91,11 @@ class Services:
                 )
             raise error from None
 
+    def check_refusals(self) -> None:
+        """Raise ConfinementError if a program or a command was kept from another NATS by a refusal."""
+        for copy in (*self.copies, *self.commands):
+            copy.check_refusals()
+
     def require_connections(self) -> None:
         """After the first workload, raise LabError if a copy has still not connected."""
         if silent := [copy for copy in self.copies if not copy.status.connected and copy.state == "running"]:
@@ -128,6 +133,7 @@ class Services:
         while copy.exit_code is None:
             await asyncio.sleep(POLL_INTERVAL)
         await self._lab.program_manager.proxy.sync(1.0)
+        copy.check_refusals()
         if not copy.exit_code:
             return ""
         last = copy.output.find_error().rstrip(".")

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+import sys
 from collections.abc import Sequence
 from typing import NamedTuple
 
 from natslab._system.sockets import is_port_in_use
 from natslab.errors import CommandError
+from natslab.servers.programs.confinement.other_nats import DEFAULT_PORT
+from natslab.servers.programs.hooks import Policy
+from natslab.servers.programs.launch import prepare
 from natslab.tools.snippets.literals import blank_literals
 from natslab.tools.snippets.plan import Plan
-from natslab.tools.snippets.redirect import DEFAULT_PORT
 from natslab.tools.snippets.source import Source
 
 
@@ -81,6 +84,24 @@ def check_sockets(source: Source, arguments: Sequence[str]) -> None:
         raise _refuse("it speaks NATS on a socket of its own, which natslab cannot redirect", syntax)
 
 
+def check_unconfined(
+    source: Source, arguments: Sequence[str], policy: Policy, own_ports: Sequence[int]
+) -> None:
+    """Raise ConfinementError if code starts programs or opens sockets, and might so reach another NATS."""
+    bare, syntax = blank_literals(source.text, source.language), _SYNTAX[source.language]
+    starts_programs = re.search(syntax.child, _restore_strings(bare, source))
+    if starts_programs or re.search(syntax.socket, bare):
+        name = f"The snippet, which {'starts programs' if starts_programs else 'opens sockets'} itself,"
+        launch = prepare([sys.executable, *arguments], None, dict(source.variables))
+        policy.check_unconfined(name, launch, own_ports, _omit_client_calls(bare, source))
+
+
+def _omit_client_calls(bare: str, source: Source) -> str:
+    """Return the code without its comments, and without the addresses that the redirected client gets."""
+    calls = rf"(?:{_SYNTAX[source.language].client})\([^()]*"
+    return _restore_strings(re.sub(calls, lambda call: " " * len(call[0]), bare), source)
+
+
 def add_bypasses(plan: Plan, source: Source, arguments: Sequence[str]) -> None:
     """Give a plan the port for its socket, and a warning about its children. Raises CommandError."""
     syntax = _SYNTAX[source.language]
@@ -111,8 +132,7 @@ def _list_dialled_hosts(source: Source, arguments: Sequence[str]) -> set[str]:
     bare, syntax = blank_literals(source.text, source.language), _SYNTAX[source.language]
     if not re.search(syntax.socket, bare):
         return set()
-    bare = re.sub(rf"(?:{syntax.client})\([^()]*", lambda call: " " * len(call[0]), bare)
-    code = " ".join([_restore_strings(bare, source), *arguments, *dict(source.variables).values()])
+    code = " ".join([_omit_client_calls(bare, source), *arguments, *dict(source.variables).values()])
     if not re.search(rf"\b(?:{DEFAULT_PORT}|(?i:Default_?(?:URL|Port)))\b", code):
         return set()
     hosts = re.findall(rf'(?<![\w.-])([\w.-]*)(?::|", *"?){DEFAULT_PORT}\b', code)

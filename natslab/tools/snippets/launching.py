@@ -7,6 +7,7 @@ import re
 import shlex
 import sys
 from collections.abc import Sequence
+from importlib import resources
 from pathlib import Path
 
 from natslab._system.commands import USES_CMD, find_bash
@@ -14,43 +15,71 @@ from natslab._util.user_secrets import Secrets
 from natslab.errors import CommandError
 from natslab.runtime.lab import Lab
 from natslab.servers.process import disk
+from natslab.servers.programs.confinement.children import VARIABLE
+from natslab.servers.programs.hooks import RUNNER, Hooks, Policy, find_config_home
 from natslab.servers.programs.launch import prepare, search_path
-from natslab.tools.snippets import redirection
-from natslab.tools.snippets.bypasses import COMPILED_LANGUAGES, add_bypasses, check_sockets
-from natslab.tools.snippets.children import VARIABLE, WINDOWS_WARNING
+from natslab.tools.snippets.bypasses import COMPILED_LANGUAGES, add_bypasses, check_sockets, check_unconfined
 from natslab.tools.snippets.masking import find_secrets
 from natslab.tools.snippets.plan import Plan
 from natslab.tools.snippets.source import Source
 from natslab.tools.snippets.toolchains import load_toolchain
 from natslab.tools.snippets.tools import ToolError
 
+POLICY = Policy(is_snippet=True)
+#: A compiled program has no hook for its children, so it finds stand-ins for these on PATH.
+_INTERPRETERS = ("python", "python3", "node", "bash", "sh", "env")
+_WINDOWS_WARNING = "on Windows, a program that the snippet starts may reach another NATS."
 _QUOTED = re.compile(r"""\\\n|'[^']*'|"(?:[^"\\$`]|\\.)*"|(?<!\S)#.*""")
 _PLAIN_LINE = re.compile(r"\s*(?:(?:nats|nats-server|sleep|echo|wait)(?: [^|&;<>()$`\"]*)?&?)?\s*")
 
 
-def check(source: Source, arguments: Sequence[str], python: str | None) -> None:
-    """Raise CommandError if a tool for the snippet is missing, or it could reach another NATS."""
+def check(
+    source: Source,
+    arguments: Sequence[str],
+    python: str | None,
+    policy: Policy = POLICY,
+    own_ports: Sequence[int] = (),
+) -> None:
+    """Raise CommandError if a tool is missing, or the snippet could reach a NATS beyond `own_ports`."""
     if python and source.language != "python":
         raise CommandError(f"--python does not apply to {source.language} code.", "Omit it.")
     if python:
         prepare([python], None, None)
     if source.language == "shell" and _needs_bash(source):
-        _find_bash()
+        bash, _ = _find_bash()
+        if USES_CMD:  # where its programs cannot be inspected
+            launch = prepare([bash, *arguments], None, dict(source.variables))
+            policy.check_unconfined("The snippet", launch, own_ports, source.text)
     if source.language in COMPILED_LANGUAGES:
         check_sockets(source, arguments)
+        check_unconfined(source, arguments, policy, own_ports)
     if source.language not in ("python", "shell"):
         load_toolchain(source.language).check(source)
 
 
-def plan(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], python: str | None) -> Plan:
-    """Write the files of a snippet that has passed `check` into the new `folder`, and return how to run it.
+def install_hooks(source: Source, lab: Lab, folder: Path, arguments: Sequence[str], policy: Policy) -> Hooks:
+    """Write the files that confine a snippet into the new `folder`."""
+    return Hooks(
+        lab.fleet,
+        folder,
+        policy,
+        [source.text, *arguments, *dict(source.variables).values(), *os.environ.values()],
+        commands=["nats", "nats-server"] if source.language == "shell" else ["nats"],
+        stand_ins=_INTERPRETERS if source.language in COMPILED_LANGUAGES else (),
+    )
+
+
+def plan(source: Source, lab: Lab, hooks: Hooks, arguments: Sequence[str], python: str | None) -> Plan:
+    """Write the files of a snippet that has passed `check` beside its `hooks`, and return how to run it.
 
     Raises CommandError if the code does not compile, or needs a port that is in use.
     """
-    env = redirection.install(lab, folder, source, arguments)
+    folder, env = hooks.folder, dict(source.variables)
+    env |= hooks.make_variables({**os.environ, "PATH": search_path()}) | {"PYTHONIOENCODING": "utf-8"}
     if source.language == "python":
         result = _plan_python(source, env, folder, arguments, python)
     elif source.language == "shell":
+        env["XDG_CONFIG_HOME"] = str(find_config_home(lab.fleet))
         result = _plan_shell(source, env, folder, arguments)
     else:
         result = _plan_masked(source, env, folder, arguments)
@@ -82,11 +111,12 @@ def _plan_python(
         is_own = search_path().startswith(os.path.dirname(sys.executable) + os.pathsep)
         python = sys.executable if is_own else "python"
     file = _write(folder / "snippet-code.py", source.numbered)  # no module can have that name
-    # Python only warns if its own import of sitecustomize fails; this one stops it.
+    runner = resources.files(__package__).joinpath("python_runner.py").read_text(encoding="utf-8")
+    _write(folder / "_natslab_runner.py", runner)
     command = [
         python,
         "-c",
-        f"from sitecustomize import run_main; run_main({bool(source.path) and source.is_verbatim})",
+        f"from _natslab_runner import run_main; run_main({bool(source.path) and source.is_verbatim})",
         file,
         source.path or file,
         source.home,
@@ -115,7 +145,7 @@ def _find_bash() -> tuple[str, list[str]]:
 def _plan_shell(source: Source, env: dict[str, str], folder: Path, arguments: Sequence[str]) -> Plan:
     file = _write(folder / "snippet.sh", source.numbered)
     if not _needs_bash(source):
-        return Plan(prepare([*redirection.RUNNER, "file", str(file)], None, env), file)
+        return Plan(prepare([*RUNNER, "file", str(file)], None, env), file)
     bash, tools = _find_bash()
     if tools:
         env["PATH"] = os.pathsep.join([str(folder / "bin"), *tools, search_path()])
@@ -123,4 +153,4 @@ def _plan_shell(source: Source, env: dict[str, str], folder: Path, arguments: Se
     files = [file] if USES_CMD else [folder / "redirect.bash", file]
     script = "".join(f". {shlex.quote(str(each))}; " for each in files) + "status=$?; wait; exit $status"
     command = [bash, "-c", script, str(source.path or file), *arguments]
-    return Plan(prepare(command, None, env), file, warning=WINDOWS_WARNING if USES_CMD else "")
+    return Plan(prepare(command, None, env), file, warning=_WINDOWS_WARNING if USES_CMD else "")

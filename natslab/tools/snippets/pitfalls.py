@@ -6,10 +6,10 @@ import ast
 from collections.abc import Iterator
 
 from natslab.drawing.text import sanitize_text
+from natslab.servers.programs.confinement.redirect import UNSENT
 from natslab.tape.event import Event, Recv
 from natslab.tape.observations.observation import clip
 from natslab.tape.observations.texts.kinds import DAMAGE, NOTABLE
-from natslab.tools.snippets.redirect import UNSENT
 from natslab.tools.snippets.source import Source, parse_python
 from natslab.why.answers import Answer
 from natslab.why.remedies import REMEDIES

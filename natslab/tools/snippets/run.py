@@ -13,9 +13,9 @@ from natslab.loop import loop, run
 from natslab.runtime.lab import Lab
 from natslab.runtime.program import launch_program
 from natslab.servers.programs.copy import POLL_INTERVAL
-from natslab.tools.snippets.launching import plan
+from natslab.servers.programs.hooks import Policy
+from natslab.tools.snippets.launching import POLICY, install_hooks, plan
 from natslab.tools.snippets.names import choose_naming
-from natslab.tools.snippets.redirection import save_settings, take_announcements
 from natslab.tools.snippets.source import Source, find_named_settings
 
 QUIET = 1.5  # seconds without output, beyond its own timers, after which a subscriber is only waiting
@@ -46,13 +46,15 @@ class Snippet:
         arguments: Sequence[str] = (),
         python: str | None = None,
         given: str = "",
+        policy: Policy = POLICY,
     ) -> None:
         self.lab, self.name, self.source = lab, name, source
         self.output, self.is_cut, self.is_removed = "", False, False
         self._folder = lab.folder / f"snippet-{secrets.token_hex(4)}"
         self._folder.mkdir(0o700)
         try:
-            prepared = plan(source, lab, self._folder, arguments, python)
+            self._hooks = install_hooks(source, lab, self._folder, arguments, policy)
+            prepared = plan(source, lab, self._hooks, arguments, python)
             self.notes, self._file = prepared.notes, prepared.file
             self.has_warning = bool(prepared.warning)
             if prepared.warning:
@@ -76,7 +78,7 @@ class Snippet:
             raise
         (self._copy,) = lab.program_manager.find(name)
         self._labels = lab.program_manager.proxy.labels[name]
-        save_settings(self._folder, prepared.launch.env, self._copy.url)
+        self._hooks.set_address(self._copy.url)
         self.holds_port = bool(prepared.port)
         if settings := find_named_settings(source):
             run(self._copy.note("settings named", settings=settings))
@@ -95,6 +97,11 @@ class Snippet:
         """Its exit code, negative for a signal; None while it is running."""
         return self._copy.exit_code
 
+    @property
+    def was_refused(self) -> bool:
+        """Whether natslab has refused one of its connections or programs."""
+        return self._hooks.has_refused
+
     def read(self) -> str:
         """Return the output that is new, in whole lines while it is running, and add it to `output`."""
 
@@ -102,7 +109,7 @@ class Snippet:
             return self._copy.output.take(whole_lines=self.exit_code is None)
 
         text = run(take()).replace(str(self._file), str(self.source.path or "cell"))
-        announcements = take_announcements(self._folder)
+        announcements = "".join(f"natslab: {each}\n" for each in self._hooks.take_announcements())
         self.has_warning |= bool(announcements)
         text += self.lab.fleet.secrets.mask(announcements)
         self.is_cut |= len(self.output) + len(text) > MAX_OUTPUT
@@ -153,6 +160,7 @@ class Snippets(dict[str, Snippet]):
         arguments: Sequence[str],
         python: str | None,
         given: str = "",
+        policy: Policy = POLICY,
     ) -> Snippet:
         """Start a snippet in place of the earlier one with this key, whose name it takes."""
         earlier = self.get(key)
@@ -163,7 +171,7 @@ class Snippets(dict[str, Snippet]):
         numbered = (f"snippet{n}" for n in itertools.count(2))
         names = itertools.chain([earlier.name] if earlier else [], ["snippet"], numbered)
         name = next(name for name in names if not lab.program_manager.find(name))
-        self[key] = Snippet(lab, name, source, arguments, python, given)
+        self[key] = Snippet(lab, name, source, arguments, python, given, policy)
         return self[key]
 
 

@@ -127,6 +127,7 @@ ROUTES = {
     "the lesson's command": ("", "send_by_shell()"),
     "node": ("", "send_by('node', 'send.js')"),
     "a program": ("", "lab.program('sender', [sys.executable, 'send.py'])"),
+    "a program that loads no check": ("", "lab.program('sender', ['git', '--version'])"),
 }
 
 

@@ -16,9 +16,9 @@ from pathlib import Path
 
 from natslab._system.files import EXECUTABLE_SUFFIX, read_stamp
 from natslab.errors import CommandError
+from natslab.servers.programs.confinement.children import VARIABLE
 from natslab.servers.programs.launch import prepare
 from natslab.tools.snippets import cache
-from natslab.tools.snippets.children import VARIABLE
 from natslab.tools.snippets.languages.java.fragments import FILE, Program, complete
 from natslab.tools.snippets.languages.java.projects import Project, find_pom, run_maven, uses_gradle
 from natslab.tools.snippets.literals import blank_literals

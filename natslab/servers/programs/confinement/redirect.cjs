@@ -1,4 +1,4 @@
-// Loaded into a snippet's Node.js processes, to send their NATS connections to the lab.
+// Loaded into a confined Node.js process, to send its NATS connections to the lab.
 'use strict';
 
 const { ChildProcess, execFileSync } = require('node:child_process');
@@ -9,6 +9,7 @@ const https = require('node:https');
 const Module = require('node:module');
 const net = require('node:net');
 const threads = require('node:worker_threads');
+const zlib = require('node:zlib');
 
 const ownEnv = { ...process.env };
 const settings = JSON.parse(ownEnv.NATSLAB_SNIPPET);
@@ -17,7 +18,11 @@ const LOGIN_OPTIONS = ['user', 'pass', 'token', 'authenticator'];
 const told = new Set();
 const connect = net.Socket.prototype.connect;
 const [python, ...launcher] = settings.launcher;
-const refused = new Set();
+// A snippet is judged more strictly than a service, whose other connections must all keep working.
+const isSnippet = settings.is_snippet;
+const ownPorts = [lab.port, ...settings.ports, ...settings.proxy_ports, ...(isSnippet ? [] : settings.websocket_ports)];
+const EXIT_REFUSED = 126;
+const MAX_GREETING = 8192; // bytes
 
 // A snippet may have changed how errors record their stack.
 function readStack() {
@@ -37,28 +42,37 @@ function findOpener() {
 
 const isOfficial = name => /^(@nats-io\/|nats$)/.test(name);
 const spellAddress = peer => peer.toLowerCase().replace(/^(localhost|::1):/, '127.0.0.1:');
+const isLabAddress = peer => ownPorts.some(port => spellAddress(peer) === `127.0.0.1:${port}`);
+
+// Have natslab show a text once, as `announce` in children.py does.
+function report(kind, text) {
+  if (!told.has(text)) execFileSync(python, [...launcher, '--announce', kind, text], { env: ownEnv });
+  told.add(text);
+}
 
 // Return the error for a connection that must not be made. It is announced too, because a client may hide it.
 function refuse(what) {
-  const text = `${what} was refused, because natslab cannot redirect it to the lab. Use connect() from "@nats-io/transport-node".`;
-  if (!refused.has(text)) execFileSync(python, [...launcher, '--restore', text], { env: ownEnv });
-  refused.add(text);
-  return new Error(`natslab: ${text}`);
+  const text = `${what} was refused, because natslab cannot redirect it to the lab.`;
+  const remedy = 'Use connect() from "@nats-io/transport-node", or the address in NATS_URL.';
+  report('refused', `${text}\n${remedy}`);
+  return new Error(`natslab: ${text} ${remedy}`);
 }
 
 function announce(addresses, dropped = []) {
   const note = `the connection to ${addresses} goes to the lab${dropped.length ? `, without ${dropped.join(' or ')}` : ''}`;
+  if (!isSnippet) return report('note', `${note}.`);
   if (!told.has(note)) console.error(`natslab: ${note}.`);
   told.add(note);
 }
 
 // Return the options of nats.js for the lab, which has no TLS and knows only its own users.
-function redirectOptions({ servers, port, tls, ...options }) {
+function redirectOptions(original) {
+  const { servers, port, tls, ...options } = original;
   const addresses = [servers ?? []].flat().map(String);
   if (!addresses.length) addresses.push(`127.0.0.1:${port ?? 4222}`);
   const hosts = addresses.map(each => each.replace(/^(\w+:\/\/)?(.*@)?/s, '').replace(/(?<!:\d*)$/, ':4222'));
-  const own = [lab.port, ...settings.ports].map(each => `127.0.0.1:${each}`);
-  const isLab = hosts.every(host => own.includes(host.replace('localhost', '127.0.0.1')));
+  const isLab = hosts.every(isLabAddress);
+  if (isLab && !isSnippet) return original;
   const dropped = tls || addresses.some(each => each.startsWith('tls:')) ? ['TLS'] : [];
   if (!isLab && !settings.users.includes(options.user) && LOGIN_OPTIONS.some(name => options[name])) {
     LOGIN_OPTIONS.forEach(name => delete options[name]);
@@ -76,10 +90,11 @@ Module._load = function (request, ...args) {
   if (client && !patched.has(client)) {
     patched.add(client);
     const open = client.connect;
-    client.connect = options =>
-      /\bwsconnect\b|\/nats\.ws\//.test(readStack())
-        ? Promise.reject(refuse('the WebSocket connection of wsconnect()'))
-        : open.call(client, redirectOptions(options ?? {}));
+    client.connect = options => {
+      if (!/\bwsconnect\b|\/nats\.ws\//.test(readStack())) return open.call(client, redirectOptions(options ?? {}));
+      if (isSnippet) return Promise.reject(refuse('the WebSocket connection of wsconnect()'));
+      return open.call(client, options); // its server's greeting is checked
+    };
   }
   return exports;
 };
@@ -96,17 +111,38 @@ dns.lookup = function (host, ...args) {
   return lookup.call(this, lab.hostname, ...args);
 };
 
-// End a connection whose first bytes in either direction turn out to be NATS or WebSocket.
+// Return whether a server's first bytes are those of NATS, also inside a WebSocket; undefined if it takes more.
+function isNatsServer(start) {
+  const text = start.toString('latin1');
+  const end = text.indexOf('\r\n\r\n');
+  if (!text.startsWith('HTTP/1.1 101 ')) {
+    return ['INFO ', 'HTTP/1.1 101 '].some(each => each.startsWith(text)) ? undefined : text.startsWith('INFO {');
+  }
+  const frame = start.subarray(end < 0 ? start.length : end + 4);
+  if (frame.length < 10) return start.length < MAX_GREETING ? undefined : false;
+  let payload = frame.subarray(frame[1] === 126 ? 4 : 2);
+  try {
+    if (frame[0] & 0x40) payload = zlib.inflateRawSync(payload, { finishFlush: zlib.constants.Z_SYNC_FLUSH });
+  } catch {
+    return false;
+  }
+  return payload.toString('latin1').startsWith('INFO {');
+}
+
+const isNatsClient = start => /^(CONNECT +\{|(H?PUB|SUB) \S+ .*\d\r\n)/.test(start.toString('latin1'));
+
+// End a connection whose first bytes in either direction are NATS, or are a snippet's WebSocket.
 function watchGreetings(socket, peer) {
-  const greetings = { write: /^(CONNECT +\{|(H?PUB|SUB) \S+ .*\d\r\n)/, push: /^INFO +\{/ };
-  for (const [method, greeting] of Object.entries(greetings)) {
+  for (const [method, recognise] of Object.entries({ write: isNatsClient, push: isNatsServer })) {
     const original = socket[method];
-    let isChecked = false;
+    let start = Buffer.alloc(0);
+    let isNats;
     socket[method] = function (data, ...args) {
-      const start = isChecked || !data ? '' : Buffer.from(data.slice?.(0, 2048) ?? '').toString('latin1');
-      isChecked = true;
-      const isWebSocket = /^(GET|HTTP\/1.1 101) .*\nupgrade: *websocket/is.test(start);
-      if (!isWebSocket && !greeting.test(start)) return original.call(this, data, ...args);
+      if (isNats !== undefined || !data) return original.call(this, data, ...args);
+      start = Buffer.concat([start, Buffer.from(data.slice?.(0, MAX_GREETING) ?? '')]);
+      isNats = recognise(start);
+      const isWebSocket = isSnippet && /^(GET|HTTP\/1.1 101) .*\nupgrade: *websocket/is.test(start.toString('latin1'));
+      if (!isWebSocket && !isNats) return original.call(this, data, ...args);
       this.destroy(refuse(`the ${isWebSocket ? 'WebSocket' : 'NATS'} connection to ${peer}`));
       return false;
     };
@@ -124,21 +160,24 @@ net.Socket.prototype.connect = function (...args) {
   const address = spellAddress(peer);
   const opener = findOpener();
   const scheme = settings.addresses[address];
-  const isLab = [lab.port, ...settings.ports].some(each => address === `127.0.0.1:${each}`);
+  const isLab = isLabAddress(peer);
+  if (isLab && !isSnippet) {
+    return connect.apply(this, args);
+  }
   if (isOfficial(opener) || port === 4222 || (scheme === 'nats' && !isLab)) {
     if (port !== Number(lab.port)) announce(lookedUp && isOfficial(opener) ? `${lookedUp}:${port}` : peer);
     const callback = rest.find(each => typeof each === 'function');
     return connect.call(this, { ...options, host: lab.hostname, port: Number(lab.port) }, callback);
   }
-  if (!isLab && (scheme || opener.includes('nats'))) {
+  if (isSnippet && !isLab && (scheme || opener.includes('nats'))) {
     throw refuse(scheme?.startsWith('ws') ? `the WebSocket connection to ${peer}` : `the connection of ${opener || 'the code'} to ${peer}`);
   }
   if (!isLab) watchGreetings(this, peer);
   return connect.apply(this, args);
 };
 
-// Nothing tells a WebSocket to NATS from any other before it is open, so all are refused.
-for (const library of [http, https]) {
+// Nothing tells a WebSocket to NATS from any other before it is open, so all of a snippet's are refused.
+for (const library of isSnippet ? [http, https] : []) {
   for (const name of ['request', 'get']) {
     const send = library[name];
     library[name] = function (...args) {
@@ -151,22 +190,28 @@ for (const library of [http, https]) {
 
 // undici has its own HTTP client, which reports a request before it connects.
 channels.subscribe('undici:request:create', ({ request: { upgrade, origin } }) => {
-  if (upgrade !== 'websocket') return;
+  if (!isSnippet || upgrade !== 'websocket') return;
   const { hostname, port, protocol } = new URL(origin);
   settings.addresses[spellAddress(`${hostname}:${port || (protocol === 'https:' ? 443 : 80)}`)] = 'ws';
 });
 
 // Also where Node.js has none, so that a client which relies on it fails with the reason.
-globalThis.WebSocket = new Proxy(globalThis.WebSocket ?? class WebSocket {}, {
-  construct() {
-    throw refuse('a WebSocket connection');
-  },
-});
+if (isSnippet) {
+  globalThis.WebSocket = new Proxy(globalThis.WebSocket ?? class WebSocket {}, {
+    construct() {
+      throw refuse('a WebSocket connection');
+    },
+  });
+}
 
 // Return the file, arguments and environment to start a child with, as children.py decides.
 function prepareChild(file, args, env, cwd) {
   const input = JSON.stringify([file, args.map(String), env, String(cwd ?? '')]);
-  return JSON.parse(execFileSync(python, [...launcher, '--prepare'], { input, env: ownEnv, maxBuffer: Infinity }));
+  try {
+    return JSON.parse(execFileSync(python, [...launcher, '--prepare'], { input, env: ownEnv, maxBuffer: Infinity }));
+  } catch (error) {
+    throw error.status === EXIT_REFUSED ? new Error(`natslab: ${file} was not started.`) : error;
+  }
 }
 
 // Every function of child_process ends in one of these two, with its shell and environment resolved.

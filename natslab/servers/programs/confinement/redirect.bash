@@ -1,4 +1,4 @@
-# Loaded into a snippet's bash processes, to start each program through the launcher (children.py).
+# Loaded into a confined program's bash processes, to start each program through the launcher (children.py).
 # natslab puts the definitions of _natslab_launcher and _natslab_tools above this text.
 #
 # Before each command, a trap defines a function with the program's name, which may be a path. Unlike a file on
@@ -31,14 +31,13 @@ _natslab_advance() {
   _natslab_word=$word _natslab_rest=$rest
 }
 
-# Let a command that cannot be intercepted at least inherit the variables. An argument is announced.
+# Let a command that cannot be intercepted at least inherit the variables. With an argument, which names the
+# command, the shell exits instead if the command might reach another NATS.
 _natslab_restore() {
-  eval "$("${_natslab_launcher[@]}" --restore ${1+"$1"})"
+  local exports
+  exports=$("${_natslab_launcher[@]}" --restore ${1+"$1" "$_natslab_command"}) || exit
+  eval "$exports"
   _natslab_restored=$PYTHONPATH$NODE_OPTIONS$NATSLAB_SNIPPET
-}
-
-_natslab_warn() {
-  _natslab_restore "$1, so it may reach another NATS."
 }
 
 # Define the function for the command that is about to run. The arguments are the script's own.
@@ -46,11 +45,11 @@ _natslab_intercept() {
   if [[ ${FUNCNAME[1]-} == _natslab_* || ${FUNCNAME[1]-} == "${_natslab_name:-/}" ]]; then return 0; fi
   if [[ $_natslab_name ]]; then unset -f -- "$_natslab_name"; fi
   _natslab_name='' _natslab_level=$BASH_SUBSHELL
-  local _natslab_rest=$BASH_COMMAND _natslab_word=''
+  local _natslab_command=$BASH_COMMAND _natslab_rest=$BASH_COMMAND _natslab_word=''
   case $_natslab_rest in
-    *[\<\>]\ /dev/tcp/* | *[\<\>]\ \"/dev/tcp/*) _natslab_warn '/dev/tcp is not redirected' ;;
+    *[\<\>]\ /dev/tcp/* | *[\<\>]\ \"/dev/tcp/*) _natslab_restore 'the connection through /dev/tcp' ;;
     trap\ *\ DEBUG | set\ -o\ posix | set\ +T | set\ +o\ functrace)
-      _natslab_warn 'the script turns off the redirection of its programs' ;;
+      _natslab_restore "the part of the script after \`$_natslab_rest\`" ;;
     trap\ *) _natslab_has_trap=yes ;;
   esac
   # In the script's own traps, BASH_COMMAND stays that of the interrupted command.
@@ -63,7 +62,7 @@ _natslab_intercept() {
     case $_natslab_word in
       \(* | \[* | [\<\>\&]* | [0-9][\<\>]*) return 0 ;;
       *[\(\`\<\>\;\&\|]*) # to expand it would run something twice
-        _natslab_warn "the program ${_natslab_word:0:200} is not known in advance"
+        _natslab_restore "the program ${_natslab_word:0:200}"
         return 0 ;;
       *[\$\"\'\\~*?]*) _natslab_word=$(eval "set -- $_natslab_word" && printf %s "${1-}") ;;
     esac
@@ -73,7 +72,7 @@ _natslab_intercept() {
     exec | command)
       case $_natslab_rest in
         '' | -[vV]* | [\<\>\&\{]* | [0-9]*) return 0 ;;
-        -*) _natslab_warn "the program after $_natslab_word ${_natslab_rest%% *} is not redirected"; return 0 ;;
+        -*) _natslab_restore "the program after $_natslab_word ${_natslab_rest%% *}"; return 0 ;;
       esac ;;
     *)
       if [[ " $_natslab_tools " == *" $_natslab_word "* ]]; then return 0; fi
@@ -84,7 +83,7 @@ _natslab_intercept() {
       esac ;;
   esac
   if [[ $_natslab_word == *[^[:alnum:]_./+@:,-]* ]]; then # no function can have that name
-    _natslab_warn "${_natslab_word:0:200} cannot be intercepted because of the characters in its path"
+    _natslab_restore "${_natslab_word:0:200}, whose path has special characters,"
   else
     _natslab_name=$_natslab_word
     eval "function $_natslab_name { { _natslab_mute; } 2>/dev/null; _natslab_start $_natslab_name \"\$@\"; }"

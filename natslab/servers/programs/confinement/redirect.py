@@ -1,13 +1,11 @@
-"""The `sitecustomize` module of a snippet's Python processes, which sends their NATS connections to the lab.
+"""The `sitecustomize` module of a confined Python process, which sends its NATS connections to the lab.
 
 It runs in the user's interpreter, which may lack natslab, so it imports only the standard library.
 """
 
 from __future__ import annotations
 
-import ast
 import atexit
-import builtins
 import contextlib
 import functools
 import importlib.machinery
@@ -25,9 +23,9 @@ from typing import TYPE_CHECKING, Any, NoReturn
 from urllib.parse import unquote, urlparse, urlsplit
 
 if TYPE_CHECKING or __name__ != "sitecustomize":
-    from natslab.tools.snippets import children
+    from natslab.servers.programs.confinement import children, greetings
 else:
-    import _natslab_children as children
+    from _natslab import children, greetings
 
 DEFAULT_PORT = 4222
 UNSENT = "the program ended with messages in its client's buffer."
@@ -40,45 +38,49 @@ _LOGIN_OPTIONS = (
     "user", "password", "token", "user_credentials", "nkeys_seed", "nkeys_seed_str", "signature_cb",
     "user_jwt_cb", "nkey", "jwt",
 )  # fmt: skip
-#: What the fragments in NATS's documentation take for granted.
-_PRELUDE = {
-    **{name: f"import {name}" for name in ("asyncio", "json", "nats", "os", "ssl", "time")},
-    "NATS": "from nats.aio.client import Client as NATS",
-    "nc": "import nats; nc = await nats.connect()",
-    "js": "js = nc.jetstream()",
-}
 
 LAB = children.LAB
 _URL = LAB.get("url", "")
+#: A snippet is judged more strictly than a service, whose other connections must all keep working.
+_IS_SNIPPET = LAB.get("is_snippet", False)
+#: The clients that a snippet has connected.
+clients: list[Any] = []
 _told: set[str] = set()
-_clients: list[Any] = []
-#: The peers of the sockets that have yet to send (True) or receive (False) their first bytes.
-_unchecked: dict[bool, weakref.WeakKeyDictionary[socket.socket, str]] = {
+#: The ports of the lab that this process has learnt from a server, and those that it has connected to.
+_discovered: set[int] = set()
+_dialled: set[object] = set()
+#: The sockets whose first bytes in the direction out (True) or in (False) are still to be checked, each with
+#: its peer and the bytes so far.
+_unchecked: dict[bool, weakref.WeakKeyDictionary[Any, tuple[str, bytes]]] = {
     is_sent: weakref.WeakKeyDictionary() for is_sent in (True, False)
 }
 
 
-def _tell(text: str) -> None:
-    """Print a note once."""
+def tell(text: str) -> None:
+    """Show a note once: in a snippet's output, or else in natslab's report."""
     if text not in _told:
         _told.add(text)
-        print(f"natslab: {text}", file=sys.stderr, flush=True)
+        if _IS_SNIPPET:
+            print(f"natslab: {text}", file=sys.stderr, flush=True)
+        else:
+            children.announce(children.NOTE, text)
 
 
-def _redirect_options(servers: object, options: dict[str, Any]) -> None:
-    """Remove the TLS options and any foreign login from those of a `connect`, and say what has changed."""
+def _redirect_options(servers: object, options: dict[str, Any]) -> object:
+    """Return where a `connect` goes. Unless that is `servers`, remove its TLS and any foreign login."""
     texts = re.split(r",\s*(?=\w+://|[^@]*$)", servers) if isinstance(servers, str) else servers
     texts = [str(text).strip() for text in texts] if isinstance(texts, (list, tuple)) and texts else [""]
     # Not urlsplit, which takes a part of a password with # or / for the host.
     names = [text.rpartition("@")[2].rpartition("://")[2].rstrip("/") or "localhost:4222" for text in texts]
+    is_lab = all(_is_lab(*name.rpartition(":")[::2]) for name in names)
+    if is_lab and not _IS_SNIPPET:
+        return servers
     scheme, _, rest = texts[0].partition("://") if "://" in texts[0] else ("nats", "", texts[0])
     user, has_password, password = rest.rpartition("@")[0].partition(":")
     if has_password:
         options["user"], options["password"] = unquote(user), unquote(password)
     elif user:
         options["token"] = unquote(user)
-    own = {f"{host}:{port}" for host in _LOOPBACK for port in (*LAB["ports"], urlsplit(_URL).port)}
-    is_lab = own.issuperset(names)
     dropped = []
     if any([options.pop(name, None) for name in _TLS_OPTIONS]) or scheme in ("tls", "wss"):  # noqa: C419
         dropped.append("TLS")
@@ -89,7 +91,8 @@ def _redirect_options(servers: object, options: dict[str, Any]) -> None:
         dropped.append("its credentials")
     if dropped or not is_lab:
         without = f", without {' or '.join(dropped)}" if dropped else ""
-        _tell(f"the connection to {', '.join(names)} goes to the lab{without}.")
+        tell(f"the connection to {', '.join(names)} goes to the lab{without}.")
+    return _URL
 
 
 def _patch_nats_py(module: Any) -> None:
@@ -97,18 +100,22 @@ def _patch_nats_py(module: Any) -> None:
 
     @functools.wraps(original)
     async def connect(self: Any, servers: object = "", *arguments: Any, **options: Any) -> Any:
-        if not type(self).__module__.startswith("natslab."):  # that of the nats command has its own addresses
-            _redirect_options(servers, options)
-        _clients.append(self)
-        return await original(self, _URL, *arguments, **options)
+        if _IS_SNIPPET:
+            clients.append(self)
+        if _IS_SNIPPET and type(self).__module__.startswith("natslab."):  # the nats command reports by itself
+            return await original(self, _URL, *arguments, **options)
+        return await original(self, _redirect_options(servers, options), *arguments, **options)
 
     module.Client.connect = connect
     # A subclass, `set_server_pool` or a reconnect handler can bring other addresses.
     if open_socket := getattr(module.Client, "_connect_to_server", None):
 
         async def connect_to_server(self: Any, server: Any) -> Any:
-            if not server.discovered and server.uri.port != urlsplit(_URL).port:
-                _tell(f"the connection to {server.uri.netloc.rpartition('@')[2]} goes to the lab.")
+            is_kept = not _IS_SNIPPET and _is_lab(server.uri.hostname, server.uri.port)
+            if server.discovered:
+                _discovered.add(server.uri.port)
+            elif not is_kept and server.uri.port != urlsplit(_URL).port:
+                tell(f"the connection to {server.uri.netloc.rpartition('@')[2]} goes to the lab.")
                 server.uri = urlparse(_URL)
             return await open_socket(self, server)
 
@@ -120,9 +127,10 @@ def _patch_nats_core(module: Any) -> None:
 
     @functools.wraps(original)
     async def connect(url: object = "", **options: Any) -> Any:
-        _redirect_options(url, options)
-        _clients.append(await original(_URL, **options))
-        return _clients[-1]
+        client = await original(_redirect_options(url, options), **options)
+        if _IS_SNIPPET:
+            clients.append(client)
+        return client
 
     module.connect = connect
 
@@ -134,16 +142,44 @@ def _patch_proactor(module: Any) -> None:
 
 
 def _patch_aiohttp(module: Any) -> None:
-    """Refuse its WebSockets, whose sockets it opens like those of any request."""
+    """Refuse a snippet's WebSockets, whose sockets it opens like those of any request."""
     original = module.ClientSession.ws_connect
 
     def ws_connect(self: Any, url: Any, *args: Any, **options: Any) -> Any:
         address = urlsplit(str(url))
-        if address.hostname and not _is_lab(address.hostname, address.port):
+        if _IS_SNIPPET and address.hostname and not _is_lab(address.hostname, address.port):
             _refuse(f"the WebSocket connection to {address.netloc.rpartition('@')[2]}")
         return original(self, url, *args, **options)
 
     module.ClientSession.ws_connect = ws_connect
+
+
+def _patch_uvloop(module: Any) -> None:
+    """Put asyncio's loop in its place, because uvloop opens sockets and starts programs out of sight."""
+    import asyncio
+
+    module.Loop = asyncio.SelectorEventLoop
+    if sys.version_info < (3, 12):  # asyncio's loop then needs its own policy to start programs
+        module.EventLoopPolicy = asyncio.DefaultEventLoopPolicy
+
+
+def _patch_ssl(module: Any) -> None:
+    """Check the first bytes inside TLS too, unless the process uses the lab's own servers directly."""
+
+    def watch(owner: Any) -> None:
+        shake_hands = owner.do_handshake
+
+        def do_handshake(self: Any, *args: Any, **options: Any) -> None:
+            shake_hands(self, *args, **options)
+            if not self.server_side and _dialled.isdisjoint((*LAB["ports"], *LAB["websocket_ports"])):
+                _expect_greetings(self, self.server_hostname or "a server with TLS")
+
+        owner.do_handshake = do_handshake
+
+    for owner, send in (module.SSLObject, "write"), (module.SSLSocket, "send"):
+        watch(owner)
+        setattr(owner, send, _check_sent(getattr(owner, send)))
+        owner.read = _check_received(owner.read, buffer_index=1)
 
 
 def _prepare_child(file: Any, argv: Any, env: Any, cwd: Any = None) -> children.Child:
@@ -160,9 +196,11 @@ def _patch_subprocess(module: Any) -> None:
 
     def execute_child(self: Any, *values: Any) -> Any:
         given = {names[index]: value for index, value in enumerate(values)}
-        if LAB["is_windows"]:  # a command is one string there, which each program splits in its own way
-            return original(self, **{**given, "env": _prepare_child("", [], given["env"]).env})
         argv = [given["args"]] if isinstance(given["args"], (str, bytes, os.PathLike)) else [*given["args"]]
+        if LAB["is_windows"]:  # a command is one string there, which each program splits in its own way
+            argv = ["cmd", *argv] if given["shell"] else argv
+            child = _prepare_child(given["executable"] or argv[0], argv, given["env"], given["cwd"])
+            return original(self, **{**given, "env": child.env})
         if given["shell"]:
             argv = [given["executable"] or "/bin/sh", "-c", *argv]
         child = _prepare_child(given["executable"] or argv[0], argv, given["env"], given["cwd"])
@@ -189,7 +227,7 @@ def _patch_os(module: Any) -> None:
 
     def run_shell(command: Any) -> Any:
         if LAB["is_windows"]:
-            children.announce(children.WINDOWS_WARNING)
+            _prepare_child("cmd", ["cmd", command], None)
             return system(command)
         return system(shlex.join(["exec", *LAB["launcher"], "/bin/sh", "-c", os.fsdecode(command)]))
 
@@ -210,6 +248,8 @@ _PATCHES = {
     "nats.aio.client": _patch_nats_py,
     "nats.client": _patch_nats_core,
     "aiohttp.client": _patch_aiohttp,
+    "uvloop": _patch_uvloop,
+    "ssl": _patch_ssl,
     "asyncio.windows_events": _patch_proactor,
 }
 
@@ -224,7 +264,10 @@ class _PatchOnImport:
         finders = (each for each in sys.meta_path if not isinstance(each, _PatchOnImport))
         spec: Any = next(filter(None, (each.find_spec(name, path, target) for each in finders)), None)
         if spec is not None and isinstance(spec.loader, importlib.machinery.ExtensionFileLoader):
-            _refuse(f"the compiled NATS client {name}")  # Python never sees its sockets
+            what = f"the compiled NATS client {name}"  # Python never sees its sockets
+            if _IS_SNIPPET:
+                _refuse(what)
+            children.admit(what, children.Child("", ["", *sys.argv], dict(os.environ)))
         if name in _PATCHES and spec is not None and spec.loader is not None:
             execute = spec.loader.exec_module
 
@@ -239,13 +282,14 @@ class _PatchOnImport:
 
 def _refuse(what: str) -> NoReturn:
     """Announce and raise an error. It is no OSError, after which a client would try again."""
-    text = f"{what} was refused, because natslab cannot redirect it to the lab. Use connect() from nats-py."
-    children.announce(text)
-    raise RuntimeError(f"natslab: {text}")
+    text = f"{what} was refused, because natslab cannot redirect it to the lab."
+    remedy = "Use connect() from nats-py, or the address in NATS_URL."
+    children.announce(children.REFUSED, f"{text}\n{remedy}")
+    raise RuntimeError(f"natslab: {text} {remedy}")
 
 
 def _is_lab(host: object, port: object) -> bool:
-    ports = (*LAB["ports"], *LAB["websocket_ports"], urlsplit(_URL).port)
+    ports = (*LAB["ports"], *LAB["websocket_ports"], *LAB["proxy_ports"], *_discovered, urlsplit(_URL).port)
     return str(host).replace("::ffff:", "") in _LOOPBACK and str(port) in map(str, ports)
 
 
@@ -267,13 +311,13 @@ def _translate(address: Any) -> Any:
         return address
     host, port = address[0].decode() if isinstance(address[0], bytes) else str(address[0]), address[1]
     scheme = LAB["addresses"].get(f"{'127.0.0.1' if host in _LOOPBACK else host.lower()}:{port}")
-    opener = _find_opener()
-    if scheme in ("ws", "wss") or re.search("websocket|wsproto|ws4py", opener):
+    opener = _find_opener() if _IS_SNIPPET else ""
+    if _IS_SNIPPET and (scheme in ("ws", "wss") or re.search("websocket|wsproto|ws4py", opener)):
         _refuse(f"the WebSocket connection to {host}:{port}")
     if scheme == "nats" or str(port) == str(DEFAULT_PORT):
-        _tell(f"the connection to {host}:{port} goes to the lab.")
+        tell(f"the connection to {host}:{port} goes to the lab.")
         return "127.0.0.1", urlsplit(_URL).port
-    if scheme or "nats" in opener.partition(".")[0].replace("natslab", ""):
+    if _IS_SNIPPET and (scheme or "nats" in opener.partition(".")[0].replace("natslab", "")):
         _refuse(f"the connection of {opener.partition('.')[0] or 'the code'} to {host}:{port}")
     return address
 
@@ -288,41 +332,47 @@ def _aim_socket(sock: socket.socket, address: Any) -> Any:
     return f"::ffff:{target[0]}", target[1], 0, 0
 
 
-def _check_greeting(sock: socket.socket, is_sent: bool, data: Any) -> None:
-    """Refuse a connection whose first bytes in this direction turn out to be NATS or WebSocket."""
-    peer = _unchecked[is_sent].pop(sock)
-    start = bytes(memoryview(data).cast("B")[:2048])
-    is_websocket = re.match(rb"(?is)(?:GET|HTTP/1.1 101) .*\nupgrade: *websocket", start)
-    if is_websocket or re.match(
-        rb"CONNECT +\{|(?:H?PUB|SUB) \S+ .*\d\r\n" if is_sent else rb"INFO +\{", start
-    ):
-        with contextlib.suppress(OSError):
-            sock.shutdown(socket.SHUT_RDWR)
+def _expect_greetings(connection: Any, peer: str) -> None:
+    _unchecked[True][connection] = _unchecked[False][connection] = peer, b""
+
+
+def _check_greeting(connection: Any, is_sent: bool, data: Any) -> None:
+    """Refuse a connection whose first bytes in this direction are NATS, or are a snippet's WebSocket."""
+    peer, start = _unchecked[is_sent].pop(connection)
+    start += bytes(memoryview(data).cast("B")[: greetings.MAX_GREETING])
+    is_websocket = _IS_SNIPPET and greetings.is_websocket(start)
+    is_nats = greetings.is_nats_client(start) if is_sent else greetings.is_nats_server(start)
+    if is_websocket or is_nats:
+        with contextlib.suppress(OSError, AttributeError):  # asyncio closes the socket of an SSLObject
+            connection.shutdown(socket.SHUT_RDWR)
         _refuse(f"the {'WebSocket' if is_websocket else 'NATS'} connection to {peer}")
+    if is_nats is None:
+        _unchecked[is_sent][connection] = peer, start
 
 
-def _watch_greetings(owner: Any) -> None:
-    """Let a class of sockets check the first bytes that it sends and receives."""
+def _check_sent(send: Any) -> Any:
+    """Return a method like `send` that checks a connection's first bytes before it sends them."""
 
-    def wrap_send(send: Any) -> Any:
-        def checked(self: socket.socket, data: Any, *args: Any, **options: Any) -> Any:
-            if self in _unchecked[True]:
-                _check_greeting(self, True, data)
-            return send(self, data, *args, **options)
+    def checked(self: Any, data: Any, *args: Any, **options: Any) -> Any:
+        if self in _unchecked[True]:
+            _check_greeting(self, True, data)
+        return send(self, data, *args, **options)
 
-        return checked
+    return checked
 
-    def wrap_receive(receive: Any) -> Any:
-        def checked(self: socket.socket, *args: Any, **options: Any) -> Any:
-            result = receive(self, *args, **options)
-            if self in _unchecked[False]:
-                _check_greeting(self, False, result if isinstance(result, bytes) else (*args, b"")[0])
-            return result
 
-        return checked
+def _check_received(receive: Any, buffer_index: int) -> Any:
+    """Return a method like `receive`, which returns bytes or fills a buffer, that checks the first bytes."""
 
-    owner.send, owner.sendall = wrap_send(owner.send), wrap_send(owner.sendall)
-    owner.recv, owner.recv_into = wrap_receive(owner.recv), wrap_receive(owner.recv_into)
+    def checked(self: Any, *args: Any, **options: Any) -> Any:
+        data = result = receive(self, *args, **options)
+        if self in _unchecked[False]:
+            if isinstance(result, int):
+                data = memoryview(options.get("buffer") or args[buffer_index]).cast("B")[:result]
+            _check_greeting(self, False, data)
+        return result
+
+    return checked
 
 
 def _patch_sockets() -> None:
@@ -333,8 +383,11 @@ def _patch_sockets() -> None:
             if self.type != socket.SOCK_STREAM:
                 return connect(self, address)
             target = _aim_socket(self, address)
-            if isinstance(target, tuple) and target[1:] and not _is_lab(*target[:2]):
-                _unchecked[True][self] = _unchecked[False][self] = f"{target[0]}:{target[1]}"
+            if isinstance(target, tuple) and target[1:]:
+                if _is_lab(*target[:2]):
+                    _dialled.add(target[1])
+                else:
+                    _expect_greetings(self, f"{target[0]}:{target[1]}")
             return connect(self, target)
 
         return redirected
@@ -348,14 +401,24 @@ def _patch_sockets() -> None:
     socket.getaddrinfo = getaddrinfo
     for name in "connect", "connect_ex":
         setattr(socket.socket, name, wrap(getattr(socket.socket, name)))
-    _watch_greetings(socket.socket)
+    for name in "send", "sendall":
+        setattr(socket.socket, name, _check_sent(getattr(socket.socket, name)))
+    for name in "recv", "recv_into":
+        setattr(socket.socket, name, _check_received(getattr(socket.socket, name), buffer_index=0))
+
+
+def has_handler(client: Any) -> bool:
+    """Return whether a nats-py client has a subscription with a callback of the snippet's."""
+    callbacks = (getattr(each, "_cb", None) for each in getattr(client, "_subs", {}).values())
+    owners = (getattr(each, "__self__", None) for each in callbacks if each)
+    return any(owner is not client and type(owner).__name__ != "JetStreamContext" for owner in owners)
 
 
 def _warn_of_unsent() -> None:
     """Say so if a nats-py client ends with a publish or an ack in its buffer."""
-    frames = (bytes(frame) for client in _clients for frame in getattr(client, "_pending", ()))
+    frames = (bytes(frame) for client in clients for frame in getattr(client, "_pending", ()))
     if any(frame.startswith((b"PUB ", b"HPUB ")) for frame in frames):
-        _tell(UNSENT)
+        tell(UNSENT)
 
 
 def _run_hidden_customization() -> None:
@@ -364,138 +427,6 @@ def _run_hidden_customization() -> None:
     spec = importlib.machinery.PathFinder.find_spec("sitecustomize", folders)
     if spec is not None and spec.loader is not None:
         spec.loader.exec_module(importlib.util.module_from_spec(spec))
-
-
-# running the snippet itself
-
-
-def _write_prelude(tree: ast.Module) -> list[str]:
-    """Return the statements that define the usual names which a fragment uses without defining them.
-
-    One that cannot run first is added to `tree`.
-    """
-    used, bound = set(), set(dir(builtins))
-    for node in ast.walk(tree):
-        if isinstance(node, ast.Name) and isinstance(node.ctx, ast.Load):
-            used.add(node.id)
-        elif isinstance(node, ast.alias):
-            bound.add((node.asname or node.name).partition(".")[0])
-        else:
-            bound.update(str(getattr(node, field, "")) for field in ("id", "arg", "name"))
-    missing = used - bound
-    if any(isinstance(node, ast.Call) and ast.unparse(node.func) == "asyncio.run" for node in ast.walk(tree)):
-        missing -= {"nc", "js"}  # a connection would belong to another event loop
-    if "js" in missing and "nc" not in bound:
-        missing.add("nc")
-    elif "js" in missing:  # it must follow the fragment's own connect
-        missing.remove("js")
-        for index, statement in enumerate(tree.body):
-            if isinstance(statement, ast.Assign) and ast.unparse(statement.targets[0]) == "nc":
-                tree.body.insert(
-                    index + 1, ast.increment_lineno(ast.parse(_PRELUDE["js"]).body[0], statement.lineno - 1)
-                )
-                _tell(f"this runs after the connect, because the code relies on it: {_PRELUDE['js']}")
-                break
-    return [statement for name, statement in _PRELUDE.items() if name in missing]
-
-
-def _replace_nonlocal(tree: ast.Module) -> None:
-    """Make `nonlocal` mean `global` in the functions of a fragment that was cut out of a coroutine."""
-    functions = (ast.FunctionDef, ast.AsyncFunctionDef)
-
-    def list_scope(scope: ast.AST) -> list[ast.AST]:
-        nodes = list(ast.iter_child_nodes(scope))
-        for node in nodes:
-            nodes += () if isinstance(node, (*functions, ast.ClassDef)) else ast.iter_child_nodes(node)
-        return nodes
-
-    outermost = list_scope(tree)
-    if any(isinstance(node, (ast.Await, ast.AsyncWith, ast.AsyncFor)) for node in outermost):
-        for function in (node for node in outermost if isinstance(node, functions)):
-            for node in list_scope(function):
-                if isinstance(node, ast.Nonlocal):
-                    node.__class__ = ast.Global  # type: ignore[assignment]  # it has the same fields
-
-
-def _has_handler(client: Any) -> bool:
-    """Return whether a nats-py client has a subscription with a callback of the snippet's."""
-    callbacks = (getattr(each, "_cb", None) for each in getattr(client, "_subs", {}).values())
-    owners = (getattr(each, "__self__", None) for each in callbacks if each)
-    return any(owner is not client and type(owner).__name__ != "JetStreamContext" for owner in owners)
-
-
-async def _run_fragment(codes: list[types.CodeType], names: dict[str, Any]) -> None:
-    """Run code with top-level awaits. As in a notebook, its handlers and tasks then keep running."""
-    import asyncio
-
-    for code in codes:
-        if coroutine := eval(code, names):
-            await coroutine
-    own = [task for task in asyncio.all_tasks() if _is_own_task(task, names["__file__"])]
-    if not own and not any(map(_has_handler, _clients)):
-        for client in _clients:
-            with contextlib.suppress(Exception):  # it is closed already
-                await client.flush()
-                await client.close()
-        return
-    while tasks := asyncio.all_tasks() - {asyncio.current_task()}:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)  # asyncio logs a task's error
-
-
-def _is_own_task(task: Any, path: str) -> bool:
-    code = getattr(task.get_coro(), "cr_code", None)
-    return code is not None and code.co_filename == path
-
-
-def _run(copy: str, path: str, names: dict[str, Any]) -> None:
-    with open(copy, encoding="utf-8") as file:
-        tree = ast.parse(file.read(), path)
-    _replace_nonlocal(tree)
-    if prelude := _write_prelude(tree):
-        _tell(f"this ran first, because the code relies on it: {'; '.join(prelude)}")
-    flags, is_coroutine = ast.PyCF_ALLOW_TOP_LEVEL_AWAIT, 0x80
-    codes = [compile("\n".join(prelude), "<prelude>", "exec", flags, dont_inherit=True)]
-    codes.append(compile(tree, path, "exec", flags, dont_inherit=True))
-    if any(code.co_flags & is_coroutine for code in codes):
-        import asyncio
-
-        asyncio.run(_run_fragment(codes, names))
-    else:
-        for code in codes:
-            exec(code, names)
-    app = next((each for each in names.values() if type(each).__name__.endswith("FastStream")), None)
-    if app is not None and not _clients:
-        import asyncio
-
-        _tell("starting the application, as `faststream run` would.")
-        asyncio.run(app.run())
-
-
-def _add_folder(folder: str, is_script: bool) -> None:
-    """Let the code import from its folder: before all others as a script would, or else as a cell would."""
-    if sys.path[0] == "":
-        del sys.path[0]
-    # In a kernel, a file in the working folder hides none of Python's modules, or nats.
-    packages = [index for index, entry in enumerate(sys.path) if entry.endswith("-packages")]
-    is_last = not packages or os.path.isfile(os.path.join(folder, "nats.py"))
-    sys.path.insert(0 if is_script else len(sys.path) if is_last else packages[0], folder)
-
-
-def run_main(is_script: bool = True) -> None:
-    """Run code as `__main__`. The arguments are its copy in UTF-8, its path, its folder, and its own."""
-    _, copy, path, folder, *arguments = sys.argv
-    sys.argv[:] = [path, *arguments]
-    _add_folder(folder, is_script)
-    main = types.ModuleType("__main__")
-    sys.modules["__main__"], main.__file__ = main, path  # pickle and type hints look classes up there
-    try:
-        _run(copy, path, vars(main))
-    except Exception as error:
-        trace = error.__traceback__
-        while trace is not None and trace.tb_frame.f_code.co_filename != path:
-            trace = trace.tb_next
-        traceback.print_exception(type(error), error, trace)
-        sys.exit(1)
 
 
 if __name__ == "sitecustomize":
