@@ -74,6 +74,33 @@ def bind_reserved_port(address: tuple[str, int], *, listens: bool) -> socket.soc
     return sock
 
 
+def hold_port(address: tuple[str, int]) -> socket.socket | None:
+    """Return a socket that keeps any program from listening at an address, which refuses connections.
+
+    Returns None where the system cannot do both; see `bind_reserved_port`. Raises OSError.
+    """
+    if sys.platform not in ("linux", "win32"):
+        return None
+    sock = socket.socket()
+    try:
+        if sys.platform == "linux":
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)  # closed connections linger on it
+        bind_exclusively(sock, address)
+        if sys.platform == "linux":
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 0)
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
+def release_port(sock: socket.socket) -> None:
+    """Close a socket of `hold_port`. A server can then listen there, even if a forked child has a copy."""
+    if sys.platform == "linux":
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    sock.close()
+
+
 def reset_on_close(sock: Socket) -> None:
     """Make closing a socket send a TCP reset. Raises OSError."""
     linger = struct.pack("HH" if sys.platform == "win32" else "ii", 1, 0)

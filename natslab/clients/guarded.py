@@ -10,6 +10,7 @@ from nats.aio.client import Client
 
 from natslab.clients import nats_py
 from natslab.clients.tls import limit_shutdown
+from natslab.clients.vacant_ports import refuse_if_vacant
 
 
 class GuardedClient(Client):
@@ -40,7 +41,12 @@ class GuardedClient(Client):
         return super()._connect_command()
 
     async def _process_connect_init(self) -> None:
-        """Do the connect handshake, then shorten the transport's TLS shutdown timeout."""
+        """Do the connect handshake, then shorten the transport's TLS shutdown timeout.
+
+        Raises ConnectionRefusedError, before sending anything, if another program has a lab server's port.
+        """
+        if self._current_server:
+            refuse_if_vacant(self._current_server.uri.hostname, self._current_server.uri.port)
         await super()._process_connect_init()
         limit_shutdown(self._transport)
 

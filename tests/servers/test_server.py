@@ -347,8 +347,9 @@ def test_start_raises_if_the_port_is_in_use() -> None:
         assert "\n" not in e.value.what
 
 
-def test_start_raises_if_the_port_was_taken_while_down(fleet: Fleet) -> None:
+def test_start_raises_if_the_port_was_taken_while_down(fleet: Fleet, monkeypatch: pytest.MonkeyPatch) -> None:
     server = fleet.servers["n1"]
+    monkeypatch.setattr("natslab.clients.vacant_ports.hold_port", lambda address: None)  # as on macOS
     run(server.kill())
     with socket.create_server(("127.0.0.1", server.port)), pytest.raises(ServerError, match=str(server.port)):
         run(server.start())

@@ -21,6 +21,7 @@ from natslab._system.sockets import would_shadow
 from natslab._util import redaction
 from natslab._util.secret_detection import find_in_settings
 from natslab._util.user_secrets import Secrets
+from natslab.clients.vacant_ports import VacantPorts
 from natslab.errors import ServerError
 from natslab.servers.config import refusals, syntax
 from natslab.servers.config import server as conf
@@ -131,6 +132,8 @@ class Server:
         self._stop_reason = ""  # the reason to report when we stop it
         self._thawed_state: State = "up"  # the state to return to after a thaw
         self._log_offset = 0
+        self._ports: set[int] = set()  # those that it listened on when it was last up
+        self._vacant = VacantPorts()
 
     @property
     def name(self) -> str:
@@ -283,6 +286,11 @@ class Server:
         """Set the state to "removed" and call `on_change`, because the server has left its lab for good."""
         self._set_state("removed", "removed from the lab")
 
+    def release_ports(self) -> None:
+        """Stop keeping other programs off the server's ports, because its lab has ended."""
+        self._ports = set()
+        self._vacant.release()
+
     async def wait_started(self) -> None:
         """Wait until the server's state is no longer "starting"."""
         while self.state == "starting":
@@ -399,11 +407,13 @@ class Server:
             port = free_port() if requested.port == RANDOM_PORT else requested.port
             http = free_port() if requested.http == RANDOM_PORT else requested.http
             self.config = dataclasses.replace(requested, port=port, http=http)
+        self._vacant.release()
         try:
             if taken := next((port for port in (self.port, self.config.http) if would_shadow(port or 0)), 0):
                 raise self._port_error(taken)
             await self._launch()
         except ServerError as e:
+            self._vacant.hold(self._ports)
             if self.config == requested or PORT_IN_USE not in e.what:
                 raise
             self.config = requested  # another process took the port: let the system pick
@@ -428,6 +438,7 @@ class Server:
         self.inner = {}
         output = self.folder / "output"
         argv = [str(self.program), "-c", str(self._conf_path), "--ports_file_dir", str(self.folder)]
+        self._vacant.release()
         self._set_state("starting")
         try:
             starting = asyncio.ensure_future(
@@ -448,6 +459,8 @@ class Server:
         self.config = dataclasses.replace(self.config, port=_first_port(ports["nats"]))
         self.http = _first_port(ports["monitoring"]) if "monitoring" in ports else None
         self._read_banner(ports)
+        self._ports = {_first_port(urls) for urls in ports.values() if urls} | set(self.inner.values())
+        self._ports.update(filter(None, [self.config.endpoints.mqtt]))  # the ports file omits it
         self._set_state("up")
         if self._text is None:
             # Save the port for restarts. Deferred, so that clients need not wait for the write.
@@ -598,6 +611,8 @@ class Server:
     def _set_state(self, state: State, reason: str = "") -> None:
         """Set the state, wake those waiting for it, and call `on_change`."""
         self.state = state
+        if state == "down":  # its clients and peers keep dialling its ports
+            self._vacant.hold(self._ports)
         self._state_changed.set()
         self._on_change(StateChange(self.name, state, self.version, reason, time.time()))
 
