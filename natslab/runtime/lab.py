@@ -355,7 +355,7 @@ class Lab(metaclass=_LabType):
                 lab = progress.run(cls._start(topology, name, watch, progress.update))
                 lab.running = lab._newly_started = True
                 session.set_lab(lab)
-            elif reuse_any or (lab.fleet.topology == topology and lab.name == name):
+            elif reuse_any or (lab.fleet.results_from(topology) and lab.name == name):
                 lab._newly_started = False
                 if session.remote is not None:
                     session.select(None)

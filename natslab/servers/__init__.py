@@ -1,5 +1,5 @@
 """Configure, run and connect real nats-server processes. Independent of the code that observes them.
 
-`tls` issues their certificates, `proxy` carries the links between them, and `programs` runs a user's programs
-behind a proxy that can inject faults.
+`tls` issues their certificates, `proxy` carries the links between them, `store` checks the folder that keeps
+their data, and `programs` runs a user's programs behind a proxy that can inject faults.
 """

@@ -48,7 +48,9 @@ class Size(click.ParamType[int]):
 #: The flags that apply to every topology.
 _LAB_FLAGS = combine_flags(
     flag("--port", type=NUMBER, help="port of the first server (a free port by default)"),
-    flag("--store", type=FILE, help="storage folder, which keeps the streams after the lab stops"),
+    flag(
+        "--store", type=FILE, help="storage folder, which keeps the streams and accounts after the lab stops"
+    ),
     flag("--max-payload", type=Size(), help="maximum message size, such as 64k"),
     switch(
         "--watch",
@@ -299,6 +301,7 @@ def _report_started(context: Context, lab: Lab, previous: Lab | None) -> Text:
     already = "already " if lab is previous else ""
     result = Text(f"The lab is {already}up: {join_names(lab.servers)}.", **_lab_json(lab))
     if lab is not previous:
+        result.notes += map(escape_text, lab.fleet.opened_store.notes if lab.fleet.opened_store else ())
         result.notes += _even_size_notes(lab)
         if len(lab.fleet.topology.meta_members) == 1:
             result.notes.append(

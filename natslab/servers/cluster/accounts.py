@@ -17,6 +17,7 @@ from natslab.errors import LabError
 from natslab.servers.cluster import rollout
 from natslab.servers.cluster.credentials import Credentials
 from natslab.servers.config import tenancy
+from natslab.servers.config.overlay import ALIAS_PREFIX
 from natslab.servers.config.server import LAB, TRACES, Account, Export, Import, Limits, User
 
 if TYPE_CHECKING:
@@ -234,6 +235,12 @@ class Accounts:
                 )
             accounts[account] = replace(importer, imports=kept)
 
+    def start_with_aliases(self, roles: set[str]) -> None:
+        """Make these built-in users log in under their aliases, before any server or client has started."""
+        self.aliases = {role for role in roles if "user" in self.login(role)}  # nkeys have no names
+        for role in self.aliases:
+            self.login(role)["user"] = ALIAS_PREFIX + role
+
     async def set_aliases(self, roles: set[str]) -> None:
         """Make the servers accept exactly these built-in users under their aliases as well.
 
@@ -307,6 +314,7 @@ class Accounts:
         old, self._accounts = self._accounts, new
         try:
             await self._roll_out(old)
+            self._fleet.save_record()
         except Exception:
             self._accounts = old
             with contextlib.suppress(Exception):

@@ -78,12 +78,16 @@ async def configure(
             result.kept += plan.kept
             result.warnings += [*plan.notes, *confining.find_caveats(plan.settings, server.settings)]
             result.warnings += config_check.as_notes([*await server.config_warnings(), *logged])
+        fleet.save_record()
     except BaseException:
         await uninterrupted(_roll_back_all(before))
         raise
     finally:
         with contextlib.suppress(ServerError):  # a leftover alias does no harm
             await uninterrupted(aliases.switch(fleet, aliases.find_needed(fleet), clients()))
+    if set(names) == set(fleet.servers):
+        earlier = {} if reset else fleet.shared_settings
+        fleet.shared_settings = overlay.merge(earlier, parsed.settings, revising=True)
     result.warnings += [
         f"{role} now refers to the user that you defined. The lab's built-in user logs in as "
         f"{overlay.ALIAS_PREFIX}{role}"

@@ -5,8 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import dataclasses
-import glob
-import os
 from collections.abc import Callable, Iterable
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
@@ -21,33 +19,40 @@ from natslab.servers.cluster.names import NameTranslator
 from natslab.servers.cluster.readiness import wait_for_servers
 from natslab.servers.cluster.server_group import ServerGroup
 from natslab.servers.cluster.token_server import TokenServer
-from natslab.servers.config import callout
+from natslab.servers.config import callout, confining, overlay
 from natslab.servers.config.endpoints import Endpoints
-from natslab.servers.config.server import LEARNER, Config, Passwords
+from natslab.servers.config.server import Config, Passwords
+from natslab.servers.config.syntax import Settings
 from natslab.servers.config.topology import LinkType, Topology
 from natslab.servers.process import binary, releases
 from natslab.servers.process import supervisor as supervisors
 from natslab.servers.process.ports import free_port
 from natslab.servers.process.server import Server
 from natslab.servers.process.supervisor import Supervisor
+from natslab.servers.store.opening import OPERATOR_FOLDER, Store
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.callout import Callout
     from natslab.servers.cluster.operator import LabOperator
     from natslab.servers.tls.certificates import Certificates
 
-_NSC_FOLDER = ".natslab.nsc"  # holds the lab's operator
-
 
 class Fleet(ServerGroup):
     """All servers of one lab. Use it on natslab's loop. `folder` holds the lab's temporary files."""
 
     def __init__(
-        self, topology: Topology, program: Path, supervisor: Supervisor, folder: Path, store: Path | None
+        self, topology: Topology, program: Path, supervisor: Supervisor, folder: Path, store: Store | None
     ) -> None:
-        super().__init__(topology, program, supervisor, folder, store)
+        super().__init__(topology, program, supervisor, folder, store.folder if store else None)
+        self.opened_store = store
         self._passwords = Passwords.generate()
-        self.accounts = Accounts(self, topology.initial_accounts(self._passwords))
+        accounts = topology.initial_accounts(self._passwords)
+        self.accounts = Accounts(self, store.restore_accounts(accounts) if store else accounts)
+        overlays = store.settings if store else {}
+        if not topology.imported:  # there the lab's users always have their aliases
+            self.accounts.start_with_aliases(set().union(*map(overlay.taken_names, overlays.values())))
+        #: What `configure` has applied to all servers, and so applies to a server that joins.
+        self.shared_settings: Settings = overlay.find_common([overlays.get(n, {}) for n in topology.names])
         self.operator = self.accounts.operator = self._create_operator() if topology.auth == "jwt" else None
         self.names = NameTranslator(self.operator, self.accounts.credentials.nkeys)
         self.certificates = self._create_certificates() if topology.tls else None
@@ -60,7 +65,7 @@ class Fleet(ServerGroup):
         self._direct_ports: dict[tuple[LinkType, str], int] = {}
         self.membership_lock = asyncio.Lock()  # one server at a time joins, leaves or is upgraded
         for name in topology.names:
-            self.create_server(name)
+            super().create_server(name).overlay = overlays.get(name, {})
 
     @classmethod
     async def start(
@@ -69,8 +74,9 @@ class Fleet(ServerGroup):
         """Start all servers of `topology` concurrently, and return the fleet once they accept clients.
 
         `store` (default: the topology's) is a folder that outlives the lab. Raises ServerError if a server
-        does not start (then none is left running), and LabError if another lab is using the store. Downloads
-        the topology's nats-server version if needed, locks the store and creates the temporary folder.
+        does not start (then none is left running), and LabError if the store is in use or belongs to another
+        kind of lab. The fleet gets the servers, accounts and settings that the store had. Downloads the
+        topology's nats-server version if needed, locks the store and creates the temporary folder.
         """
         program = binary.find()
         if topology.version is not None:
@@ -79,12 +85,14 @@ class Fleet(ServerGroup):
         store = store or topology.store
         if store is not None:
             store = store.expanduser().absolute()
-            _check_store_auth(store, topology)
+            Store(store, topology)  # a refusal must not even leave a lock file
             await supervisor.lock(store)
         folder: Path | None = None
         try:
+            opened = Store(store, topology) if store else None  # it may have changed before it was locked
             folder = await supervisor.make_folder()
-            fleet = cls(topology, program, supervisor, folder, store)
+            fleet = cls(opened.topology if opened else topology, program, supervisor, folder, opened)
+            fleet.save_record()
             await fleet._start()
         except BaseException:
             await asyncio.shield(asyncio.ensure_future(_release_folders(supervisor, folder, store)))
@@ -111,6 +119,12 @@ class Fleet(ServerGroup):
             self._stopped = True
             # An interrupt must not leave the lab half stopped.
             await asyncio.shield(asyncio.ensure_future(self._stop()))
+
+    def results_from(self, topology: Topology) -> bool:
+        """Return whether starting `topology` gives this fleet's servers, directly or through its store."""
+        return topology == self.topology or bool(
+            self.opened_store and topology == self.opened_store.requested
+        )
 
     def login(self, role: str = "app", name: str | None = None) -> dict[str, Any]:
         """Return `nats.connect` options (server URLs, credentials, TLS) for the user `role`.
@@ -155,6 +169,20 @@ class Fleet(ServerGroup):
         """Remove a server permanently (see `membership.remove`); return under-replicated streams' names."""
         async with self.membership_lock:
             return await membership.remove(self, name, force=force)
+
+    def create_server(self, name: str) -> Server:
+        """Create a server that joins the lab, like `ServerGroup.create_server`, with `shared_settings`."""
+        server = super().create_server(name)
+        if self.shared_settings:
+            plan = confining.ConfinedSettings(self.shared_settings, server.settings, first=False)
+            server.overlay = plan.settings
+        return server
+
+    def save_record(self) -> None:
+        """Record the lab's servers, accounts and settings in its store, if it has one. Raises ServerError."""
+        if self.opened_store:
+            overlays = {name: server.overlay for name, server in self.servers.items()}
+            self.opened_store.save(self.topology, self.accounts.tenants.values(), overlays)
 
     def configs(self) -> dict[str, Config]:
         """Return the configuration that each server should have for the current topology, by name.
@@ -221,7 +249,7 @@ class Fleet(ServerGroup):
         from natslab.servers.cluster.operator import LabOperator  # other labs need no cryptography
 
         # Streams are stored under their account's public key, so a persistent store must keep the keys too.
-        home = (self.store or self.folder) / _NSC_FOLDER
+        home = (self.store or self.folder) / OPERATOR_FOLDER
         return LabOperator(home, self.folder, self.accounts.effective)
 
     def _create_certificates(self) -> Certificates:
@@ -257,6 +285,7 @@ class Fleet(ServerGroup):
                 start.cancel()
             await asyncio.gather(*starts, return_exceptions=True)
             await asyncio.gather(*(self._stop_server(server) for server in self.servers.values()))
+            self._release_ports()
             await self.wiring.remove()
             raise
 
@@ -265,6 +294,9 @@ class Fleet(ServerGroup):
         closing = self.connections.close()
         await self.wiring.remove()  # before the servers notice each other stopping
         await asyncio.gather(*(self._stop_server(server) for server in self.processes))
+        self._release_ports()
+        if self._token_server:
+            self._token_server.server.release_ports()
         await asyncio.gather(*closing, return_exceptions=True)
         lab_secrets.discard(self.secrets)
         await _release_folders(self.supervisor, self.folder, self.store)
@@ -276,24 +308,6 @@ class Fleet(ServerGroup):
                 await server.kill()
             else:
                 await server.stop()
-
-
-def _check_store_auth(store: Path, topology: Topology) -> None:
-    """Raise LabError if the store was written in the other auth mode (JWT or not).
-
-    Its streams would belong to other accounts, so this lab would not see them.
-    """
-    jwt = topology.auth == "jwt"
-    if not jwt and os.path.isdir(store / _NSC_FOLDER):
-        raise LabError(
-            f"The store folder {store} belongs to a lab in operator mode.",
-            "Add --auth jwt, or use another folder.",
-        )
-    if jwt and glob.glob(f"*/jetstream/{LEARNER}", root_dir=store):
-        raise LabError(
-            f"The store folder {store} belongs to a lab that uses password authentication.",
-            "Omit --auth, or use another folder.",
-        )
 
 
 async def _release_folders(supervisor: Supervisor, folder: Path | None, store: Path | None) -> None:

@@ -15,6 +15,7 @@ from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import best_connected, link_states, reachable_from, server_states
 from natslab.servers.cluster.readiness import filter_running
 from natslab.servers.config.topology import MAX_SERVERS
+from natslab.servers.store import contents
 
 if TYPE_CHECKING:
     from natslab.clients.reports import StreamInfo
@@ -58,10 +59,14 @@ async def add(fleet: ServerGroup, name: str | None = None, cluster: str | None =
         links = fleet.wiring.create_links(new.links)
         await fleet.wiring.open(links)
         server = fleet.create_server(name)
+        _set_data_aside(fleet, name)  # the cluster would delete streams that it does not know
+        fleet.save_record()
         await server.start()
     except BaseException:
         await asyncio.shield(asyncio.ensure_future(_undo_add(fleet, name)))
         fleet.topology = old
+        with contextlib.suppress(ServerError):  # the first error says more
+            fleet.save_record()
         raise
     await _update_routes(fleet, skip=name)
     return server
@@ -131,6 +136,14 @@ async def discard(fleet: ServerGroup, name: str) -> None:
     server.mark_removed()
     await asyncio.to_thread(shutil.rmtree, server.folder, ignore_errors=True)
     await _update_routes(fleet, skip=name)
+    fleet.save_record()
+    _set_data_aside(fleet, name)
+
+
+def _set_data_aside(fleet: ServerGroup, name: str) -> None:
+    """Keep what a server that is no member has in the user's store, but out of any server's reach."""
+    if fleet.store is not None:
+        contents.set_aside(fleet.store / name)
 
 
 async def _leave_meta_group(fleet: ServerGroup, server: Server) -> None:

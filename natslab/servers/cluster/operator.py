@@ -44,8 +44,7 @@ class LabOperator:
         self._folder = folder
         self.credentials: dict[str, Path] = {}
         self.users: set[str] = set()
-        if not existing:
-            self.update((), accounts)
+        self.update(self._find_signed(accounts), accounts)
         for spec in accounts:
             account = self._operator.account(spec.name)
             for source, targets in spec.mappings.items():
@@ -64,6 +63,21 @@ class LabOperator:
             self._operator.nats["system_account"],
             {signed.subject: signed.token for signed in preloaded},
         )
+
+    def _find_signed(self, accounts: Sequence[config.Account]) -> list[config.Account]:
+        """Return those of the accounts that are signed already, each with only its signed users.
+
+        LAB is signed last. Without its imports, an earlier start was cut short, and nothing counts as signed.
+        """
+        signed = {account.name: account for account in self._operator.accounts()}
+        if config.LAB not in signed or not signed[config.LAB].nats.get("imports"):
+            return []
+        users = {name: {user.name for user in account.users()} for name, account in signed.items()}
+        return [
+            dataclasses.replace(spec, users=tuple(u for u in spec.users if u.name in users[spec.name]))
+            for spec in accounts
+            if spec.name in signed
+        ]
 
     def account(self, name: str) -> Account:
         """Return the signed account of that name. Raises CommandError if there is none."""

@@ -193,9 +193,14 @@ _NO_LEADER = "JetStream's meta group has no leader yet"
 
 
 async def _is_healthy(fleet: ServerGroup, name: str) -> bool:
-    """Return whether a server's healthz status is "ok"; False if it does not reply."""
+    """Return whether a server's healthz has no error that waiting could cure; False if it does not reply.
+
+    The streams of an account that is no longer configured stay offline until it is added again.
+    """
     with contextlib.suppress(ServerError):
-        return bool((await fleet.query(name, "healthz")).get("status") == "ok")
+        health = await fleet.query(name, "healthz", details=True)
+        kinds = {error.get("type") for error in health.get("errors", ())}
+        return bool(health.get("status") == "ok" or (kinds == {"ACCOUNT"} and fleet.store is not None))
     return False
 
 

@@ -54,11 +54,16 @@ class ServerGroup(abc.ABC):
         self._program = program
         self.supervisor = supervisor
         self._listeners: Listeners[[StateChange]] = Listeners()
+        self._created: list[Server] = []  # including removed ones, whose addresses clients still have
         self._used_names = set(topology.names)  # every server name ever used
 
     @abc.abstractmethod
     def configs(self) -> dict[str, Config]:
         """Return the configuration that each server of the topology should have, by name."""
+
+    @abc.abstractmethod
+    def save_record(self) -> None:
+        """Record the lab's servers, accounts and settings in its store, if it has one. Raises ServerError."""
 
     @abc.abstractmethod
     def _login(self, role: str, servers: Iterable[Server]) -> dict[str, Any]:
@@ -170,6 +175,7 @@ class ServerGroup(abc.ABC):
         if self.topology.imported:
             self.secrets.add(*find_in_settings(server.settings))
         self.servers[name] = server
+        self._created.append(server)
         return server
 
     def next_name(self, cluster: str) -> str:
@@ -218,6 +224,11 @@ class ServerGroup(abc.ABC):
     def listen(self, listener: Callable[[StateChange], None]) -> Callable[[], None]:
         """Call `listener` on the loop when a server's state changes; return a function that removes it."""
         return self._listeners.add(listener)
+
+    def _release_ports(self) -> None:
+        """Let other programs have the ports of all servers that this lab has had."""
+        for server in self._created:
+            server.release_ports()
 
     async def _find_peer_port(self, name: str, type: LinkType) -> int | None:
         """Return a server's port for links of `type`, waiting while it starts; None if it has none."""

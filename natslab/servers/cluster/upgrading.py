@@ -14,13 +14,12 @@ from natslab.errors import LabError, ServerError
 from natslab.servers.cluster.reachability import link_states, reachable_from, server_states
 from natslab.servers.cluster.readiness import wait_for_servers
 from natslab.servers.process import releases
+from natslab.servers.process.releases import API_LEVELS
 from natslab.servers.process.server import Server
 
 if TYPE_CHECKING:
     from natslab.servers.cluster.fleet import Fleet
 
-#: The JetStream API level of each series, as its servers report it.
-API_LEVELS: dict[tuple[int, ...], int] = {(2, 11): 1, (2, 12): 3, (2, 14): 4, (2, 15): 5}
 _HEALTH_TIMEOUT = 30.0  # seconds; two elections
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Any
 
 from natslab.servers.config.keys import canonicalize as canonicalize
@@ -49,6 +49,12 @@ def merge(under: Any, over: Any, block: str = "", *, revising: bool = False) -> 
             replaced = set().union(*map(_remote_links, over))
             return [*(remote for remote in under if not _remote_links(remote) & replaced), *over]
     return over
+
+
+def find_common(overlays: Sequence[Settings]) -> Settings:
+    """Return the top-level settings that all the overlays have, with equal values."""
+    first, *others = overlays
+    return {key: value for key, value in first.items() if all(other.get(key) == value for other in others)}
 
 
 def _remote_links(remote: Any) -> set[tuple[str, str]]:

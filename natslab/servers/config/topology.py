@@ -173,6 +173,24 @@ class Topology:
         """The accounts that views leave out: the system account, and natslab's own."""
         return SYS, LAB
 
+    @property
+    def imported_accounts(self) -> tuple[Account, ...]:
+        """The accounts that the user's files define."""
+        return ()
+
+    @property
+    def import_arguments(self) -> tuple[str, ...]:
+        """The arguments of `%natslab up` that import the user's files; none for any other lab."""
+        return ()
+
+    def system_account_of(self, name: str) -> str:
+        """Return the name of a server's system account."""
+        return SYS
+
+    def jetstream_settings(self, name: str) -> Mapping[str, object]:
+        """Return a server's `jetstream` block from the user's files."""
+        return {}
+
     def gateway_peers(self, cluster: str) -> tuple[str, ...]:
         """Return the names of the other clusters that gateways connect with this one."""
         group = next((group for group in self.superclusters if cluster in group), ())

@@ -26,6 +26,8 @@ _MIN_MINOR = 11  # the views need message traces, which came with 2.11
 _VERSION = re.compile(r"v?(2\.([1-9]\d?))(\.(?:0|[1-9]\d{0,2}))?", re.ASCII)
 _BINARY = f"nats-server{EXECUTABLE_SUFFIX}"
 _INSTALL_TIMEOUT = 300  # seconds
+#: The JetStream API level of each series, as its servers report it.
+API_LEVELS: dict[tuple[int, ...], int] = {(2, 11): 1, (2, 12): 3, (2, 14): 4, (2, 15): 5}
 
 
 def resolve(requested: str | None) -> str:

@@ -81,18 +81,20 @@ class Supervisor:
             return {"holder": self.parent}
         files.ensure_private_folder(path)
         temp_folders.exempt_from_sweep(path)
-        fd = files.open_lock_file(os.path.join(path, ".natslab.lock"))
+        lock_file = os.path.join(path, ".natslab.lock")
+        fd = files.open_lock_file(lock_file)
         try:
             files.lock_file(fd, wait=False)
+            os.ftruncate(fd, 0)
+            os.write(fd, b"%d\n" % self.parent)
         except BlockingIOError:
             holder = os.read(fd, 32).decode("ascii", "replace").strip()
             os.close(fd)
             return {"holder": int(holder) if holder.isdigit() else 0}
-        except OSError:
+        except OSError as error:
             os.close(fd)
+            error.filename = lock_file
             raise
-        os.ftruncate(fd, 0)
-        os.write(fd, b"%d\n" % self.parent)
         self.locks[path] = fd
         return {"holder": None}
 

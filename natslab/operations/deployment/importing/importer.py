@@ -57,7 +57,9 @@ def import_files(files: Files, requested: Topology, *, ignore_external: bool = F
         raise LabError("The list of files is empty.", "Specify at least one, as with --from nats.conf.")
     importer = _Importer(read_servers(paths), ignore_external=ignore_external)
     importer.report_images(requested.version)
-    return dataclasses.replace(importer.topology(), **options)
+    arguments = [word for path in paths for word in ("--from", str(path.absolute()))]
+    arguments += ["--ignore-external"] * ignore_external
+    return dataclasses.replace(importer.topology(), arguments=tuple(arguments), **options)
 
 
 class _Importer:

@@ -69,6 +69,7 @@ class ImportedTopology(Topology):
     gateway_groups: the clusters of each supercluster; a cluster without gateways is a group of its own.
     accounts: the user's accounts and users.
     same_accounts: leafnode's account -> the account of another name on its hub that it is connected to.
+    arguments: the arguments of `%natslab up` that import the same files.
     changes, warnings: every difference from the files, and the problems that were found in them.
     """
 
@@ -81,6 +82,7 @@ class ImportedTopology(Topology):
     same_accounts: Mapping[str, str] = field(default_factory=dict)
     changes: tuple[Change, ...] = ()
     warnings: tuple[str, ...] = ()
+    arguments: tuple[str, ...] = field(default=(), compare=False)
 
     @property
     def superclusters(self) -> tuple[tuple[str, ...], ...]:
@@ -100,12 +102,30 @@ class ImportedTopology(Topology):
     @property
     def system_account(self) -> str:
         """The name of the system account of the main meta group, or else of the default servers."""
-        return str(self.plans[(self.meta_members or self.names)[0]].settings["system_account"])
+        return self.system_account_of((self.meta_members or self.names)[0])
 
     @property
     def internal_accounts(self) -> tuple[str, ...]:
         """The system accounts of all servers, and natslab's own account."""
         return (*dict.fromkeys(plan.settings["system_account"] for plan in self.plans.values()), LAB)
+
+    @property
+    def imported_accounts(self) -> tuple[Account, ...]:
+        """The accounts that the user's files define."""
+        return self.accounts
+
+    @property
+    def import_arguments(self) -> tuple[str, ...]:
+        """The arguments of `%natslab up` that import the user's files."""
+        return self.arguments
+
+    def system_account_of(self, name: str) -> str:
+        """Return the name of a server's system account."""
+        return str(self.plans[name].settings["system_account"])
+
+    def jetstream_settings(self, name: str) -> Mapping[str, object]:
+        """Return a server's `jetstream` block from the user's files."""
+        return as_map(self.plans[name].settings.get("jetstream"))
 
     def has_jetstream(self, name: str) -> bool:
         """Return whether JetStream is enabled on a server."""
@@ -117,8 +137,7 @@ class ImportedTopology(Topology):
 
     def domain_of(self, name: str) -> str:
         """Return a server's JetStream domain; "" if it has none."""
-        settings = self.plans[name].settings if name in self.names else {}
-        return str(as_map(settings.get("jetstream")).get("domain", ""))
+        return str(self.jetstream_settings(name).get("domain", "")) if name in self.names else ""
 
     def leaf_connections(self, name: str) -> int:
         """Return how many leafnode connections a server opens."""
