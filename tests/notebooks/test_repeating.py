@@ -1,17 +1,20 @@
-"""Every experiment can be run twice, and every what-if question has the answer that it gives."""
+"""Every experiment and solution can be run twice, and every what-if question has the answer that it gives."""
 
 import random
 import time
 
 import pytest
 
+from natslab.course.authoring.attempts import task_cells
 from natslab.course.authoring.questions import try_questions
 from natslab.course.lessons import lessons, notebook_file
 from natslab.course.lessons.what_if import find_questions
 from tests.kit.front_end import TIMEOUT, change_a_number, find_faults, list_solutions, list_steps, open_lesson
+from tests.kit.solutions import TASKS, attempts_of
 
 pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("forked_kernels")]
 NAMES = sorted(path.name for path in lessons.shipped().glob("*.ipynb"))
+WITH_TASKS = sorted({path.name for path, _ in TASKS})
 ASKING = [name for name in NAMES if '"what-if"' in (lessons.shipped() / name).read_text("utf-8")]
 
 
@@ -26,6 +29,27 @@ def test_each_experiment_can_be_run_twice(name):
                     if cell.role != "outside" and "%natslab recall" not in cell.source:
                         faults += find_faults(cell, front_end.run(cell.id, solutions.get(cell.id)))
             assert faults == []
+
+
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize(
+    "name",
+    [pytest.param(n, marks=[pytest.mark.soak] * (n != "15-acknowledgement.ipynb")) for n in WITH_TASKS],
+)
+def test_a_corrected_solution_passes_its_check(name):
+    attempts, faults = attempts_of(lessons.shipped() / name), []
+    notebook, solutions = attempts[0].notebook, list_solutions(name)
+    with open_lesson(name) as front_end:
+        cells = front_end.lesson.cells
+        front_end.run(next(iter(cells)))
+        for task, (gap, check) in task_cells(notebook).items():
+            solution, *rest = (cell.id for cell in notebook.cells[gap : check + 1] if cell.id in cells)
+            wrong = [each.source for each in attempts if (each.task, each.kind) == (task, "wrong solution")]
+            for source in [*wrong, solutions[solution]][0], solutions[solution]:
+                replies = [front_end.run(solution, source), *map(front_end.run, rest)]
+            if any(reply.error for reply in replies) or "[x]" not in "".join(replies[-1].texts):
+                faults.append((task, [reply.error or reply.texts for reply in replies]))
+    assert faults == []
 
 
 @pytest.mark.timeout(900)

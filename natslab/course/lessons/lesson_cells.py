@@ -77,6 +77,11 @@ class LessonCell:
         return self.source.lstrip().startswith("%%natslab answer")
 
     @property
+    def is_check(self) -> bool:
+        """Whether it checks the solution of a task."""
+        return self.source.lstrip().startswith("%%natslab check")
+
+    @property
     def is_hidden(self) -> bool:
         """Whether it is a proof or computes a result, for the experiment above it."""
         return self.role in ("proof", "measure")

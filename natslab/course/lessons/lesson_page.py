@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping
 
 from natslab.course.lessons.lesson_cells import LessonCell
 from natslab.course.lessons.lesson_copy import LessonCopy
+from natslab.course.lessons.rewinding import Run
 from natslab.course.lessons.setup_edits import reaches
 
 #: In an execute request's metadata: by id, the code of at least the cells that differ from their originals.
@@ -41,6 +42,15 @@ class LessonPage:
         """Return whether the learner has run an edit, as `list_edits` returns it, in this kernel."""
         return source in self._ran[cell.id]
 
+    def read_source(self, cell: LessonCell) -> str:
+        """Return the code that the page shows in a cell."""
+        return self._unsaved.get(cell.id, cell.source)
+
+    def has_unrun_change(self, cell: LessonCell, run: Run | None) -> bool:
+        """Return whether a cell's code has changed since it last ran. `run` is its run in the current lab."""
+        latest = next(iter(self._ran[cell.id]), run.source if run else cell.original)
+        return not self._is_same_code(self.read_source(cell), latest)
+
     def is_edited(self, cell: LessonCell, source: str) -> bool:
         """Return whether `source` is a learner's change to one of the lesson's experiments."""
         is_editable = cell.role in ("experiment", "outside") and not self._lesson.is_authors
@@ -50,7 +60,7 @@ class LessonPage:
         """Return the edits on the page by cell id. One that has run keeps the layout of that run."""
         edits = {}
         for name, cell in self._lesson.cells.items():
-            if self.is_edited(cell, shown := self._unsaved.get(name, cell.source)):
+            if self.is_edited(cell, shown := self.read_source(cell)):
                 edits[name] = next((ran for ran in self._ran[name] if self._is_same_code(ran, shown)), shown)
         return edits
 

@@ -15,6 +15,9 @@ from natslab.course.lessons.lesson_copy import LessonCopy
 Reason = Literal["skipped", "repeated", "changed earlier", "disturbed", "requested"]
 
 ONLY_STOPS = re.compile(r"\s*%natslab down( -q)?\s*")  # such a cell needs no rewind
+_REPORT = re.compile(
+    r"%(nats|js) \w+ (info|ls|list|report|state|status|view|get|history)\b|%natslab (status|held)\b|#|\s*$"
+)
 
 
 @dataclass
@@ -73,6 +76,19 @@ class Plan:
     cells: list[LessonCell]
 
 
+def leaves_lab_unchanged(cell: LessonCell, source: str) -> bool:
+    """Return whether a run of a cell with this code cannot affect its next run, as a report cannot."""
+    if cell.role == "solution" and source.lstrip().startswith("%%writefile"):
+        return True
+    return all(map(_REPORT.match, source.splitlines()))
+
+
+def _has_attempt(history: History, solution: LessonCell) -> bool:
+    """Return whether the lab has an earlier attempt at a task: code, or clicks beside its empty cell."""
+    run = history.runs.get(solution.id)
+    return run is not None and (bool(history.click) or not leaves_lab_unchanged(solution, run.source))
+
+
 def plan_start(
     lesson: LessonCopy,
     history: History,
@@ -84,10 +100,11 @@ def plan_start(
     """Return how to reach the state in which `target` begins; None if the lab is in it.
 
     That state has just these `edits` to earlier cells, by id.
-    A solution, and a cell that `only_reads`, work on the lab as it is, unless the learner has moved on.
+    A cell `only_reads` if neither this run nor its previous one changes the lab. Such a cell, and the first
+    attempt at a solution, work on the lab as it is, unless the learner has moved on.
     A teacher's fault is undone before those too, and before an answer or a check.
     """
-    if history.pushed and (target.is_answer or target.source.lstrip().startswith("%%natslab check")):
+    if history.pushed and (target.is_answer or target.is_check):
         return Plan("disturbed", lesson.find_needed(target))
     if target.role == "passive" or ONLY_STOPS.fullmatch(target.original):
         return None
@@ -99,7 +116,8 @@ def plan_start(
     has_proof = next(following, target).is_hidden  # it may clean up after itself
     is_exact = target.role == "experiment" and (has_proof or not only_reads)
     later = [cell for cell in ran if cell.index > target.index and cell.role in ("experiment", "solution")]
-    if later or (target in ran and (is_exact or target.is_hidden)):
+    is_retry = target.role == "solution" and not only_reads and _has_attempt(history, target)
+    if later or is_retry or (target in ran and (is_exact or target.is_hidden)):
         return Plan("repeated", needed)
     runs = {c.id: history.runs[c.id] for c in ran if c.index < target.index or c.section != target.section}
     is_outdated = any(

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import contextvars
-import re
 import time
 from collections.abc import Awaitable, Callable, Iterator, Mapping
 from pathlib import Path
@@ -24,7 +23,7 @@ from natslab.course.fence.fence import attribute_to
 from natslab.course.lessons.lesson_cells import LessonCell
 from natslab.course.lessons.lesson_copy import LessonCopy
 from natslab.course.lessons.lesson_page import PAGE_KEY, LessonPage
-from natslab.course.lessons.rewinding import ONLY_STOPS, Plan, Run, plan_start
+from natslab.course.lessons.rewinding import ONLY_STOPS, Plan, Run, leaves_lab_unchanged, plan_start
 from natslab.course.lessons.what_if import Question
 from natslab.course.rewind import verdicts, watchdog
 from natslab.course.rewind.comparer import Comparer, EditedRun
@@ -41,9 +40,6 @@ RunCell = Callable[[str | None], Awaitable[Any]]
 
 CHECK_TIMEOUT = 3.0  # seconds in which a question's check may come true
 _PENDING = "_natslab_error"
-_REPORT = re.compile(
-    r"%(nats|js) \w+ (info|ls|list|report|state|status|view|get|history)\b|%natslab status\b|#|\s*$"
-)
 
 
 class Guide:
@@ -126,7 +122,8 @@ class Guide:
         history = self._rewinder.history
         # A hidden cell is about the run before it, whatever has been typed since.
         ran = history.list_edits(self.lesson, cell.section) if cell.is_hidden else None
-        only_reads = _only_reads(source) and _only_reads(history.runs.get(cell.id, Run("")).source)
+        previous = history.runs.get(cell.id, Run("")).source
+        only_reads = leaves_lab_unchanged(cell, source) and leaves_lab_unchanged(cell, previous)
         return plan_start(
             self.lesson, history, cell, self._page.select_edits(cell, ran), only_reads=only_reads
         )
@@ -135,6 +132,7 @@ class Guide:
         """Run a cell, and return IPython's result. Unless it `can_wait`, this never suspends."""
         self._read_page({cell_id: source})
         cell = self.lesson.cells.get(cell_id)
+        self._rewinder.refuse_unrun_solution(cell, source)
         if cell is None or not (cell.is_hidden or cell.role == "passive"):
             self._comparer.forget_latest()
             self._context = contextvars.copy_context()
@@ -407,8 +405,3 @@ class Guide:
                 if time.monotonic() > deadline:
                     return f"{type(e).__name__}: {e}"
             await asyncio.sleep(AFTERMATH)
-
-
-def _only_reads(source: str) -> bool:
-    """Return whether a cell has nothing but commands that leave the lab as it is."""
-    return all(map(_REPORT.match, source.splitlines()))

@@ -100,6 +100,22 @@ class LessonFiles:
         except OSError:
             return None
 
+    def find_unwritten(self, source: str, original: str) -> Path | None:
+        """Return the file of a `%%writefile` cell if the cell has a change that has not been written to it.
+
+        A file that was edited after this kernel wrote the cell's code, or beside an unchanged cell, is newer.
+        """
+        if (match := _WRITEFILE.match(source)) is None:
+            return None
+        path, body = Path(match[1]), hash_content(source[match.end() :].encode(errors="replace"))
+        with contextlib.suppress(OSError, LimitError):
+            if hash_content(read_bytes(path, MB)) == body:
+                return None
+        is_written = (
+            self._latest[path] == body if path in self._latest else source.strip() == original.strip()
+        )
+        return None if is_written else path
+
     @contextlib.contextmanager
     def track(self, source: str, report: FileReport | None = None) -> Iterator[None]:
         """Record what a cell writes. With a `report`, natslab runs the cell by itself.

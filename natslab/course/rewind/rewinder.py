@@ -54,6 +54,7 @@ _RUN_EACH = (
 _RUN_FROM_THERE = (
     "Run the cells yourself, from that one down to this one. For a callback, begin where it subscribes."
 )
+_STAGE = re.compile(r"^\s*(\w+ = )?%natslab challenge check\b", re.MULTILINE)
 _PREDICTION = re.compile(r"\s*%%natslab predict\s+([\w-]+)")
 
 
@@ -189,6 +190,28 @@ class Rewinder:
             names = join_names([name_work(cells[name], edits[name]) for name in unrun])
             Note(self._ip).show("This cell did not run.", unrun)
             raise LabError(f"This kernel has not run {names}.", "Run that first, or restore it.")
+
+    def refuse_unrun_solution(self, target: LessonCell | None, source: str) -> None:
+        """Raise LabError if a cell would grade other code than the learner's solution on the page.
+
+        `source` is the cell's code, and `target` is None for a cell that the learner has added.
+        """
+        solutions = [cell for cell in self._lesson.cells.values() if cell.role == "solution"]
+        if _STAGE.search(source):
+            for cell in solutions:
+                if path := self.safeguards.files.find_unwritten(self._page.read_source(cell), cell.original):
+                    raise LabError(
+                        f"Nothing was graded, because {path} does not contain the code in its cell.",
+                        "Run the cell that begins with %%writefile, and then this one. "
+                        "If the file has the newer code, copy that into the cell first.",
+                    )
+        elif target and target.is_check and self._session.lab is not None:
+            above = [c for c in solutions if c.section == target.section and c.index < target.index]
+            if above and self._page.has_unrun_change(above[-1], self.history.runs.get(above[-1].id)):
+                raise LabError(
+                    "Nothing was checked, because you have changed your solution without running it.",
+                    "Run your solution, and then this check.",
+                )
 
     def _name_dropped(self, plan: Plan, target: LessonCell, before: History) -> list[str]:
         """Return phrases for the edits above a cell that a plan takes out of the lab, or passes over."""

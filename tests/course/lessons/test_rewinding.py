@@ -52,10 +52,10 @@ def plan(lesson, ran, target, only_reads=False, **fields):
     history = History(**fields)
     for name in ran.split():
         cell = lesson.cells[f"70-{name.rstrip('*!')}"]
-        history.record(lesson, cell, Run("", name.endswith("*"), name.endswith("!")))
+        history.record(lesson, cell, Run("x = 1", name.endswith("*"), name.endswith("!")))
     cell = lesson.cells[f"70-{target}"]
     edits = {
-        name: ""
+        name: run.source
         for name, run in history.runs.items()
         if run.is_edited and lesson.section_of(name) == cell.section
     }
@@ -71,7 +71,8 @@ def plan(lesson, ran, target, only_reads=False, **fields):
         ("up add* publish", "proof", None),
         ("up add publish proof", "setup", None),
         ("up add publish proof setup gap measure gap", "measure", None),
-        ("up setup gap measure", "gap", None),
+        ("up setup", "gap", None),
+        ("up setup gap measure", "gap", "repeated: up setup"),
         ("up setup", "picture", None),
         ("up add*", "down", None),
         ("up add publish proof grade", "grade", None),
@@ -100,6 +101,25 @@ def test_clicks_and_added_cells_count_where_they_would_mislead(tmp_path):
     assert plan(lesson, "up setup", "gap", is_broken=True) == "disturbed: up setup"
     assert plan(lesson, "up add", "publish", added={main}) is None
     assert plan(lesson, "up add publish proof", "setup", added={main}) == "changed earlier: up"
+
+
+@pytest.mark.parametrize(
+    ("previous", "click", "is_rewound"),
+    [
+        ("# your code here", "", False),
+        ("%js stream info A", "", False),
+        ("%%writefile a.py\nprint(1)", "", False),
+        ("# your code here", "natslab term A b 3", True),
+        ("%natslab term A b 3", "", True),
+    ],
+)
+def test_a_solution_is_rewound_only_after_an_attempt_that_changed_the_lab(
+    tmp_path, previous, click, is_rewound
+):
+    lesson, history = write_lesson(tmp_path), History(click=click)
+    for name in "up", "setup", "gap":
+        history.record(lesson, lesson.cells[f"70-{name}"], Run(previous))
+    assert bool(plan_start(lesson, history, lesson.cells["70-gap"], {})) == is_rewound
 
 
 def edit(copy):

@@ -117,8 +117,48 @@ def test_an_edit_starts_clean_and_holds_until_the_end_of_its_section(learner):
     assert shown.endswith("3 3\n") and "range(5)" in shown
 
 
-def test_a_corrected_solution_replaces_only_the_jobs_of_its_earlier_run(learner):
-    # The first attempt also runs the skipped cells, which start the job `audit`.
+def test_a_corrected_solution_starts_from_the_beginning_of_its_task(learner):
+    attempt = "%js stream add A --subjects {} --defaults -q\nack = %nats pub {} x -J\nsolved = ack.seq == 1"
+    for subject in "wrong", "right", "right":
+        assert not learner.front_end.run("70-gap", attempt.format(subject, subject)).error
+        assert "[x]" in learner.go("check")
+
+
+def test_a_check_refuses_a_solution_that_was_changed_but_not_run(learner):
+    learner.front_end.run("70-gap", "solved = False")
+    learner.front_end.sources["70-gap"] = "solved = True"
+    assert learner.run("check").error.startswith("LabError")
+    assert progress.read_records(learner.folder) == []
+    learner.front_end.run("70-gap", "solved = True")
+    learner.front_end.sources["70-gap"] = "solved = True  # a comment changes nothing"
+    assert "[x]" in learner.go("check")
+
+
+def test_a_stage_is_not_graded_while_its_program_has_an_unwritten_change(tmp_path):
+    program = "%%writefile worker.py\n### BEGIN SOLUTION\nsolved = True\n### END SOLUTION"
+    cells = [
+        new_code_cell("%load_ext natslab", id="70-up"),
+        new_code_cell(program, id="70-program"),
+        new_code_cell("%natslab challenge check --help", id="70-stage"),
+    ]
+    copy = editions.learner_edition(new_notebook(cells=cells))
+    copy["metadata"]["natslab"]["lesson"] = NAME
+    (tmp_path / "worker.py").write_text("version = 0\n")
+    with opened(tmp_path, copy) as learner:
+        learner.go("up", "stage")  # this learner edits the file, and not the cell
+        for version in 1, 2:
+            source = learner.front_end.sources["70-program"] = f"%%writefile worker.py\nversion = {version}"
+            assert "worker.py" in learner.run("stage").error
+            learner.front_end.run("70-program", source)
+            learner.go("stage")
+        (tmp_path / "worker.py").write_text("version = 3\n")
+        learner.go("stage")
+        assert (tmp_path / "worker.py").read_text() == "version = 3\n"
+
+
+def test_without_rewinds_a_corrected_solution_replaces_only_the_jobs_of_its_earlier_run(learner):
+    learner.go("file", "workers", "publish")
+    learner.own("%natslab rewind off")
     for subject, variable in ("wrong", "first"), ("right", "second"):
         assert not learner.front_end.run("70-gap", f"{variable} = %nats sub {subject} --as kitchen").error
     learner.own("assert second.name == 'kitchen' and first.ended and not second.ended")
