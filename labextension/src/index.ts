@@ -13,6 +13,7 @@ import { startPlugin } from './start';
 import { statusPlugin } from './status';
 import { stillPlugin } from './still';
 import { workPlugin } from './work/plugin';
+import { savingPlugin } from './work/saving';
 import { workbenchPlugin } from './workbench';
 
-export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, panePlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, lessonPlugin, notebookPlugin, resumePlugin, workPlugin, playgroundPlugin];
+export default [workbenchPlugin, panelPlugin, startPlugin, statusPlugin, dockPlugin, panePlugin, editorPlugin, completerPlugin, stillPlugin, coursePlugin, lessonPlugin, notebookPlugin, resumePlugin, workPlugin, savingPlugin, playgroundPlugin];

@@ -5,6 +5,7 @@ import json
 import pytest
 
 from natslab._util.cell_titles import PICTURE, add_title
+from natslab.course.lessons import progress
 from tests.course.rewind.test_rewind import NAME, author_edition
 from tests.kit.waiting import TIMEOUT
 from tests.magics.test_cell_titles import build_copy
@@ -49,6 +50,16 @@ def test_vs_code_gets_a_remark_in_the_first_cell_of_a_learners_copy(kernel, tmp_
             kernel, "import natslab.magics.panel.comm_targets as c; c._CONNECT_TIME = -1\n%natslab up"
         )
         assert count_remarks(list_bundles(kernel, add_title("%natslab picture topology", PICTURE))) == 0
+
+
+@pytest.mark.parametrize("is_local", [True, False])
+def test_progress_is_saved_beside_a_lesson_in_vs_code(kernel, tmp_path, is_local):
+    path = tmp_path / NAME
+    if is_local:
+        path.write_text(json.dumps(build_copy()))
+    list_bundles(kernel, f"__vsc_ipynb_file__ = {str(path)!r}\n{LOAD}\n%natslab up")
+    list_bundles(kernel, "%%natslab check sum\nassert 1 + 1 == 2")
+    assert [record.id for record in progress.read_records(tmp_path)] == ["sum"] * is_local
 
 
 def test_voila_gets_a_live_card_although_it_allows_no_input(kernel):

@@ -5,6 +5,7 @@ from __future__ import annotations
 import json
 import os
 import re
+import sys
 import time
 from collections import Counter
 from collections.abc import Iterator
@@ -58,8 +59,13 @@ class Record:
 
 
 def current_notebook() -> Path:
-    """Return the path of this kernel's notebook, as Jupyter reports it; an empty path elsewhere."""
-    return Path(os.environ.get("JPY_SESSION_NAME", ""))
+    """Return the path of this kernel's notebook, as Jupyter or VS Code reports it, or an empty path."""
+    if path := os.environ.get("JPY_SESSION_NAME"):
+        return Path(path)
+    shell = sys.modules["IPython"].get_ipython() if "IPython" in sys.modules else None
+    named = shell.user_ns.get("__vsc_ipynb_file__") if shell else None
+    # VS Code also names the notebook for a kernel on another machine.
+    return Path(named) if isinstance(named, str) and os.path.isfile(named) else Path()
 
 
 def current_lesson() -> Path | None:
