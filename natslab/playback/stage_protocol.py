@@ -224,7 +224,7 @@ class FrameSender:
         elif op == "select":
             cursor.select(str(message.get("key", ""))[:300])
         elif op == "act":
-            self._run_action(str(message.get("key", "")), int(message.get("i", 0)))
+            self._run_action(str(message.get("key", "")), int(message.get("i", 0)), message.get("line"))
         elif op == "why":
             loop().spawn(self._explain(*(str(message.get(name, ""))[:300] for name in ("key", "message"))))
         elif op in ("alive", "painted"):
@@ -295,16 +295,20 @@ class FrameSender:
         if burst is not None and (burst.auto or not auto):
             self._cursor.slow(burst.first, burst.last, burst.words, burst.key if auto else "")
 
-    def _run_action(self, key: str, i: int) -> None:
+    def _run_action(self, key: str, i: int, shown: object) -> None:
         """Start action `i` of the mark `key` ("": the scene's controls) in a thread, which sends its outcome.
 
         The command comes from the kernel's scene, never from the browser. Does nothing unless the view is
-        live, the tape is still running, and there is such an action and an `act` to run it.
+        live, the tape is still running, and there is such an action and an `act` to run it. `shown` is the
+        command that the user saw on the button; the action is refused if it has become another one since.
         """
         if self._act is None or self._cursor.mode != "live" or self._player.tape.over:
             return
         actions = self._actions.get(key, [])
-        if 0 <= i < len(actions):
+        if isinstance(shown, str) and not (0 <= i < len(actions) and actions[i].line == shown):
+            error = "Nothing was run, because the view changed just as you clicked."
+            self._send({"op": "said", "line": shown[:MAX_OUTPUT], "error": error})
+        elif 0 <= i < len(actions):
             command, reads, act = actions[i].line, actions[i].reads, self._act
 
             def run() -> None:
@@ -314,6 +318,8 @@ class FrameSender:
                     result = act(command)
                     if reads:
                         extra["output"] = _format_output(result)
+                    elif getattr(result, "exit_status", 0):  # such as a fetch that got no message
+                        error = _format_output(result)
                 except NatslabError as e:
                     error = str(e)
                 except Exception as e:  # a bug in natslab must not leave the button waiting

@@ -136,6 +136,16 @@ def test_a_click_runs_the_command_of_its_mark_and_reports_errors(open_stage):
     assert done == "" and mentions(refused, "Try later") and mentions(crashed, "KeyError")
 
 
+def test_a_button_whose_command_has_changed_since_it_was_drawn_runs_nothing(open_stage):
+    commands = []
+    browser = open_stage(act=commands.append)
+    for count, line in enumerate(("natslab kill n1", "natslab kill n2"), 1):
+        browser.send("act", key="srv/n2", i=0, line=line)
+        browser.wait("said", count)
+    assert [bool(frame["error"]) for frame in browser.all("said")] == [True, False]
+    assert commands == ["natslab kill n2"]
+
+
 def test_no_command_runs_in_the_past(open_stage):
     commands = []
     browser = open_stage(act=commands.append)

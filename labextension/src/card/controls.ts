@@ -1,6 +1,6 @@
 // The element of a card, with its handling of clicks and keys.
 
-import { h } from '../stage/dom';
+import { h, stopRepeatedClick } from '../stage/dom';
 import { followTheme } from '../stage/theme';
 
 /** Dispatched on a kernel's prediction card to replace its guess; `detail` is the list of choices. */
@@ -100,6 +100,7 @@ export function createCard(send: (message: Record<string, string>) => void, sign
     }
   };
 
+  card.addEventListener('click', stopRepeatedClick, { capture: true });
   card.addEventListener('click', event => {
     const button = (event.target as Element).closest<HTMLElement>('button[data-say], button[data-line]');
     if (button) {

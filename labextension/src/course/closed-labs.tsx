@@ -7,6 +7,7 @@ import type { ServiceManager } from '@jupyterlab/services';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { runInBackground } from '../background';
 import type { Lessons } from '../panel/lessons';
+import { stopRepeatedClick } from '../stage/dom';
 
 export interface ClosedLabsProps {
   trans: TranslationBundle;
@@ -34,7 +35,7 @@ export function ClosedLabs({ trans, lessons, services: { sessions, kernels }, no
   });
   const stop = (id: string): void => runInBackground(sessions.shutdown(id), trans.__('Stop the lab'));
   return closed.length === 0 ? null : (
-    <section className="nlc-labs">
+    <section className="nlc-labs" onClickCapture={stopRepeatedClick}>
       <strong>{trans._n('%1 closed lesson is still running', '%1 closed lessons are still running', closed.length)}</strong>
       <small>{trans.__('Stopping a lesson ends its kernel and its lab. Your saved work stays, and you can resume it later.')}</small>
       <p className="nlc-work">

@@ -3,6 +3,7 @@
 import * as React from 'react';
 import { useEffect, useState, type ReactNode } from 'react';
 import { runInBackground } from '../background';
+import { stopRepeatedClick } from '../stage/dom';
 import { usePanel } from './context';
 import type { Phase } from './link';
 import { asMagic, DETACH, DOWN, LOAD, selectTargetCommand, UP } from './commands';
@@ -117,7 +118,6 @@ function Heading({ state, onAttach }: { state: Snapshot | null; onAttach?: () =>
             ) : (
               <CommandButton icon="stop" label={trans.__('Stop the lab')} command={DOWN} />
             )}
-            {/* Comes last, so that a double click on Detach does not stop the lab. */}
             {onAttach && <IconButton icon="attach" label={trans.__('Attach an external NATS system')} onClick={onAttach} />}
           </span>
         )}
@@ -151,7 +151,7 @@ export function Root() {
   useEffect(() => setAttaching(false), [active, phase]);
   const onAttach = state && !state.places.some(({ foreign }) => foreign) ? () => setAttaching(true) : undefined;
   return (
-    <div className="nlp-root" data-phase={phase} data-lab={state?.lab ? 'up' : ''}>
+    <div className="nlp-root" data-phase={phase} data-lab={state?.lab ? 'up' : ''} onClickCapture={stopRepeatedClick}>
       <Heading state={state} onAttach={onAttach} />
       <div className="nlp-scroll" tabIndex={-1}>
         {state && attaching ? <AttachForm onClose={() => setAttaching(false)} /> : placeholder && <PlaceholderView placeholder={placeholder} onAttach={onAttach} />}

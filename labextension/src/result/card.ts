@@ -5,7 +5,7 @@ import type { TranslationBundle } from '@jupyterlab/translation';
 import { sanitizeCard } from '../card/saved';
 import { renderInline } from '../lesson/prediction';
 import type { PictureInfo } from '../pane/picture-info';
-import { h, setText } from '../stage/dom';
+import { h, setText, stopRepeatedClick } from '../stage/dom';
 import { followTheme } from '../stage/theme';
 import type { Result } from './outputs';
 
@@ -43,6 +43,7 @@ function ownEvents(node: HTMLElement): void {
 
 function createButton(label: string, classes: string, onClick: () => void): HTMLButtonElement {
   const button = h('button', { type: 'button', class: classes }, label);
+  button.addEventListener('click', stopRepeatedClick, { capture: true });
   button.addEventListener('click', onClick);
   return button;
 }

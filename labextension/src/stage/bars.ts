@@ -98,6 +98,8 @@ function capitalize(text: string): string {
 }
 
 const BUSY_DELAY_MS = 250; // before a command is shown as still running
+const AFTERMATH_MS = 1000; // after a command, in which a change of the view is its own effect
+const READING_MS = 6000; // for which an outcome stays, even if it is out of date
 
 /** Return the "running" label, singular or plural according to the number of commands. */
 function runningLabel(commands: string[]): string {
@@ -113,6 +115,9 @@ export class CommandNotice {
   private timer = 0;
   private confirmed: string[] = []; // the commands to list as done when all have succeeded
   private running: string[] = []; // commands that have not finished
+  private headline = ''; // of the view
+  private isOver = false;
+  private finishedAt: number | null = null; // when the outcome on display appeared, until it is out of date
   private failure: [line: string, error: string] | null = null;
 
   constructor(signal: AbortSignal) {
@@ -150,8 +155,21 @@ export class CommandNotice {
     [this.confirmed, this.failure] = [[], null];
   }
 
+  /** Take an outcome away once the view's headline has moved on from it, and at once when the view has ended. */
+  follow(headline: string, isOver: boolean): void {
+    const age = this.finishedAt === null ? 0 : performance.now() - this.finishedAt;
+    if (isOver && !this.isOver) {
+      this.hide();
+    } else if (headline !== this.headline && age > AFTERMATH_MS) {
+      this.finishedAt = null;
+      this.timer = window.setTimeout(() => this.hide(), READING_MS - age);
+    }
+    [this.headline, this.isOver] = [headline, isOver];
+  }
+
   /** Hide the bar and cancel its pending "running" display. */
   hide(): void {
+    this.finishedAt = null;
     clearTimeout(this.timer);
     this.el.hidden = true;
   }
@@ -163,6 +181,7 @@ export class CommandNotice {
     this.el.classList.toggle('nl-busy', status === 'busy');
     this.el.classList.toggle('nl-done', status === 'done');
     this.closeButton.hidden = status === 'busy';
+    this.finishedAt = status === 'busy' ? null : performance.now();
     this.el.hidden = false;
   }
 }

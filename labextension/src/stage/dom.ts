@@ -75,6 +75,17 @@ export function onActionClick(el: HTMLElement, signal: AbortSignal, callback: (i
   );
 }
 
+/**
+ * Stop the further clicks of a double click; call this in the capture phase. The first click may have given the button
+ * another target, or moved another button under the pointer.
+ */
+export function stopRepeatedClick(event: Pick<MouseEvent, 'detail' | 'preventDefault' | 'stopPropagation'>): void {
+  if (event.detail > 1) {
+    event.preventDefault();
+    event.stopPropagation();
+  }
+}
+
 /** Suppress the click that the browser fires on `el` right after a drag ends. */
 export function swallowClick(el: Element, signal: AbortSignal): void {
   /** Cancel an event and its propagation. */

@@ -28,6 +28,7 @@ const HEADER_HEIGHT = 44;
 const STEP_FLIGHT_SPEED = 0.1;
 const MIN_VISIBLE_SHARE = 0.6; // of the view, or of the window, for slow motion to start automatically
 const MIN_ANIMATED_SHARE = 0.3; // less is mostly the header or the buttons, and would slow down the view beside it
+const REPEATABLE = /^nats (pub|request) /; // commands that a user may want to click in quick succession
 
 const EMPTY_INFO: SceneInfo = {
   view: '',
@@ -65,6 +66,7 @@ export class Stage {
   private sizing: Sizing;
   private preferences: Preferences;
   private seenBursts = new Set<string>(); // keys of the bursts that must not be replayed automatically (again)
+  private lastCommand = ''; // that the current series of clicks, or the key that is down, has run
 
   private kernel: KernelConnection;
   private picture: Picture;
@@ -244,7 +246,6 @@ export class Stage {
   private markEnded(): void {
     if (this.cursor) {
       this.cursor = { ...this.cursor, over: true };
-      this.notice.hide();
       this.refresh();
     }
   }
@@ -346,6 +347,7 @@ export class Stage {
     el.toggleAttribute('data-empty', info.empty === true);
     this.fitToScene();
     this.announcer.announce(info.said);
+    this.notice.follow(`${info.view}: ${info.said}`, cursor?.over === true);
     if (cursor) {
       this.scrubber.show(cursor);
       this.pane?.follow(cursor);
@@ -458,16 +460,21 @@ export class Stage {
     const item = this.picture.context.itemByKey.get(key);
     const actions = key ? item?.mark.actions : this.info.controls;
     if (this.isLive && actions?.[i]) {
+      const { line } = actions[i];
+      if (this.lastCommand && line !== this.lastCommand) {
+        return;
+      }
+      this.lastCommand = line;
       if (item && actions[i].reads) {
         if (this.popovers.inspector.isOpen) {
           this.popovers.closeInspector();
         }
-        this.output.start(actions[i].line, item.el);
+        this.output.start(line, item.el);
         this.tooltip.hide();
       } else {
-        this.notice.start([actions[i].line], this.pane?.showsTimeline === false);
+        this.notice.start([line], this.pane?.showsTimeline === false);
       }
-      this.kernel.send({ op: 'act', key, i });
+      this.kernel.send({ op: 'act', key, i, line });
     }
   }
 
@@ -477,7 +484,7 @@ export class Stage {
       const commands = crossCommands(items);
       this.notice.start(commands, true);
       this.announcer.announce(commands.join(', '));
-      items.forEach(item => this.kernel.send({ op: 'act', key: item.key, i: crossActionIndex(item) }));
+      items.forEach((item, n) => this.kernel.send({ op: 'act', key: item.key, i: crossActionIndex(item), line: commands[n] }));
     }
   }
 
@@ -586,6 +593,8 @@ export class Stage {
     const capturing = { ...options, capture: true };
     window.addEventListener('mousedown', () => el.classList.toggle('nl-pressed', el.matches(':focus-within')), capturing);
     window.addEventListener('mouseup', () => el.classList.remove('nl-pressed'), capturing);
+    el.addEventListener('click', event => this.limitRepeats(event), capturing);
+    el.addEventListener('keydown', event => this.limitRepeats(event), capturing);
     header.legend.addEventListener('click', () => this.legend.toggleOpen(), options);
     header.table.addEventListener('click', () => this.toggleTable(), options);
     header.dock.hidden = this.model.get('docked') === true;
@@ -633,6 +642,17 @@ export class Stage {
       },
       options
     );
+  }
+
+  /** Let a double click, or a key that is held down, run one command. After an ack, its button is for the next message. */
+  private limitRepeats(event: MouseEvent | KeyboardEvent): void {
+    const isRepeat = event instanceof KeyboardEvent ? event.repeat : event.detail > 1;
+    if (!isRepeat) {
+      this.lastCommand = '';
+    } else if (this.lastCommand && !REPEATABLE.test(this.lastCommand)) {
+      event.preventDefault();
+      event.stopPropagation();
+    }
   }
 
   /** Ask what became of the message of a mark or flight, and open the popover for the answer below `el`. */

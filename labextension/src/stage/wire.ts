@@ -219,7 +219,7 @@ export type ToKernel =
   | { op: 'table'; stage: string; open: boolean }
   /** The stage has come into view or left it. */
   | { op: 'on-screen'; stage: string; visible: boolean }
-  | { op: 'act'; key: string; i: number }
+  | { op: 'act'; key: string; i: number; line: string }
   | { op: 'select'; key: string }
   /** Requests the fate of a mark's message; with `message` if the mark may show an earlier one than the kernel's scene. */
   | { op: 'why'; key: string; message?: string }

@@ -4,7 +4,7 @@ import type { Cell } from '@jupyterlab/cells';
 import type { TranslationBundle } from '@jupyterlab/translation';
 import { renderInline } from '../lesson/prediction';
 import { codeOf, removeTitle } from '../lesson/title';
-import { h } from '../stage/dom';
+import { h, stopRepeatedClick } from '../stage/dom';
 import type { Edits } from './edits';
 import { applyQuestion, findValue, readQuestions, setValue, type Question } from './questions';
 
@@ -54,6 +54,7 @@ function createButton(question: Question, host: ControlsHost): Control {
       const wanted = sources[cell.model.id];
       return wanted === undefined ? !edits.isChanged(cell) : codeOf(cell) === wanted;
     });
+  button.addEventListener('click', stopRepeatedClick, { capture: true });
   button.addEventListener('click', () => {
     const wanted = isApplied() ? {} : sources;
     const section = edits.listSection(question.experiment);

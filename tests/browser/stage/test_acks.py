@@ -53,7 +53,7 @@ def test_clicking_a_message_opens_a_card_with_ack_button(open_stage):
     state.selection = CELL
     stage.emit(full(acks.draw(state), 2, cursor(selection=CELL)))
     stage.mark(BUTTON).click()
-    assert stage.sent("act") == [{"op": "act", "key": BUTTON, "i": 0}]
+    assert [(sent["key"], sent["i"]) for sent in stage.sent("act")] == [(BUTTON, 0)]
     stage.mark(CELL).click()
     assert stage.sent("select")[-1] == {"op": "select", "key": ""}
     assert not stage.errors

@@ -42,7 +42,7 @@ def delta(seq: int, *marks: Mark, at: dict[str, Any] | None = None, **given: Any
 def test_button_runs_its_command_on_click_and_enter(open_stage):
     stage = open_stage(full(scene(ACK)))
     stage.mark(ACK.key).click()
-    assert stage.sent("act") == [{"op": "act", "key": ACK.key, "i": 0}]
+    assert stage.sent("act") == [{"op": "act", "key": ACK.key, "i": 0, "line": ACK.actions[0].line}]
     assert stage.page.locator(".nl-card").is_hidden(), "no inspector in between"
     stage.mark(ACK.key).focus()
     stage.page.keyboard.press("Enter")
@@ -67,6 +67,40 @@ def test_slow_command_shows_progress_then_its_error(open_stage):
     stage.emit({"op": "said", "line": "natslab ack ORDERS billing 7", "error": "refusal 7"})
     assert "refusal 7" in notice.inner_text()
     assert "runs" not in notice.inner_text()
+
+
+def test_a_double_click_or_a_held_key_runs_one_command_unless_that_publishes(open_stage):
+    stage = open_stage(full(scene(ACK, controls=[Action("nats pub a b", "Publish")])))
+    stage.mark(ACK.key).dblclick()
+    assert len(stage.sent("act")) == 1
+    stage.mark(ACK.key).focus()
+    for _ in range(3):
+        stage.page.keyboard.down("Enter")
+    stage.page.keyboard.up("Enter")
+    assert len(stage.sent("act")) == 2
+    stage.page.get_by_role("button", name="Publish").dblclick()
+    assert [sent["line"] for sent in stage.sent("act")[2:]] == ["nats pub a b"] * 2
+
+
+def test_a_notice_goes_when_it_is_out_of_date_and_a_hint_when_the_lab_ends(open_stage):
+    stage = open_stage(full(scene(ACK, label("hint", 100, 250, "Click it.", "t12"))), setup=SIMULATED_CLOCK)
+    notice = stage.page.locator(".nl-notice")
+
+    def fail():
+        stage.mark(ACK.key).click()
+        stage.emit({"op": "said", "line": ACK.actions[0].line, "error": "refusal"})
+
+    fail()
+    stage.emit(delta(2, head={"said": "The command's own effect."}))
+    stage.advance(10_000)
+    assert notice.is_visible()
+    stage.emit(delta(3, head={"said": "Something else."}))
+    stage.advance(100)
+    assert notice.is_hidden()
+    fail()
+    assert notice.is_visible() and stage.mark("hint").is_visible()
+    stage.emit(delta(4, at=cursor(over=True)))
+    assert notice.is_hidden() and stage.mark("hint").is_hidden()
 
 
 def test_g_key_toggles_ghost_and_bet_marks(open_stage):

@@ -36,7 +36,7 @@ WIRES = (
     wire("n1|n3", "M480 140C560 200 650 240 650 330"),
     wire("n2|n3", "M280 350H620"),
 )
-CUT = [{"op": "act", "key": "link/n1|n2", "i": 1}, {"op": "act", "key": "link/n1|n3", "i": 1}]
+CUT = [{"op": "act", "key": f"link/n1|{b}", "i": 1, "line": f"natslab cut n1 {b}"} for b in ("n2", "n3")]
 
 
 def drag(stage: StagePage, *points: tuple[float, float], up: bool = True) -> None:

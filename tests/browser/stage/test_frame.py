@@ -149,7 +149,7 @@ def test_keyboard_navigates_and_inspects_marks(open_stage):
     assert card.locator("dd").all_text_contents() == ["1", "orders.new"]
     assert card.locator("code").all_text_contents() == ["js ack 1"]
     card.get_by_role("button", name="Ack it").click()
-    assert stage.sent("act") == [{"op": "act", "key": "msg/1@w1", "i": 0}]
+    assert stage.sent("act") == [{"op": "act", "key": "msg/1@w1", "i": 0, "line": ACK.line}]
     stage.page.keyboard.press("Escape")
     assert not card.is_visible()
     assert stage.page.evaluate(focused) == "msg/1@w1", "the focus returns to the mark"
@@ -195,7 +195,7 @@ def test_actions_are_disabled_unless_live(open_stage):
     kill = stage.page.get_by_role("button", name="Kill n1")
     assert kill.get_attribute("title") == "natslab kill n1"
     kill.click()
-    assert stage.sent("act") == [{"op": "act", "key": "", "i": 1}]
+    assert stage.sent("act") == [{"op": "act", "key": "", "i": 1, "line": "natslab kill n1"}]
     stage.emit(update(2, cursor("paused", n=50)))
     assert kill.is_disabled()
     assert kill.get_attribute("title") == "only in live mode"

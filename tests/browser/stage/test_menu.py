@@ -66,7 +66,7 @@ def test_click_opens_menu_and_item_runs_its_action(open_stage):
     assert menu.get_by_role("menuitem", name="Cut off").get_attribute("title") == "natslab cut --isolate n1"
     assert stage.sent("act") == []
     menu.get_by_role("menuitem", name="Freeze").click()
-    assert stage.sent("act") == [{"op": "act", "key": "srv/n1", "i": 1}]
+    assert stage.sent("act") == [{"op": "act", "key": "srv/n1", "i": 1, "line": "natslab freeze n1"}]
     assert menu.is_hidden()
 
 
@@ -85,11 +85,13 @@ def test_menu_is_operable_by_keyboard(open_stage):
     assert stage.page.evaluate(focused) == "Cut off"
     keys.press("ArrowUp")
     keys.press("Enter")
-    assert stage.sent("act") == [{"op": "act", "key": "srv/n1", "i": 1}]
+    assert stage.sent("act") == [{"op": "act", "key": "srv/n1", "i": 1, "line": "natslab freeze n1"}]
     assert stage.page.evaluate("document.activeElement.dataset.key") == "srv/n1", "the focus is back"
     keys.press("Enter")
     keys.press("x")
-    assert stage.sent("act")[1:] == [{"op": "act", "key": "srv/n1", "i": 2}]
+    assert stage.sent("act")[1:] == [
+        {"op": "act", "key": "srv/n1", "i": 2, "line": "natslab cut --isolate n1"}
+    ]
     keys.press("Enter")
     keys.press("Escape")
     assert menu.is_hidden()
