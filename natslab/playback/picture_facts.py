@@ -10,6 +10,7 @@ from natslab.tape.event import Sub
 from natslab.tape.ledger.records import Consumer, Ledger
 from natslab.tape.order import Position
 
+ACK_FLOOR = "ack floor"  # begins the names of the only figures that are sequence numbers, and not counts
 #: By view, the numbers in its headline that elections, random shares or measurements decide.
 _VARYING = {
     **dict.fromkeys(("raft", "topology"), r"(?<=[a-z-])\d+|(?i:term|entry|up to|by) \(?\d+|\d+ entr\w+"),
@@ -32,6 +33,7 @@ class PictureFacts:
     is_about_event: an event has replaced the view's own headline.
     event_time: when that event happened, in tape seconds; otherwise None.
     figures: those of its streams or consumers, by name.
+    shows_messages: the view draws messages, and not only servers and links.
     """
 
     headline: str = ""
@@ -41,6 +43,7 @@ class PictureFacts:
     figures: dict[str, int] = field(default_factory=dict)
     is_about_event: bool = False
     event_time: float | None = None
+    shows_messages: bool = True
 
 
 def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureFacts:
@@ -60,7 +63,9 @@ def read_facts(player: Player, n: int, *, is_detailed: bool = False) -> PictureF
                 figures |= _read_backlog(ledger, consumer, consumer.key)
     gist, is_about_event = _remove_chance(summary, player, n), player.describe(Position(n))[0] != summary
     event = state.observed.find_headline() if is_about_event and state.observed else None
-    return PictureFacts(headline, note, summary, gist, figures, is_about_event, event and event.t)
+    return PictureFacts(
+        headline, note, summary, gist, figures, is_about_event, event and event.t, player.name != "topology"
+    )
 
 
 def _remove_chance(headline: str, player: Player, n: int) -> str:
@@ -76,7 +81,7 @@ def _read_consumers(ledger: Ledger) -> dict[str, int]:
     for consumer in ledger.consumers.values():
         if ledger.covers(consumer.stream, consumer.name):
             name = consumer.name if ledger.of else consumer.key
-            figures[f"ack floor of {name}"] = consumer.floor
+            figures[f"{ACK_FLOOR} of {name}"] = consumer.floor
             figures[f"ack pending count of {name}"] = ledger.count_unacked(consumer)
             figures |= _read_backlog(ledger, consumer, name)
     return figures

@@ -62,6 +62,21 @@ def test_what_if_questions(name, later_cells):
     assert [result for result in results if result[2]] == []
 
 
+def test_the_cards_of_the_cluster_lesson_answer_its_questions_after_another_fault():
+    edits = {
+        "23-28": ("cut n1 n3", "cut n1 n2", "1 copy"),
+        "23-35": ('server("n1")', 'server("n3")', "for ben"),
+    }
+    with open_lesson("23-first-cluster.ipynb") as front_end:
+        front_end.run("23-01")
+        for first, *hidden in list_steps(front_end.lesson):
+            if first.id in edits:
+                old, new, answer = edits[first.id]
+                replies = [front_end.run(first.id, first.original.replace(old, new))]
+                replies += [front_end.run(cell.id) for cell in hidden if cell.role != "proof"]
+                assert answer in [reply.your_run for reply in replies if reply.your_run][-1]["headline"]
+
+
 WALKED = [name for name in NAMES if name.startswith(("00", "01", "02", "03", "04", "11", "14", "15"))]
 
 

@@ -335,11 +335,12 @@ def answer(context: Context, name: str, seen: tuple[str, ...], band: str | None)
     observed = bets.parse_answer(card.bet, _flatten_values(seen), context.body or "", band or "")
     if cause := explain_unscored(context.session, observed):
         return UnscoredCard(card, observed, cause)
+    is_new = card.answer is None  # a repeated experiment shows the result of the same guess again
     card.answer = observed
     card.has_answer_card = True
     card.again()
     result = AnswerCard(card, card.answer, evidence.find_evidence(context.raw_text))
-    if card.bet.guess and (lesson := progress.current_lesson()) is not None:
+    if is_new and card.bet.guess and (lesson := progress.current_lesson()) is not None:
         note = progress.Record(
             lesson.name[:2], "bet", name, card.answer.right, card.bet.text,
             said=", ".join(card.bet.guess), seen=card.answer.describe_result(), values=card.answer.seen,

@@ -16,6 +16,7 @@ from natslab.tape.observations.texts.kinds import SURPRISE
 MAX_ROWS = 5
 MAX_FIGURE = 12  # characters; a table with longer values is aligned as text
 _UNOBSERVED = "A client that natslab does not observe was connected. Its own messages are not counted."
+_FATES = ("received", "not delivered", "dropped", "lost")  # kinds of incidents
 _FAILED = "The cell now ends with the error above."
 _VARIES = "* This may also differ between two runs of the same code."
 
@@ -80,9 +81,16 @@ class YourRunCard(Card):
         return ""
 
     def _describe_picture(self) -> list[str]:
-        """Return the pane's headline and note, if it has any about this run."""
+        """Return the pane's headline and note, if it has any about this run.
+
+        A picture of the servers only repeats the cell's fault, so what became of its messages goes first.
+        """
         picture = self.yours.picture
-        return [picture.headline, picture.note] if picture and picture.headline else []
+        if not (picture and picture.headline):
+            return []
+        fates = () if picture.shows_messages else self.yours.outcome.incidents
+        fate = [each.sentence for each in fates if each.kind in _FATES][:1]
+        return [*dict.fromkeys([*fate, picture.headline, picture.note])]
 
     def _describe_event(self) -> list[str]:
         """Return the lab's faults after a timeout; otherwise the most significant event, and its cause."""
@@ -108,7 +116,8 @@ class YourRunCard(Card):
 
     def _list_rows(self) -> list[tuple[str, str, str]]:
         """Return each row's label, the original's value or "", and the learner's."""
-        return [(row.label + " *" * row.varies, row.original, row.yours) for row in self._rows[:MAX_ROWS]]
+        rows = self._rows[:MAX_ROWS]
+        return [(r.label + " *" * r.varies, r.format(r.original), r.format(r.yours)) for r in rows]
 
     def _list_caveats(self) -> list[str]:
         hidden = len(self._rows[MAX_ROWS:])

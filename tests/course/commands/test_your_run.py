@@ -268,3 +268,19 @@ def test_an_edit_that_only_removes_a_line_is_named_by_that_line():
     original = "%nats pub a b\n%natslab kill n1"
     cell = LessonCell("70-a", 0, 0, "experiment", original, original, may_fail=False)
     assert "kill n1" in name_work(cell, original.replace("\n", "\n# "))
+
+
+def test_a_sequence_number_is_shown_as_one_and_does_not_stand_for_a_count():
+    old, new = (record(f"stored with sequence {n}", outcome=Outcome(Counter(stored=n))) for n in (1, 4))
+    assert YourRunCard(new, old).text().splitlines()[1:] == [
+        "  stored with …: sequence 4 (original: sequence 1)",
+        "  messages stored: 4 (original: 1)",
+    ]
+
+
+@pytest.mark.parametrize("headline", ["n3 is down.", "ben got 4."])
+def test_beside_a_picture_of_the_servers_the_headline_is_about_the_messages(headline):
+    outcome = Outcome(incidents=(Incident("received", 1, "ben got 4."),))
+    card = YourRunCard(record(outcome=outcome, picture=picture(headline, shows_messages=False)), None)
+    assert card.headline == "ben got 4." and card.text().count(headline) == 1
+    assert YourRunCard(record(outcome=outcome, picture=picture(headline)), None).headline == headline

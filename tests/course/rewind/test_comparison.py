@@ -166,7 +166,7 @@ def test_the_figure_of_the_picture_is_compared_and_equal_ones_are_left_out(learn
     reply = learner.run("ack", "2", "1")
     del learner.front_end.sources["70-ack"]
     card = read_card(reply)
-    assert "ack floor of c: 1 (original: 0)" in card
+    assert "ack floor of c: sequence 1 (original: sequence 0)" in card
     assert (
         "pending count" not in card and "acks:" not in card and reply.your_run["counts"]["acks"] == ["1", "1"]
     )

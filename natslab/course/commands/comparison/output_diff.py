@@ -19,6 +19,7 @@ _MEASURED = "measured: "
 _VARYING = re.compile(rf"^{_MEASURED}|^\[\w+(?<=[a-z])\] |, (the (meta )?leader|a follower)\b")
 _NO_DIGITS = str.maketrans("", "", "0123456789")
 _TOKEN = re.compile(r"(?:-(?=\d))?\w+(?:[.,-]\w+)*|.")
+_POSITION = re.compile(r"(?i)\b(sequence(?: number)?|seq|message|revision) $")  # the words before a number
 _NEXT_FIELD = re.compile(r"(?:[,;]| \|) (?=[\w -]+: )")
 
 
@@ -133,6 +134,8 @@ def _compare_line(old: str, new: str) -> Difference:
     ):
         values = (line.removeprefix(name + colon) if colon else line for line in (old, new))
         return Difference(one_line(name, MAX_LABEL) if colon else "output", *_shorten_pair(*values), varies)
+    if (position := _POSITION.search(start)) and (before + now).isdecimal():
+        return Difference(f"{start[: position.start()]}…{end}", before, now, varies, position[1].lower())
     return Difference(f"{start}…{end}".removesuffix(": …"), *_shorten_pair(before, now), varies)
 
 

@@ -15,7 +15,7 @@ from natslab.course.commands.comparison.output_diff import (
     compare_lines,
     compare_values,
 )
-from natslab.playback.picture_facts import PictureFacts
+from natslab.playback.picture_facts import ACK_FLOOR, PictureFacts
 
 ENOUGH_ROWS = 4  # counts and commands' reports only fill a comparison up to this length
 
@@ -68,7 +68,8 @@ def list_differences(
     figures = [d for d in figures if not any(_is_same_fact(each, d) for each in values)]
     unstated = [d for d in values if (d.original.strip("'"), d.yours.strip("'")) not in answers]
     rows = [*errors, *unstated, *figures]
-    stated = ({each.values for each in rows} | answers) - {("0", "1"), ("1", "0")}  # often a coincidence
+    amounts = {each.values for each in rows if not each.noun}
+    stated = (amounts | answers) - {("0", "1"), ("1", "0")}  # often a coincidence
     counts = [] if yours.is_random else compare_counts(original.outcome, yours.outcome)
     if rows or any(before != now for before, now in answers):
         reports = []  # they mostly echo the edit
@@ -86,7 +87,7 @@ def _compare_figures(original: PictureFacts | None, yours: PictureFacts | None) 
     if not (original and yours):
         return []
     return [
-        Difference(name, format_int(before), format_int(now))
+        Difference(name, format_int(before), format_int(now), noun="sequence" * name.startswith(ACK_FLOOR))
         for name, now in yours.figures.items()
         if (before := original.figures.get(name, now)) != now
     ]
