@@ -98,7 +98,9 @@ function LessonRow({ trans, lessons, open, getNewerEdition, lesson, isOutdated, 
   const finished = lessons.isFinished(lesson);
   const unsolved = lessons.tasksOf(lesson).filter(task => !task.solved).length;
   const status = position.reachedEnd ? trans._n('%1 task unsolved', '%1 tasks unsolved', unsolved) : trans.__('%1 of %2 cells', progress?.done, progress?.total);
-  const solved = lesson.exercises.filter(exercise => lessons.masteryOf(lesson, exercise) === 'sure').length;
+  const masteries = lesson.exercises.map(exercise => lessons.masteryOf(lesson, exercise));
+  const tried = masteries.filter(mastery => mastery !== 'new').length;
+  const correct = masteries.filter(mastery => mastery === 'sure').length;
   return (
     <li className="nlc-lesson" data-testid={lesson.file}>
       <span className="nlc-number">{lesson.number}</span>
@@ -122,7 +124,7 @@ function LessonRow({ trans, lessons, open, getNewerEdition, lesson, isOutdated, 
         {outline && <span>{formatDuration([lesson], trans)}</span>}
         {started && <ProgressBar fraction={finished ? 1 : progress.done / (progress.total + unsolved)} />}
         {started && <small>{finished ? trans.__('finished') : status}</small>}
-        {started && lesson.exercises.length > 0 && <small>{trans.__('%1 of %2 correct', solved, lesson.exercises.length)}</small>}
+        {started && tried > 0 && <small>{trans.__('%1 tried, %2 correct', tried, correct)}</small>}
       </div>
     </li>
   );

@@ -129,6 +129,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
     const tracker = new WidgetTracker<LessonPane>({ namespace: 'natslab-pane' });
     const changed = new Signal<unknown, void>(tracker);
     let pane: LessonPane | null = null;
+    let restoredPath: unknown; // of the notebook that had the pane before the page was loaded
 
     /** Add the pane beside `lesson` or, without one, where the saved layout has it. */
     const createPane = (lesson: NotebookPanel | null): LessonPane => {
@@ -137,7 +138,10 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
         execute: (id, args) => runInBackground(commands.execute(id, args)),
         reveal: () => shell.activateById(created.id)
       });
-      created.changed.connect(() => changed.emit());
+      created.changed.connect(() => {
+        changed.emit();
+        runInBackground(tracker.save(created));
+      });
       created.disposed.connect(() => {
         pane = null;
         changed.emit();
@@ -198,7 +202,9 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
         pane?.follow(lesson);
       } else if (pane && ((pane.lesson?.isDisposed ?? true) || isBehindOtherView(pane.lesson))) {
         await Promise.all(notebooks.filter(() => true).map(({ context }) => context.ready));
-        const other = notebooks.find(isWanted);
+        // The pane stays where the user had it, even beside a notebook that would not open it by itself.
+        const previous = notebooks.find(panel => panel.context.path === restoredPath && !isBehindOtherView(panel));
+        const other = previous ?? notebooks.find(isWanted);
         if (other) {
           pane?.follow(other);
         } else {
@@ -210,9 +216,10 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
 
     commands.addCommand(COMMANDS.pane, {
       label: trans.__('Live pane beside the notebook'),
-      describedBy: { args: { type: 'object', properties: { restore: { type: 'boolean' } } } },
+      describedBy: { args: { type: 'object', properties: { restore: { type: 'boolean' }, path: { type: 'string' } } } },
       isEnabled: () => !!notebooks.currentWidget,
-      execute: ({ restore }) => {
+      execute: ({ restore, path }) => {
+        restoredPath = path;
         if (!restore) {
           allowPane();
         }
@@ -225,7 +232,7 @@ export const panePlugin: JupyterFrontEndPlugin<void> = {
     });
     palette?.addItem({ command: COMMANDS.pane, category: CATEGORY });
     if (restorer) {
-      runInBackground(restorer.restore(tracker, { command: COMMANDS.pane, args: () => ({ restore: true }), name: () => 'pane' }));
+      runInBackground(restorer.restore(tracker, { command: COMMANDS.pane, args: ({ lesson }) => ({ restore: true, path: lesson?.context.path ?? '' }), name: () => 'pane' }));
     }
     notebooks.widgetAdded.connect((_, panel) => panel.disposed.connect(() => runInBackground(followCurrent())));
     notebooks.currentChanged.connect(() => runInBackground(followCurrent()));

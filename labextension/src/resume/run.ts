@@ -3,7 +3,7 @@
 import { CodeCell, type Cell } from '@jupyterlab/cells';
 import type { ICell, INotebookContent } from '@jupyterlab/nbformat';
 import type { NotebookPanel } from '@jupyterlab/notebook';
-import { followersOf } from '../lesson/roles';
+import { experimentIndex, followersOf } from '../lesson/roles';
 import { revealCell } from '../lesson/scrolling';
 import { idPrefixOf, positionOf, ranAsExpected, sourceOf, type Position } from '../panel/progress';
 import { waitForReply } from '../replies';
@@ -65,11 +65,16 @@ export function positionIn(panel: NotebookPanel): Position {
   return positionOf({ cells: cellsOf(panel), metadata: panel.context.model.metadata } as INotebookContent, panel.context.path);
 }
 
-/** Return the index of the cell after the last one that the learner has run in this lesson; 0 if none has run. */
+/**
+ * Return the index of the cell after the last one that the learner has run in this lesson; 0 if none has run. Selecting
+ * a hidden cell would unfold it, so what-if questions are skipped, and a result stands for its experiment.
+ */
 export function resumeIndex(panel: NotebookPanel): number {
   const cells = cellsOf(panel);
   const { lastRun } = positionIn(panel);
-  return Math.min(cells.findIndex(({ id }) => id === lastRun) + 1, cells.length - 1);
+  const last = cells.findIndex(({ id }) => id === lastRun);
+  const next = cells.findIndex(({ metadata }, i) => i > last && !(metadata.natslab as { what_if?: unknown } | undefined)?.what_if);
+  return experimentIndex(cells, next < 0 ? last : next);
 }
 
 /** Select a cell and scroll to it. */

@@ -128,6 +128,19 @@ def test_a_closed_pane_stays_closed_after_a_lesson(blank, notebook):
     assert page.evaluate(PANE_KEY)
 
 
+def test_the_pane_survives_a_reload_beside_a_view_in_a_cell(blank, jupyter):
+    enter(blank, FIRST_CELLS[0])
+    expect(blank.page.locator(PANE)).to_contain_text("billing")
+    enter(blank, "%natslab view routing")
+    save(blank, jupyter)
+    url = f"{jupyter.url}/lab/api/workspaces?token={jupyter.token}"
+    wait_until(
+        lambda: f'"restore":true,"path":"{blank.name}"' in blank.page.request.get(url).text().replace(" ", "")
+    )
+    blank.page.reload()
+    expect(blank.page.locator(PANE)).to_contain_text("billing", timeout=60_000)
+
+
 def test_other_notebooks_are_untouched(blank):
     sources = [
         "get_ipython().register_magic_function(print, 'line', 'js')",
