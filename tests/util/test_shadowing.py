@@ -30,6 +30,14 @@ def test_a_file_that_hides_the_client_is_named(tmp_path, arguments):
     assert "my_nats.py" in output and "worker" not in output and not (tmp_path / "ran").exists()
 
 
+def test_a_package_that_hides_the_client_is_named(tmp_path):
+    for name in "nats", "shop":
+        (tmp_path / name).mkdir()
+        (tmp_path / name / "__init__.py").write_text(SCRIPT)
+    code, output = run(tmp_path, "-c", "import natslab; natslab.Lab")
+    assert code and "my_nats" in output and "shop" not in output and not (tmp_path / "ran").exists()
+
+
 def test_a_file_that_hides_another_package_is_named_when_a_command_fails(tmp_path):
     (tmp_path / "yaml.py").touch()
     cell = "%load_ext natslab\n%nats pub a b\nget_ipython().run_cell_magic('js', 'stream', 'name: A')"
