@@ -9,6 +9,7 @@ import time
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Protocol
 
+from natslab._util import plugins
 from natslab.clients.reports import StreamInfo
 from natslab.errors import NatslabError
 
@@ -213,6 +214,8 @@ def _names(
     if (command, group) == ("use", "natslab"):
         attached = [(session.attached.name, "attached, external")] if session.attached else []
         return [("lab", "the lab"), *attached] if session.lab else attached
+    if param == "of" and given:
+        return _view_filters(given[0].removeprefix(plugins.BUILTIN_PREFIX), given[1:], source)
     if (remote := session.remote) is not None:
         source = _AttachedNames(remote.survey.latest)
     is_jetstream = group in ("stream", "consumer", "kv", "object", "counter") or param in (
@@ -257,13 +260,47 @@ def _names(
         names = _jetstream_names(_LabNames(lab), param, group, given)
         if names is not None:
             return names
-    if param in ("subject", "subjects", "of", "ignore_subject", "reply", "source", "dest"):
+    if param in ("subject", "subjects", "ignore_subject", "reply", "source", "dest"):
         wildcards = command in ("subscribe", "reply", "mappings", "")
         return [
             (s, "subject") for s in _recent_values(lab, "subject") if wildcards or not _WILDCARD.search(s)
         ]
     return []
 
+
+def _view_filters(view: str, filters: list[str], source: JetStreamNames | None) -> list[Candidate]:
+    """Return the candidates for a view's next filter, after `filters`."""
+    if view in _CONSUMER_VIEWS:
+        kinds: tuple[str, ...] = ("consumer",) if filters else ("stream",)
+    else:
+        kinds = _VIEW_FILTERS.get(view, ("subject",))
+    return [
+        candidate
+        for kind in kinds
+        for candidate in _names("", *_FILTER_PARAMS.get(kind, (kind, "")), filters, source)
+        if candidate[0] not in filters
+    ]
+
+
+#: The views that take a stream, and then its consumers.
+_CONSUMER_VIEWS = {"acks", "deadletters", "raft"}
+#: The kinds of names by which each other view is filtered, unless those are only subjects.
+_VIEW_FILTERS: dict[str, tuple[str, ...]] = {
+    **dict.fromkeys(("stream", "mirrors"), ("stream",)),
+    **dict.fromkeys(("accounts", "trust"), ("account",)),
+    **dict.fromkeys(("alerts", "latency", "permissions"), ()),
+    "flow": ("stream", "subject", "client"),
+    "kv": ("bucket",),
+    "objects": ("object store",),
+    "overview": ("stream", "server"),
+    "queue": ("queue", "subject"),
+    "sequence": ("client", "subject"),
+    "servers": ("server",),
+    "topology": ("server", "cluster"),
+    "wire": ("client", "server"),
+}
+#: The parameter and group that take such a name, if the kind is not the parameter's own name.
+_FILTER_PARAMS = {"bucket": ("bucket", "kv"), "object store": ("bucket", "object"), "client": ("as_name", "")}
 
 #: Parameters that name a server: in any command, and as (command, parameter, group) in only one.
 _PROGRAM_COMMANDS = {"kill", "term", "freeze", "thaw", "restart", "log"}

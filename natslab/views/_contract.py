@@ -52,6 +52,7 @@ import functools
 import html
 import importlib
 import pkgutil
+import re
 from collections.abc import Iterable
 from pathlib import Path
 from typing import Any, ClassVar
@@ -225,6 +226,13 @@ def stream_add_command(name: str, replicas: int = 1) -> str:
         *([f"--replicas {replicas}"] if replicas > 1 else []),
     ]
     return command("%js stream add", sanitize_text(name)[:40], flags=" ".join([*flags, "--defaults"]))
+
+
+def advise_missing_stream(name: str, replicas: int = 1) -> str:
+    """Return a sentence on what to do about a filter that names no stream."""
+    if re.search(r"[.*>/\\\s]", name):  # no stream can have such a name; it is mostly a subject
+        return "This view takes a stream's name, not a subject. To list the streams: %js stream ls"
+    return f"To create it: {stream_add_command(name, replicas)}"
 
 
 def matches_selection(selection: str, key: str) -> bool:

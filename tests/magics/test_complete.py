@@ -15,6 +15,7 @@ from natslab.magics.editor.complete import split_magic
 from natslab.runtime.lab import Lab
 from tests.kit.shell import WITHOUT_HISTORY
 from tests.kit.streams import go
+from tests.kit.waiting import wait_until
 
 pytestmark = pytest.mark.live
 
@@ -88,6 +89,21 @@ def test_names_from_the_lab_are_completed(lab: Lab) -> None:
 
 
 @pytest.mark.usefixtures("busy")
+def test_a_view_is_offered_the_names_that_it_is_filtered_by(lab: Lab) -> None:
+    go("stream add BILLS --subjects 'bills.>' --defaults")
+    go("consumer add BILLS clerk --pull --defaults")
+    go("kv add RATES")
+    go("pub bills.new x -J")
+    lab.settle()
+    wait_until(lambda: names("natslab", "view acks ") == ["BILLS"])  # a slow server's reply is left out
+    wait_until(lambda: names("natslab", "picture acks BILLS ") == ["clerk"])
+    wait_until(lambda: names("natslab", "view kv ") == ["RATES"])
+    assert names("natslab", "view topology ") == ["n1"]
+    assert "bills.new" in names("natslab", "view routing ")
+    for view in "acks", "stream", "raft":
+        assert "stream add" not in parse(f"natslab picture {view} bills.new").run().text
+
+
 def test_completion_is_limited_in_size_and_time(lab: Lab, monkeypatch) -> None:
     parse("pub 'many.{{Count}}' x --count 1500").run()
     lab.settle()

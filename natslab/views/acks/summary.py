@@ -6,7 +6,12 @@ from natslab._util.text import command, format_elapsed, format_int, join_names, 
 from natslab.drawing.text import first_fitting, short_name
 from natslab.tape.ledger.cache import with_render_scope
 from natslab.tape.ledger.records import Cell, Consumer
-from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
+from natslab.views._contract import (
+    Table,
+    advise_missing_stream,
+    describe_outage,
+    describe_staleness,
+)
 from natslab.views.acks import analysis
 from natslab.views.acks.plan import Plan, build_plan
 from natslab.views.acks.state import State, Totals, compute_totals, unsettled_cells
@@ -289,7 +294,7 @@ def _describe_empty(state: State) -> tuple[str, str]:
         if state.of:
             return (
                 f"There is no stream named {short_name(state.of[0], 40)}.",
-                f"To create it: {stream_add_command(state.of[0])}",
+                advise_missing_stream(state.of[0]),
             )
         return (
             "There are no streams yet.",

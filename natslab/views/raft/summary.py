@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from natslab._util.text import command, format_int, join_names, natural_key, pluralize, spell_number
 from natslab.drawing.text import first_fitting, short_name, text_width
-from natslab.views._contract import Table, describe_outage, stream_add_command
+from natslab.views._contract import Table, advise_missing_stream, describe_outage
 from natslab.views.raft import analysis
 from natslab.views.raft.plan import visible_uncommitted
 from natslab.views.raft.state import (
@@ -407,7 +407,7 @@ def _describe_missing(state: State) -> Summary:
         replicas = min(3, max((len(group.peers) for group in state.groups.values()), default=1))
         return (
             f"There is no stream named {name}.",
-            f"To create it: {stream_add_command(state.of[0], replicas)}",
+            advise_missing_stream(state.of[0], replicas),
         )
     if stream.replicas == 1:
         note = f"To add replicas: {command('%js stream edit', name, flags='--replicas N')}"

@@ -6,7 +6,13 @@ from collections.abc import Iterator
 
 from natslab._util.text import format_int, join_names, pluralize, spell_number
 from natslab.drawing.text import NOTE, SENTENCE, first_short, join_note, sanitize_text, short_name
-from natslab.views._contract import Table, describe_outage, describe_staleness, stream_add_command
+from natslab.views._contract import (
+    Table,
+    advise_missing_stream,
+    describe_outage,
+    describe_staleness,
+    stream_add_command,
+)
 from natslab.views.stream.plan import MAX_READERS, Column, assign_shelves
 from natslab.views.stream.readers import Reader
 from natslab.views.stream.reasons import LONG_REASONS, TABLE_REASONS, displaced_by
@@ -115,7 +121,7 @@ def _describe_empty(state: State) -> tuple[str, Iterator[str]]:
     name = state.of[0] if state.of else "ORDERS"
     if state.of:
         return f"There is no stream named {join_names([short_name(o, 24) for o in state.of])}.", iter(
-            [f"To create it: {stream_add_command(name)}"]
+            [advise_missing_stream(name)]
         )
     return "There are no streams yet, so published messages are not stored.", iter(
         [f"To create one: {stream_add_command(name)}"]
