@@ -33,8 +33,9 @@ NOTEBOOK_RULES = """\
 ## The first lab
 
 The first `%nats` or `%js` command that needs a server starts one, and so do `%natslab view`, `program add`,
-`user add` and `account add`. No command starts one in a lesson, beside an attached system, from Python, or
-once the kernel has had a lab; use `%natslab up` there.
+`user add` and `account add`. No command starts one in a lesson, beside an attached system or from Python; use
+`%natslab up` there. After `%natslab down`, a command starts one only if you begin the notebook again, by
+running `%load_ext natslab` or the cell that started the first server.
 
 ## Cell bodies
 

@@ -19,6 +19,7 @@ if TYPE_CHECKING:
 STARTED = "Started a local nats-server. It stops with this kernel."
 VIEW_REMARK = "This live view follows your commands. To show it in another cell, run: %natslab view flow"
 
+_LOAD = re.compile(r"(?m)^\s*%(re)?load_ext +natslab\b")
 _OWN_VIEW = re.compile(r"(?m)^[^#\n]*\bnatslab +(?:view|picture)\b")
 
 
@@ -42,6 +43,8 @@ class CellCommands:
     ) -> None:
         self._is_solution = is_solution
         self._is_lesson, self._has_widgets, self._get_request = is_lesson, has_widgets, get_request
+        self._source = ""  # of the running cell
+        self._first_source: str | None = None  # of the cell whose command has started a lab
         self._viewed: Lab | None = None  # the lab whose view stands in for the pane
         self._view_cell, self._view_request = "", ""  # the ids of the cell and the run that showed it
         self._new: list[tuple[str, JobCard]] = []  # of the running cell, each with its command's name
@@ -91,6 +94,7 @@ class CellCommands:
             is_wanted = error._reason == "no lab" and current_session() is DEFAULT_SESSION
             if not is_wanted or self._is_lesson() or not start_first_lab(DEFAULT_SESSION, command._path):
                 raise
+        self._first_source = self._source
         display.show_remark(STARTED)
         if ignored := describe_ignored_server():
             display.show_remark(ignored, is_aside=True)
@@ -129,6 +133,15 @@ class CellCommands:
             self._viewed = None
         elif is_cleared or self._viewed is not DEFAULT_SESSION.lab:
             self._show_view()
+
+    def start_cell(self, info: Any) -> None:
+        """Let a command start a lab again if this cell begins the notebook. `info` is its ExecutionInfo."""
+        self._source = info.raw_cell
+        if self._source == self._first_source or _LOAD.search(self._source):
+            # Without that module, which is slow to import, there has been no lab.
+            session = getattr(sys.modules.get("natslab.runtime.session"), "DEFAULT_SESSION", None)
+            if session is not None and session.lab is None:
+                session.has_had_lab = False
 
     def finish_cell(self, execution: Any) -> None:
         """Remember the jobs that a cell's next run replaces. `execution` is its ExecutionResult, or None."""

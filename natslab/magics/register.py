@@ -283,10 +283,12 @@ class Loaded:
         ip.events.register("pre_run_cell", self._conclusions.start_cell)
         ip.events.register("pre_run_cell", self._hints.start_cell)
         ip.events.register("post_run_cell", self._hints.finish_cell)
+        ip.events.register("pre_run_cell", self.commands.start_cell)
         ip.events.register("post_run_cell", self.commands.finish_cell)
         if (running := ip.displayhook.exec_result) is not None:
             self._wait_for_imports(running.info)
             self._hints.start_cell(running.info)
+            self.commands.start_cell(running.info)
         if self._is_lesson_in_vs_code():
             self._has_suggested_book = True
             display.show_remark(_VS_CODE_REMARK, is_aside=True)
@@ -499,6 +501,7 @@ class Loaded:
             ip.events.unregister("pre_run_cell", self._conclusions.start_cell)
             ip.events.unregister("pre_run_cell", self._hints.start_cell)
             ip.events.unregister("post_run_cell", self._hints.finish_cell)
+            ip.events.unregister("pre_run_cell", self.commands.start_cell)
             ip.events.unregister("post_run_cell", self.commands.finish_cell)
         self._outputs.stop()
         self._hints.uninstall()

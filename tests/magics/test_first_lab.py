@@ -84,6 +84,14 @@ def test_python_starts_none_and_neither_does_a_magic_after_down(run):
         run("%nats pub a b")
 
 
+@pytest.mark.parametrize("again", [["%nats sub a"], ["%load_ext natslab", "%nats pub a b"]])
+def test_beginning_the_notebook_again_after_down_starts_a_server(run, again):
+    run("%nats sub a")
+    run("%natslab up --http\n%natslab down")
+    assert "".join(map(run, again)).count(STARTED) == 1
+    assert natslab.current().running
+
+
 def test_none_starts_beside_an_attached_system(run):
     with natslab.Lab.start() as other:
         run(f"%natslab attach {other.url}")
