@@ -11,14 +11,34 @@ from collections.abc import Callable
 from pathlib import Path
 
 PIPE_SIZE = 64 * 1024  # bytes
+_POLL_INTERVAL = 0.015  # seconds; the resolution of Windows' timers
+
+
+class _PolledPipe:
+    """The base of a pipe whose data may arrive without waking the event loop."""
+
+    _timer: asyncio.TimerHandle | None = None
+
+    def watch(self, on_readable: Callable[[], None]) -> None:
+        """Call `on_readable` on the running loop whenever there may be data, until `unwatch`."""
+
+        def poll() -> None:
+            self.watch(on_readable)
+            on_readable()
+
+        self._timer = asyncio.get_running_loop().call_later(_POLL_INTERVAL, poll)
+
+    def unwatch(self) -> None:
+        """Stop calling `on_readable`."""
+        if self._timer is not None:
+            self._timer.cancel()
+
 
 if sys.platform == "win32":
     import _winapi
     import threading
 
     from natslab._system.children_windows import PARENT_HANDLE
-
-    _POLL_INTERVAL = 0.015  # seconds; the resolution of Windows' timers
 
     def follow_pipe(descriptor: int, on_data: Callable[[bytes], None]) -> None:
         """Call `on_data` on the running loop with all that arrives in a pipe, and with b"" at its end."""
@@ -33,27 +53,12 @@ if sys.platform == "win32":
 
         threading.Thread(target=read, name="natslab pipe", daemon=True).start()
 
-    class OutputPipe:
+    class OutputPipe(_PolledPipe):
         """A pipe that takes the output of successive processes; the supervisor knows it as `path`."""
 
         def __init__(self, path: Path) -> None:
             self._reader, self._writer = _winapi.CreatePipe(None, PIPE_SIZE)
-            self._timer: asyncio.TimerHandle | None = None
             self.path = Path(f"{PARENT_HANDLE}{self._writer}")
-
-        def watch(self, on_readable: Callable[[], None]) -> None:
-            """Call `on_readable` on the running loop whenever there may be data, until `unwatch`."""
-
-            def poll() -> None:
-                self.watch(on_readable)
-                on_readable()
-
-            self._timer = asyncio.get_running_loop().call_later(_POLL_INTERVAL, poll)
-
-        def unwatch(self) -> None:
-            """Stop calling `on_readable`."""
-            if self._timer is not None:
-                self._timer.cancel()
 
         def read(self) -> bytes:
             """Return what is in the pipe now."""
@@ -94,7 +99,7 @@ else:
 
         loop.add_reader(descriptor, read)
 
-    class OutputPipe:
+    class OutputPipe(_PolledPipe):
         """A pipe that takes the output of successive processes; the supervisor knows it as `path`."""
 
         def __init__(self, path: Path) -> None:
@@ -104,11 +109,16 @@ else:
             self._descriptor = os.open(path, os.O_RDWR | os.O_NONBLOCK)
 
         def watch(self, on_readable: Callable[[], None]) -> None:
-            """Call `on_readable` on the running loop whenever there is data, until `unwatch`."""
-            asyncio.get_running_loop().add_reader(self._descriptor, on_readable)
+            """Call `on_readable` on the running loop whenever there may be data, until `unwatch`."""
+            # macOS reports a FIFO as readable only once a write returns, and one above 8 KB waits for us.
+            if sys.platform == "darwin":
+                super().watch(on_readable)
+            else:
+                asyncio.get_running_loop().add_reader(self._descriptor, on_readable)
 
         def unwatch(self) -> None:
             """Stop calling `on_readable`."""
+            super().unwatch()
             asyncio.get_running_loop().remove_reader(self._descriptor)
 
         def read(self) -> bytes:
