@@ -1,4 +1,4 @@
-"""Every command and every kind of mark works in the built site, which lacks parts of natslab and of Python."""
+"""Every command and every kind of mark works in the built site, which lacks parts of natslab."""
 
 import contextlib
 import re
@@ -123,7 +123,8 @@ CLICK_ALL = """async root => {
       const mark = marks.find(each => !(part + kindOf(each) in shown));
       if (!mark) return;
       const kind = part + kindOf(mark), { x, y, width, height } = mark.getBoundingClientRect();
-      mark.dispatchEvent(new MouseEvent('click', { bubbles: true, clientX: x + width / 2, clientY: y + height / 2 }));
+      const centre = { clientX: x + width / 2, clientY: y + height / 2 };
+      mark.dispatchEvent(new MouseEvent('click', { bubbles: true, ...centre }));
       await pause(150);
       find('.nl-why')?.click();
       await until(() => !find('.nl-output > pre')?.textContent.startsWith('runs') || !find('.nl-output'));

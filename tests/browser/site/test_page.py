@@ -87,6 +87,12 @@ def test_a_shared_link_repeats_the_sandbox_for_someone_else(visitor, browser, ho
         expect(friend.root.get_by_text(payload).locator("visible=true")).to_have_count(2)  # command, result
 
 
+def test_goals_that_an_earlier_release_saved_in_the_browser_are_met(visitor):
+    stored = (ROOT / "tests/data/released/10500f2/local-storage.json").read_text()
+    visitor.page.add_init_script(f"location.host && Object.assign(localStorage, {stored})")
+    expect(goal(visitor.open("level=1"), 2)).to_have_attribute("data-met", "")
+
+
 def test_a_link_of_version_1_still_runs(visitor):
     steps = read_steps(visitor.open((ROOT / "tests/data/link-1.txt").read_text().strip()))
     assert [state for state, _ in steps] == ["done", "stopped", *["done"] * 5]
