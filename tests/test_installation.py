@@ -110,6 +110,17 @@ def assert_opens_the_course(command, folder, env, wait_for):
             process.communicate()
 
 
+def assert_colours_tracebacks(python, folder):
+    command = [python, "-m", "IPython", "--colors=neutral", f"--ipython-dir={folder}", "-c", "'a'.name"]
+    shown = subprocess.run(command, capture_output=True, text=True, check=False).stdout
+    assert "AttributeError" in shown and "\x1b[" in shown and "^[" not in shown
+
+
+@pytest.mark.slow
+def test_the_installed_packages_colour_a_traceback(tmp_path):
+    assert_colours_tracebacks(sys.executable, tmp_path)
+
+
 @pytest.mark.live
 @pytest.mark.soak
 @pytest.mark.parametrize("name", RECIPES)
@@ -135,6 +146,7 @@ def test_make_lab_is_small_and_rebuilds_changed_typescript(repository, env, tmp_
     clone = tmp_path / "clone"
     env.pop("MAKEFLAGS", None)
     assert_opens_the_course("make lab", clone, env, wait_for)
+    assert_colours_tracebacks(clone / ".venv/bin/python", tmp_path)
     run("echo 'console.log(\"just-pulled\");' >> labextension/src/index.ts", clone)
     run("make .venv/.installed-lab; grep -rq just-pulled .venv/share/jupyter/labextensions", clone, env)
     assert not (clone / "labextension/node_modules").exists()
