@@ -46,7 +46,7 @@ if TYPE_CHECKING:
     from natslab.tools.explorer.explorer import explore
     from natslab.tools.explorer.result import Exploration
 
-__version__ = "0.6.0"
+__version__ = "0.7.0"
 moved_modules.install()
 pytest_internals.skip_assert_rewriting()
 __all__ = [

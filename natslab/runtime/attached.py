@@ -7,12 +7,12 @@ from collections.abc import Mapping
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Literal
 
-from natslab.errors import ClientError
+from natslab.errors import ClientError, CommandError
 from natslab.loop import loop, run
 from natslab.operations.doctor.reports import Sample
 from natslab.operations.survey.clients import ClientEvents
 from natslab.operations.survey.counters import CounterEvents
-from natslab.operations.survey.sample import DEFAULT_COUNT, DEFAULT_SECONDS
+from natslab.operations.survey.sample import DEFAULT_COUNT, DEFAULT_SECONDS, SIDE_EFFECT
 from natslab.operations.survey.servers import ServerEvents
 from natslab.operations.survey.services import ServiceEvents
 from natslab.operations.survey.source import Survey
@@ -146,14 +146,23 @@ class Attached(Recording):
         elif self.survey.latest.seen:  # do not wait for a slow first poll
             run(self.survey.poll(full=False, max_age=MAX_REPORT_AGE))
 
-    def sample(self, *subjects: str, count: int = DEFAULT_COUNT, seconds: float = DEFAULT_SECONDS) -> Sample:
+    def sample(
+        self,
+        *subjects: str,
+        count: int = DEFAULT_COUNT,
+        seconds: float = DEFAULT_SECONDS,
+        force: bool = False,
+    ) -> Sample:
         """Subscribe briefly and return a sample of the messages on `subjects`, or on the prefixes in use.
 
         Stops after `count` messages or `seconds` seconds. Raises ClientError without the credentials of an
         account that may subscribe there; the system account receives no messages of other accounts. It polls
         before and after, and the sample's findings stay in the overview for ten minutes.
 
-        >>> sample = shop.sample("orders.>", count=100, seconds=2)
+        Meanwhile, requests that have no responder time out instead of failing at once. It therefore raises
+        CommandError unless you accept that with `force`.
+
+        >>> sample = shop.sample("orders.>", count=100, seconds=2, force=True)
         """
         self.require_login()
         if self.survey.account is None:
@@ -161,6 +170,11 @@ class Attached(Recording):
                 "The system account does not receive messages from other accounts.",
                 "To see those messages, attach with credentials for an application account too: %natslab "
                 "attach CONTEXT --system CONTEXT",
+            )
+        if not force:
+            raise CommandError(
+                f"{self.name} is an external system, and {SIDE_EFFECT}.",
+                "Nothing was done. To proceed, repeat the command with -f, or in Python with force=True.",
             )
         return run(self.survey.sample(self.survey.account, subjects, count, seconds))
 

@@ -50,7 +50,7 @@ def test_sample_action_is_in_a_menu_not_a_button(shop):
     attached = shop.attach("app")
     until(lambda: attached.look().findings)
     (chip,) = [mark for mark in attached.view("overview").scene().marks if mark.actions]
-    assert chip.actions[0].line == "natslab sample" and "button" not in chip.classes
+    assert chip.actions[0].line == "natslab sample -f" and "button" not in chip.classes
 
 
 @pytest.mark.slow

@@ -98,9 +98,9 @@ def test_unusable_credentials_and_subjects_are_explained(shop, snapshot):
         assert refused(command, ClientError, "--system") == snapshot(name=first)
     shop.attach(system=None)
     assert refused("server list", ClientError, "--system") == snapshot
-    assert refused("natslab sample 'shop.>'", ClientError, "shop.>") == snapshot
+    assert refused("natslab sample 'shop.>' -f", ClientError, "shop.>") == snapshot
     subjects = {subject: subject for subject in (">", "*.>", "_INBOX.>", "$JS.EVENT.ADVISORY.>")}
-    assert all_refused(CommandError, subjects, "natslab sample '{}'") == snapshot
+    assert all_refused(CommandError, subjects, "natslab sample '{}' -f") == snapshot
 
 
 @pytest.mark.parametrize("system", ["watcher", None])

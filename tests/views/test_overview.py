@@ -86,7 +86,7 @@ def test_findings_beyond_five_are_only_in_the_table():
 def test_sample_command_needs_a_second_click():
     findings = [finding("a", line="%natslab sample 'orders.>'"), finding("b")]
     sample, info = (mark for mark in shown(findings=findings).check().values() if mark.actions)
-    assert [action.line for action in sample.actions] == ["natslab sample 'orders.>'"]
+    assert [action.line for action in sample.actions] == ["natslab sample 'orders.>' -f"]
     assert "button" not in sample.classes and "button" in info.classes
 
 

@@ -162,6 +162,7 @@ class Context:
         self.values: dict[str, Any] = {}  # the command's arguments and own flags
         self.explicit: frozenset[str] = frozenset()  # the names of those that the user typed
         self.attached: Attached | None = None  # set if the command targets the attached NATS
+        self.make_default_queue: Callable[[], str] = str  # names the group of a subscription without --queue
         self._same_login = False  # it logs in as the attached NATS's observer does
         self._can_share = False  # it can reuse that observer's connection
         self.connected_server = ""  # the server it last connected to

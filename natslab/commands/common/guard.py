@@ -79,7 +79,8 @@ async def _interference_reason(context: Context, attached: Attached) -> str:
     if not subjects:
         return ""
     reports, account = await _fetch_reports(context, attached, all_domains=True)
-    return interference.push_consumer_risk(reports, account, subjects)
+    risk = interference.push_consumer_risk(reports, account, subjects)
+    return risk or interference.gateway_risk(attached.survey.latest)
 
 
 async def _fetch_reports(
@@ -177,7 +178,7 @@ def guard_attached(command: Verb, context: Context) -> None:
     """Raise CommandError for a command without -f that could change the attached NATS.
 
     That includes subscriptions that would add traffic or take messages from a stream. To decide, it may
-    connect to the server and poll the attached NATS.
+    connect to the server and poll the attached NATS. An allowed subscription gets a private queue group.
     """
     attached = context.attached or context.session.attached
     if attached is None or context.values.get("force") or context.common.get("force"):
@@ -199,3 +200,6 @@ def guard_attached(command: Verb, context: Context) -> None:
         require_force(
             False, f"{attached.name} is an external system, and {reason}.", f"repeat the command with {flag}."
         )
+    from natslab.operations.survey.interference import make_private_queue
+
+    context.make_default_queue = make_private_queue

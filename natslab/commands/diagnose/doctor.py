@@ -50,7 +50,7 @@ _MAX_WAIT = 600.0  # seconds
     type=DURATION,
     help="observe for this long before reporting (default: 10s if a system is specified)",
 )
-@switch("--sample", help="also sample the traffic, as %natslab sample does")
+@switch("--sample", help=f"also sample the traffic, as %natslab sample -f does; {sampling.SIDE_EFFECT}")
 @multi_flag("--subject", help="sample the traffic on this subject, such as 'orders.>'; implies --sample")
 @multi_flag("--log", metavar="FILE", help="also report the problems in this log file, as explain does")
 @switch("--json", help="show the result as JSON")
@@ -114,7 +114,7 @@ def _diagnose(
     by_environment = (wait is not None or sample) and not (context.session.lab or context.session.attached)
     if target or any(flags.values()) or by_environment:
         with connect_external(target, None, POLL_INTERVAL, flags) as attached:
-            failure = _try_sample(lambda: attached.sample(*subject)) if sample else ""
+            failure = _try_sample(lambda: attached.sample(*subject, force=True)) if sample else ""
             overview = _watch_with_progress(attached.survey, SECOND_POLL_DELAY if wait is None else wait)
             overview = _with_sample_advice(overview, attached.survey, failure)
             for finding in overview.findings:
@@ -123,7 +123,7 @@ def _diagnose(
             diagnosis.add_target_flags = lambda line: add_target_flags(line, attached)
             return diagnosis
     limits = sampling.DEFAULT_COUNT, sampling.DEFAULT_SECONDS
-    failure = _try_sample(lambda: _take_sample(context, subject, *limits)) if sample else ""
+    failure = _try_sample(lambda: _take_sample(context, subject, *limits, force=True)) if sample else ""
     checks = [] if context.session.remote else machine.check_requirements()
     survey = context.session.target().survey if context.session.remote or context.session.lab else None
     if survey is None:
@@ -197,7 +197,7 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
         await survey.poll()
     if not wait and (suspected := survey.engine.suspected):
         rules = join_names(list(dict.fromkeys(finding.rule for finding in suspected)))
-        gap = f"One poll cannot confirm a possible problem ({rules}). To check it, omit --wait 0s."
+        gap = f"One poll cannot confirm a possible problem ({rules}). To check it, use --wait 10s."
         return msgspec.structs.replace(survey.overview, gaps=[*survey.overview.gaps, gap], complete=False)
     return survey.overview
 
@@ -212,13 +212,15 @@ async def _watch(survey: Survey, wait: float, on_progress: Callable[[str], None]
     help="maximum number of messages to sample",
 )
 @flag("--wait", type=DURATION, default="10s", show_default=True, help="maximum time to sample")
-def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float) -> Rows:
+@switch("--force", "-f", help="sample an attached system")
+def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float, force: bool) -> Rows:
     """Sample traffic to find subjects without subscribers, likely subject typos and unanswered requests.
 
     If no subjects are given, the command takes the first token of each subscription and stream subject, and
     subscribes to every subject that starts with one of those tokens. If there are none, it subscribes to all
     subjects, unless that could disturb a consumer. Payloads are discarded without being read. While sampling
     is in progress, a request that has no other subscriber times out instead of failing with "no responders".
+    On an attached system, the command therefore needs -f.
 
     A sample misses rare subjects, and reports a subject as unsubscribed if all its subscribers are in other
     accounts. A typo is a difference of at most two characters. Subscribing to everything needs the system
@@ -227,7 +229,7 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     """
     for subject in subjects:
         check_subject(subject, wildcards=True)
-    taken = _take_sample(context, subjects, count, wait)
+    taken = _take_sample(context, subjects, count, wait, force=force)
     findings = [
         f
         for f in context.session.target().survey.overview.findings
@@ -252,14 +254,16 @@ def sample(context: Context, subjects: tuple[str, ...], count: int, wait: float)
     )
 
 
-def _take_sample(context: Context, subjects: tuple[str, ...], count: int, seconds: float) -> Sample:
+def _take_sample(
+    context: Context, subjects: tuple[str, ...], count: int, seconds: float, *, force: bool
+) -> Sample:
     """Sample the target's traffic on `subjects` for up to `count` messages or `seconds`, and return it.
 
     Blocks, and subscribes meanwhile: in a lab on a temporary connection. The survey keeps the sample for its
     findings.
     """
     if (attached := context.session.remote) is not None:
-        return attached.sample(*subjects, count=count, seconds=seconds)
+        return attached.sample(*subjects, count=count, seconds=seconds, force=force)
     survey = context.lab.survey
 
     async def take() -> Sample:

@@ -127,7 +127,8 @@ class Events(Handle):
 
         before = client.last_error
         for subject in subjects:
-            self._event_subs.append(await client.subscribe(subject, cb=on_event))
+            queue = self._context.make_default_queue()
+            self._event_subs.append(await client.subscribe(subject, queue=queue, cb=on_event))
         async with asyncio.timeout(self._context.timeout):
             await sync(client)
         if (error := new_error_since(client, before)) is not None:

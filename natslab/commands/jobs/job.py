@@ -402,9 +402,8 @@ class Handle(Result):
         """
         for subject in subjects:
             limits = _PIPE_BUFFER_LIMITS if self._streaming else {}
-            sub = await client.subscribe(
-                subject, queue=queue_group, cb=self._make_callback(subject), **limits
-            )
+            queue = queue_group or self._context.make_default_queue()
+            sub = await client.subscribe(subject, queue=queue, cb=self._make_callback(subject), **limits)
             self._subscriptions.append(sub)
             if self.limit and self._can_auto_unsubscribe(subjects):
                 await sub.unsubscribe(limit=self.limit)

@@ -2,14 +2,31 @@
 
 A push consumer delivers as soon as any client subscribes to its deliver subject. Those messages then count as
 delivered, and without an ack policy as consumed: an interest stream or work queue removes them.
+
+The server's notification of interest (`registerNotification` in sublist.go) ignores the members of any queue
+group but the consumer's own. So natslab subscribes as the only member of a group, which gets every message
+and starts no consumer, seen or unseen. Only across a gateway does every subscriber count.
 """
 
 from __future__ import annotations
 
+import secrets
 from collections.abc import Sequence
 
 from natslab._util.subjects import matches, overlaps
 from natslab.operations.doctor.reports import Key, PollResult
+
+
+def make_private_queue() -> str:
+    """Return a new queue group's name. Its only member receives messages without starting a consumer."""
+    return f"natslab-{secrets.token_hex(8)}"
+
+
+def gateway_risk(poll: PollResult) -> str:
+    """Return why even a private queue group may take a later push consumer's messages; "" if it cannot."""
+    if any(link.kind == "gateway" for link in poll.links):
+        return "across its gateways, a subscription would take the messages of a push consumer created later"
+    return ""
 
 
 def push_consumers(poll: PollResult, account: str | None, subjects: Sequence[str]) -> list[Key]:

@@ -1,7 +1,7 @@
 """A bounded sample of an account's traffic: which subjects are published, and which have no subscriber.
 
 No report shows that. Payloads are dropped unread. During a sample, a request without another subscriber ends
-in a timeout instead of *no responders*, so a sample is taken only when the user asks for one.
+in a timeout instead of *no responders*, so an attached NATS is sampled only if the user accepts that.
 """
 
 from __future__ import annotations
@@ -24,6 +24,7 @@ from natslab.tape.subject import matches, overlaps
 DEFAULT_COUNT, DEFAULT_SECONDS = 600, 10.0
 MAX_COUNT, MAX_SECONDS = 100_000, 60.0
 MAX_PREFIXES = 20
+SIDE_EFFECT = "during a sample, requests that have no responder time out instead of failing at once"
 _SERVER_SUBJECTS = ("$JS.", "$SYS.", "$SRV.", "$NRG.")
 
 
@@ -229,7 +230,8 @@ async def _count_messages(
     subs = []
     try:
         for pattern in patterns:
-            subs.append(await account.client.subscribe(pattern, cb=on_message))
+            queue = interference.make_private_queue()
+            subs.append(await account.client.subscribe(pattern, queue=queue, cb=on_message))
             await subs[-1].unsubscribe(limit=share)  # the server itself ends it
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(full.wait(), seconds)

@@ -18,6 +18,7 @@ from nats.aio.subscription import Subscription
 from natslab.errors import ClientError, CommandError
 from natslab.operations.doctor.reports import is_inbox
 from natslab.operations.survey.clients import ClientEvents
+from natslab.operations.survey.interference import make_private_queue
 from natslab.operations.survey.observer import Observer
 from natslab.sources.trace_report import MessageTrace, NameResolvers, Report
 from natslab.tape.event import Pub
@@ -117,7 +118,7 @@ class TraceEvents:
 
     async def _subscribe(self, account: Observer, subject: str) -> Subscription:
         """Return a new subscription to `subject` that the server ends after MAX_REPORTS messages."""
-        sub = await account.client.subscribe(subject, cb=self._on_report)
+        sub = await account.client.subscribe(subject, queue=make_private_queue(), cb=self._on_report)
         await sub.unsubscribe(limit=MAX_REPORTS)
         return sub
 

@@ -102,7 +102,7 @@ def _command_button(n: int, line: str, y: float, max_width: float) -> Group:
             "Sampling subscribes to real traffic. While it runs, a request with no responders ends in "
             "a timeout."
         )
-        return pen.group(title, actions=[Action(line.lstrip("%"), "Take a sample", reads=True)])
+        return pen.group(title, actions=[Action(f"{line.lstrip('%')} -f", "Take a sample", reads=True)])
     action = Action(line.lstrip("%"), "Investigate", reads=True)
     return pen.group(f"Investigate: {sanitize_text(line)}", classes="button mono", actions=[action])
 

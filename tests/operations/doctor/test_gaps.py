@@ -29,13 +29,13 @@ def test_denied_request_subjects_are_listed_as_gaps(deployment):
     assert mentions(" ".join(attached.look().gaps), *denied)
     assert attached.survey.latest.consumers_hidden and not attached.survey.latest.consumers
     with pytest.raises(ClientError):
-        attached.sample("orders.>", seconds=0.1)
+        attached.sample("orders.>", seconds=0.1, force=True)
 
 
 def test_no_sample_is_taken_while_the_streams_are_unknown(deployment):
     start_with_limited_user(deployment, "$JS.API.STREAM.LIST")
     with pytest.raises(ClientError) as caught:
-        deployment.attach("ann", system=None).sample("orders.>", seconds=0.1)
+        deployment.attach("ann", system=None).sample("orders.>", seconds=0.1, force=True)
     assert mentions(caught.value, "$JS.API.STREAM.LIST")
 
 
@@ -48,7 +48,7 @@ def test_invalid_sample_arguments_are_rejected(deployment, snapshot):
         "too long": (("orders.>",), {"seconds": 61}),
     }.items():
         with pytest.raises(CommandError) as caught:
-            attached.sample(*subjects, **{"seconds": 0.1} | options)
+            attached.sample(*subjects, force=True, **{"seconds": 0.1} | options)
         assert stable(caught.value) == snapshot(name=name)
 
 
@@ -93,7 +93,7 @@ def test_stopped_server_is_shown_as_down_then_forgotten(deployment, monkeypatch)
 def test_no_sample_is_taken_with_only_the_system_account(deployment):
     deployment.start()
     with pytest.raises(ClientError) as caught:
-        deployment.attach("admin", system=None).sample("orders.>", seconds=0.1)
+        deployment.attach("admin", system=None).sample("orders.>", seconds=0.1, force=True)
     assert mentions(caught.value, "--system")
 
 

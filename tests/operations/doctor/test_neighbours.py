@@ -53,7 +53,7 @@ def test_sample_confirms_unanswered_requests(shop):
     run(troubles.never_answered(shop))
     there = shop.attach("app")
     go("sub shop.resreve.eu")
-    there.sample(count=20)
+    there.sample(count=20, force=True)
     until(lambda: rules_and_levels(there) == [("never answered", "trouble")])
 
 

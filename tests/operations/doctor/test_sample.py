@@ -55,7 +55,7 @@ def test_all_subjects_are_not_sampled_while_there_is_a_pull_consumer(deployment,
     run(js.add_consumer("KV_A", durable_name="reader"))
     for system in ("watcher", None):
         with pytest.raises(CommandError):
-            deployment.attach("app", system=system).sample(seconds=0.1)
+            deployment.attach("app", system=system).sample(seconds=0.1, force=True)
 
 
 def test_refused_sample_keeps_the_diagnosis(deployment):

@@ -71,7 +71,7 @@ def test_sample_finds_typos_and_subjects_without_subscribers(shop, system):
     run(troubles.never_answered(shop))
     run(troubles.nobody_hears(shop))
     there = shop.attach("app", system)
-    result = go("natslab sample --count 60")
+    result = go("natslab sample --count 60 -f")
     assert sum(one["messages"] for one in result) == 60
     expected = {
         ("near miss", "shop.resreve.eu"),

@@ -178,18 +178,18 @@ def test_read_only_commands_and_views_change_nothing(deployment, tmp_path, monke
     commands.sort(key=lambda command: not command.startswith("audit"))  # the longest begins first
     with ThreadPoolExecutor(3) as pool:  # they mostly wait for further servers to answer
         errors = {c: error for c, error in zip(commands, pool.map(error_of, commands), strict=True) if error}
-    # These servers have no TLS, and `consumer graph` needs a lab.
-    assert list(errors) == ["account tls", "consumer graph ORDERS billing"], errors
+    # These servers have no TLS, `consumer graph` needs a lab, and across gateways a subscription needs -f.
+    assert list(errors) == ["account tls", "consumer graph ORDERS billing", "subscribe news"], errors
     for command in (
         "sub to.billing",
         "sub 'to.>'",
         "events --subjects to.billing",
         "sub --stream ORDERS",
-        "natslab sample to.billing",
+        "natslab sample to.billing -f",
     ):
         with pytest.raises(CommandError):
             go(command)
-    go("natslab sample news --wait 200ms")
+    go("natslab sample news --wait 200ms -f")
     attached.metrics()
     go("natslab doctor")
     for name in view_names():
@@ -293,11 +293,51 @@ def test_subscribing_needs_force_only_on_a_deliver_subject(deployment, system):
         with pytest.raises(CommandError, match="ORDERS"):
             go(command)
     go("sub news.today")
-    assert attached.sample(seconds=0.1).patterns == ["news.>", "orders.>"]
+    assert attached.sample(seconds=0.1, force=True).patterns == ["news.>", "orders.>"]
     with pytest.raises(CommandError, match="billing"):
         deployment.attach("app", system, traces="to.billing")
     assert go("stream info ORDERS").state.messages == 3
     assert go("sub to.billing -f").wait(count=3).count == 3
+
+
+@pytest.mark.parametrize("command", ["sub to.billing", "events --subjects to.billing"])
+def test_a_subscription_does_not_start_a_push_consumer_that_is_created_later(deployment, command):
+    deployment.start()
+    deployment.attach("app", None)
+    go("stream add ORDERS --subjects orders --retention interest --defaults -f")
+    job = go(command)
+    go("consumer add ORDERS billing --target to.billing --ack none --deliver all --defaults -f")
+    go("pub orders tea --count 3 -J -f")
+    go("""pub to.billing '{"type": "last"}' -f""")
+    assert job.wait(count=1).count == 1
+    assert go("consumer info ORDERS billing").num_pending == 3
+    assert go("sub to.billing -f").wait(count=3).count == 3
+
+
+def test_a_subscription_does_not_start_an_unseen_push_consumer_behind_an_import(deployment):
+    accounts = f"""BANK {{jetstream: true, users: [{{user: bank, password: {PASSWORD}}}]
+        exports: [{{stream: "to.>"}}]}}"""
+    deployment.start(
+        accounts=accounts, shop='imports: [{stream: {account: BANK, subject: "to.b"}, to: paid}]'
+    )
+    as_bank = f"-s {deployment.url('bank')}"
+    go(f"stream add PAID --subjects paid --retention interest --defaults {as_bank}")
+    go(f"consumer add PAID billing --target to.b --ack none --deliver all --defaults {as_bank}")
+    go(f"pub paid tea --count 3 -J {as_bank}")
+    deployment.attach("app", None)
+    job = go("sub paid")
+    go(f"pub to.b last {as_bank} -f")
+    assert [message.text for message in job.wait(count=1).messages] == ["last"]
+    assert go(f"stream info PAID {as_bank}").state.messages == 3
+
+
+def test_a_sample_of_an_attached_system_needs_force(deployment):
+    deployment.start()
+    attached = deployment.attach("app")
+    refused("natslab sample news", CommandError, "-f")
+    with pytest.raises(CommandError, match="force=True"):
+        attached.sample("news")
+    assert attached.survey.latest.sample is None
 
 
 def test_subscribing_needs_force_if_consumers_are_hidden(tmp_path):
@@ -346,7 +386,7 @@ def test_a_push_consumer_in_another_domain_is_protected(deployment, system):
         lambda: attached.look() and any(e.get("domains") for e in attached.survey.latest.leafnodes.values())
     )
     at_hub = f"-s {deployment.url('app', 'hub').replace('127.0.0.1', 'localhost')}"
-    for command in ("sub to.billing", f"sub to.billing {at_hub}", "natslab sample to.billing"):
+    for command in ("sub to.billing", f"sub to.billing {at_hub}", "natslab sample to.billing -f"):
         with pytest.raises(CommandError, match="billing"):
             go(command)
     go("sub news")

@@ -127,7 +127,7 @@ def test_a_connection_whose_list_is_too_long_still_counts_as_a_subscriber(deploy
     run(subscribe_and_publish())
     attached = deployment.attach("app", None)
     assert mentions(attached.look().gaps, "e1", "subscriptions")
-    sample = attached.sample("news.>", count=10)
+    sample = attached.sample("news.>", count=10, force=True)
     assert set(sample.counts) == {"news.n7", "news.lost"} and sample.unsubscribed == ["news.lost"]
 
 
