@@ -119,7 +119,7 @@ def _describe_natslab_commands() -> list[Candidate]:
 
 
 def _build_natslab_help() -> Parsed:
-    formatter = click.HelpFormatter(width=100)
+    formatter = click.HelpFormatter(width=90)
     formatter.write_usage("natslab", "COMMAND …")
     with formatter.section("Commands"):
         formatter.write_dl(_describe_natslab_commands())

@@ -160,3 +160,18 @@ def test_a_shop_survives_the_removal_of_its_stream_and_reset_repairs_it():
         playground.open_level(3)
         wait(playground, lambda: get_counts(playground)["packed"])
         assert not subscriber.is_running and not playground.console.list_entries()
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("level", ["sandbox", 5])
+def test_only_a_change_counts_as_work_that_another_level_would_discard(level):
+    with playing(level) as playground:
+        for line in ("nats stream ls", "nats strem add A", "nats stream rm MISSING -f"):
+            type_in(playground, line)
+        assert not playground.build_panel().work
+        type_in(playground, "nats stream add A --subjects a --defaults")
+        if level == 5:
+            use(playground, "sale/run", "sale/stop")
+        assert playground.build_panel().work
+        playground.open_level(level)
+        assert not playground.build_panel().work

@@ -1,6 +1,7 @@
 """Parsing, refusal and completion of the lines that are typed in the playground."""
 
 import random
+import re
 
 import pytest
 
@@ -57,6 +58,16 @@ def test_a_command_may_be_typed_as_in_a_terminal_or_a_cell(line, verb):
 def test_what_would_leave_the_lab_is_refused_with_its_cause(line, cause):
     with pytest.raises(CommandError, match=cause):
         parse_typed(line)
+
+
+@pytest.mark.parametrize("line", ["natslab", "natslab help", "natslab --help"])
+def test_the_help_of_natslab_lists_only_what_is_allowed(line):
+    names = re.findall(r"^  (\w+)  ", str(parse_typed(line).run()), re.MULTILINE)
+    assert "kill" in names and all(parse_typed(f"natslab help {name}") for name in names)
+
+
+def test_an_alias_of_an_allowed_command_is_allowed():
+    assert parse_typed("natslab pause n1").verb == "freeze"
 
 
 def test_a_line_may_fill_the_limit():
