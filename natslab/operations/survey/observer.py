@@ -55,6 +55,7 @@ class Observer:
         self._pending: dict[str, asyncio.Queue[Json | None]] = {}
         self._usage: deque[tuple[float, int, int]] = deque(maxlen=10_000)  # when, requests, bytes
         self._error: Exception | None = None
+        self._lost: dict[str, dict[str, float]] = {}  # see Pager
 
     async def start(self, system: bool | None = None) -> None:
         """Subscribe to the reply inbox, and request the user's account and permissions.
@@ -197,7 +198,7 @@ class Observer:
             )
             return [reply for reply in replies if server_of(reply)]
 
-        return Pager(send, self.info, servers, varz, scope, self.may)
+        return Pager(send, self.info, servers, varz, scope, self.may, self._lost)
 
     async def request(
         self, subject: str, body: Mapping[str, Any] | None = None, timeout: float = TIMEOUT
@@ -257,6 +258,8 @@ class Observer:
         if reply is not None and server_of(reply):
             self._labels.apply(reply)
             self.servers[server_of(reply)] = reply["server"]
+            if msg.subject not in self._pending and reply.get("data"):
+                self._lost.pop(reply["server"].get("id"), None)
         if msg.subject in self._pending and (reply is not None or (msg.headers or {}).get("Status") == "503"):
             self._pending[msg.subject].put_nowait(reply)
 

@@ -12,6 +12,7 @@ account's link, and then even the client's own server sends a copy of its reply 
 be paged and may not fit is left out, and named in `Pager.omitted`.
 
 No report states its size in advance. Each is estimated from the number of its items and the sizes below.
+A reply that never arrives may have exceeded its estimate and closed a link, so that request is paused.
 """
 
 from __future__ import annotations
@@ -19,6 +20,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import itertools
+import time
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
 from typing import Any, TypeAlias
 
@@ -42,6 +44,7 @@ _PROFILE = 512 * 1024
 _SERVER_PAGE = 1024  # the server's default limit for CONNZ, SUBSZ and the accounts of JSZ
 _MAX_DETAIL_REQUESTS = 1024  # for the subscriptions of one server's connections
 _CONCURRENT_SERVERS = 16
+_PAUSE_AFTER_LOSS = 3600.0  # seconds
 _SUBSCRIPTIONS = ("subscriptions", "subscriptions_detail")
 _JSZ_DETAILS = ("accounts", "streams", "consumer", "config", "account")
 _NOT_STARTED = ("could not be", "can not lookup", "not found", "assignment error")  # in HEALTHZ errors
@@ -52,6 +55,7 @@ _TOO_LARGE = (
     "with a user of the system account."
 )
 _LATE = "The reply did not arrive in time."
+_LOST = f"An earlier reply never arrived. {_TOO_LARGE}"
 
 
 class _NoReply(Exception):
@@ -77,6 +81,8 @@ class Pager:
         behind a leafnode link.
     scope: "SERVER" for the system account, or "ACCOUNT" for a client that asks about its own account.
     may: whether the client is known to be allowed to publish to a subject.
+    lost: server id -> report -> the `time.monotonic` at which a reply of estimated size did not arrive. The
+        caller keeps it for later pagers, and removes a server whose reply was only late.
     """
 
     def __init__(
@@ -87,7 +93,10 @@ class Pager:
         varz: Mapping[str, Json] | None = None,
         scope: str = "SERVER",
         may: Callable[[str], bool] = lambda subject: False,
+        lost: dict[str, dict[str, float]] | None = None,
     ) -> None:
+        self._lost = {} if lost is None else lost
+        self._answered: set[tuple[str, str]] = set()  # (server id, report)
         self._send, self._scope, self._may = send, scope, may
         self._roster = Roster(info, servers, (varz or {}).values())
         self._unreachable_by_id: set[str] = set()  # server ids
@@ -215,8 +224,14 @@ class Pager:
         Raises _NoReply or _NoReplyById unless it contains data. A request that was sized for this server is
         not sent if another one would reply too. Omissions are recorded.
         """
+        # A report's first request is small. Later ones are sized from its reply.
+        is_estimated = (server["id"], report) in self._answered and not self._is_unlimited(server, report)
+        lost_at = self._lost.get(server["id"], {}).get(report)
+        if is_estimated and lost_at and time.monotonic() - lost_at < _PAUSE_AFTER_LOSS:
+            self._omit(server, f"its {report}", _LOST)
+            raise _NoReply(None)
         if direct := self._direct_subject(server, report):
-            if not (replies := await self._send(direct, options, [server["id"]])):
+            if not (replies := await self._send(direct, options, [server["id"]])) and not is_estimated:
                 raise _NoReplyById
         elif self._fits_every_server(server, report, options) or not self._is_ambiguous(server, report):
             body = options | make_filters(server)
@@ -227,6 +242,10 @@ class Pager:
         reply = next((reply for reply in replies if reply["server"].get("id") == server["id"]), None)
         if reply is None:
             self._omit(server, f"its {report}", _LATE)
+            if is_estimated:
+                self._lost.setdefault(server["id"], {})[report] = time.monotonic()
+        else:
+            self._answered.add((server["id"], report))
         if reply is None or not (reply.get("data") or reply.get("statsz")):
             raise _NoReply(reply)
         return reply

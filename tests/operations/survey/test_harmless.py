@@ -360,6 +360,16 @@ def test_replies_that_return_over_the_system_accounts_link_are_paged(deployment,
     assert_no_link_closed(deployment)
 
 
+def test_a_report_that_has_closed_a_leafnode_link_is_not_requested_again(deployment):
+    hub_and_leaf(deployment)
+    metadata = " ".join(f"--metadata k{n}={secrets.token_urlsafe(6000)}" for n in range(13))
+    go(f"stream add LARGE --subjects large {metadata} --defaults -s {deployment.url('app', 'edge')}")
+    attached = deployment.attach("app", "admin", on="hub")
+    until(lambda: any("never arrived" in gap for gap in attached.look().gaps), 60)
+    attached.look()
+    assert deployment.log("hub").count("connection closed: Maximum Message Payload") == 1
+
+
 def test_user_info_reply_from_a_leafnode_is_ignored(deployment):
     hub_and_leaf(deployment)
 
