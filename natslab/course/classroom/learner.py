@@ -54,6 +54,7 @@ class Learner(Member):
         self._session = current_session()
         self._kernel_id = secrets.token_hex(8)
         self._votes: dict[tuple[str, str], Vote] = {}
+        self._voted_in = own_ticket.opened  # the class to which `_votes` belong
         self._outcome: Outcome | None = None
         self._reported: Report | None = None
         self._progress_reader = ProgressReader(folder) if folder else None
@@ -129,8 +130,16 @@ class Learner(Member):
     def _on_broadcast(self, message: Broadcast) -> None:
         """Handle the teacher's message: store a scene, schedule a fault, or on Closed delete the ticket.
 
-        Every message refreshes `connected`. A fault or Closed is ignored unless the ticket is still valid.
+        Every message of the learner's class refreshes `connected`, and one of a later class counts as Closed.
+        A fault or Closed is ignored unless the ticket is still valid.
         """
+        is_stored = self.check_ticket() if message.opened != self.ticket.opened else True
+        if not self.ticket.opened:
+            self._adopt_class(message.opened, is_stored)
+        elif message.opened != self.ticket.opened:
+            if message.opened > self.ticket.opened and is_stored:
+                self.path.unlink(missing_ok=True)
+            return
         self._received_at = time.monotonic()
         if isinstance(message, Picture):
             self._scene, self._scene_at = message.scene, self._received_at
@@ -138,6 +147,17 @@ class Learner(Member):
             loop().spawn(self._handle_fault(message))
         elif isinstance(message, Closed) and self.check_ticket():
             self.path.unlink(missing_ok=True)
+
+    def _adopt_class(self, opened: float, is_stored: bool) -> None:
+        """Bind the ticket to the class that the learner has asked to join. `enter` stores a new ticket."""
+        if self._voted_in not in (0, opened):
+            self._votes.clear()
+            self._outcome = None
+        self._voted_in = opened
+        self.ticket = msgspec.structs.replace(self.ticket, opened=opened)
+        if is_stored and opened:
+            with contextlib.suppress(LabError):  # the next message tries again
+                ticket.write(self.path, self.ticket)
 
     async def _handle_fault(self, fault: Fault) -> None:
         """Inject a fault in a thread, after any earlier ones, and store its outcome for the next report."""

@@ -86,9 +86,9 @@ class Member(ABC):
         self.ticks.notify()
 
     def check_ticket(self) -> bool:
-        """Return whether the file still has this member's ticket, and adopt a name that was changed there."""
-        stored = ticket.read(self.path)
-        if stored is None or msgspec.structs.replace(stored, name=self.ticket.name) != self.ticket:
+        """Return whether the file still has this member's ticket, and adopt its name and its class."""
+        stored, own = ticket.read(self.path), self.ticket
+        if stored is None or msgspec.structs.replace(stored, name=own.name, opened=own.opened) != own:
             return False
         self.ticket = stored
         return True
@@ -122,9 +122,10 @@ class Member(ABC):
 
         await self.client.subscribe(subject, cb=decode)
 
-    async def _send(self, subject: str, message: msgspec.Struct) -> None:
-        """Publish `message` as JSON; do nothing while disconnected."""
+    async def _send(self, subject: str, message: protocol.InClass) -> None:
+        """Publish `message` as JSON, marked with this member's class; do nothing while disconnected."""
         if self.client.is_connected:
+            message = msgspec.structs.replace(message, opened=self.ticket.class_opened)
             await self.client.publish(subject, msgspec.json.encode(message))
 
     async def _disconnect(self) -> None:

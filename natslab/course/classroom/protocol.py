@@ -27,22 +27,31 @@ FAULTS = ("kill", "freeze", "thaw", "restart", "cut", "hold", "delay", "heal")
 _FAULT_WORD = re.compile(r"--isolate|--for|\w[\w(),.-]{0,199}")
 
 
-class Heartbeat(msgspec.Struct, tag="heartbeat"):
+class InClass(msgspec.Struct, kw_only=True):
+    """A message of one class. A teacher's server has the same code for all classes, so `opened` names it.
+
+    That is the time at which the teacher opened the class, or 0 if the sender does not know it.
+    """
+
+    opened: float = 0.0
+
+
+class Heartbeat(InClass, tag="heartbeat"):
     """The teacher's sign of life."""
 
 
-class Closed(msgspec.Struct, tag="closed"):
+class Closed(InClass, tag="closed"):
     """The teacher's announcement that the class is over."""
 
 
-class Picture(msgspec.Struct, tag="picture"):
+class Picture(InClass, tag="picture"):
     """The scene that the teacher shows, or None. Of several kernels, the latest `since` wins."""
 
     since: float
     scene: Scene | None
 
 
-class Fault(msgspec.Struct, tag="fault"):
+class Fault(InClass, tag="fault"):
     """A fault command (`verb`) with its arguments (`words`), for each learner's lab.
 
     It is sent once, so a disconnected learner never gets it.
@@ -109,7 +118,7 @@ class Progress(msgspec.Struct, frozen=True):
         return Progress(self.lesson, self.t + seconds, tasks)
 
 
-class Report(msgspec.Struct):
+class Report(InClass):
     """The heartbeat of one kernel of a learner, with its votes and the outcome of the last fault.
 
     Only some reports have `progress`, along with the time on the learner's `clock`. Earlier releases send

@@ -54,7 +54,7 @@ class Teacher(Member):
         else:
             await self._connect_to_hub()
         self._ready_at = time.monotonic() + 3 * HEARTBEAT
-        await self._subscribe(FROM_LEARNERS, Report, self.roster.add_report)
+        await self._subscribe(FROM_LEARNERS, Report, self._on_report)
         await self._subscribe(FROM_TEACHER, Broadcast, self._on_broadcast)
 
     async def _join(self) -> None:
@@ -73,6 +73,11 @@ class Teacher(Member):
                 f"The class server cannot be started because port {self.ticket.port} is not available.",
                 "To let natslab choose a free port, run: %natslab class open",
             ) from None
+
+    def _on_report(self, report: Report) -> None:
+        """Add a report to the roster, unless its learner has missed the end of an earlier class."""
+        if report.opened in (0, self.ticket.class_opened):
+            self.roster.add_report(report)
 
     def _on_broadcast(self, message: Broadcast) -> None:
         """Stop showing this kernel's scene if another of the teacher's kernels began showing one later."""

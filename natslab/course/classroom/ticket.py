@@ -35,6 +35,12 @@ class Ticket(msgspec.Struct, frozen=True):
     servers: str = ""  # separated by commas
     ca: str = ""  # the absolute path of the CA to trust instead of the system's
     seed: str = ""  # the nkey seed for `servers`; only the teacher has it
+    opened: float = 0.0  # for a learner, `issued` of the teacher's ticket; 0 until the teacher has been heard
+
+    @property
+    def class_opened(self) -> float:
+        """The time at which the teacher opened the class, which identifies it; 0 if that is not known yet."""
+        return self.issued if self.is_teacher else self.opened
 
     @property
     def is_teacher(self) -> bool:

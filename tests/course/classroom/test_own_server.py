@@ -20,7 +20,7 @@ from natslab.course.classroom.learner import Learner
 from natslab.course.classroom.protocol import FROM_LEARNERS, FROM_TEACHER, Closed, Fault, Report, Vote
 from natslab.course.commands import attendance
 from natslab.course.lessons import bets
-from natslab.loop import run
+from natslab.loop import loop, run
 from natslab.runtime.session import Session
 from natslab.servers.config import syntax
 from natslab.servers.process import binary
@@ -287,3 +287,40 @@ def test_teachers_key_must_be_a_user_seed(tmp_path):
     (tmp_path / "account.nk").write_text(keys.generate_seed("account"))
     error = refusal(f"natslab class open --server wss://127.0.0.1:{free_port()} --nkey {tmp_path}/account.nk")
     assert mentions(error, "account.nk", "seed", "class config")
+
+
+@pytest.mark.slow
+def test_learner_who_missed_the_end_of_a_class_does_not_join_the_next(configure, enrol, vote):
+    servers = configure()
+    absent = enrol(open_class(servers).member, "absent")
+    stored = ticket.read(absent.path)
+    absent.path.unlink()  # the laptop is closed, with this ticket on its disk
+    until(lambda: absent.over)
+    go("natslab class close")
+    teacher = go(servers.open_command).member
+
+    ticket.write(absent.path, stored)
+    resumed = Learner(absent.path, stored, go)
+    vote(resumed, "5")
+    loop().post(loop().spawn, resumed.attend())
+    until(lambda: resumed.over)
+    assert not absent.path.exists() and not resumed.connected
+    enrol(teacher, "present")
+    assert list(teacher.roster.people()) == ["present"]
+
+
+@pytest.mark.slow
+def test_join_command_enters_the_next_class_despite_an_old_ticket(configure, enrol, tmp_path, monkeypatch):
+    servers = configure()
+    stored = enrol(open_class(servers).member, "absent").ticket
+    go("natslab class close")
+    card = go(servers.open_command)
+    (home := tmp_path / "learner").mkdir()
+    monkeypatch.chdir(home)
+    ticket.write(ticket.ticket_path(), stored)
+    with Session().activate():
+        learner = go(f"natslab class join {stored.address} {stored.code} --tlsca {stored.ca} back").member
+        until(lambda: learner.connected and "back" in card.member.roster.people())
+        assert ticket.read(learner.path).opened == card.member.ticket.issued
+    go("natslab class close")
+    until(lambda: learner.over)
