@@ -40,7 +40,8 @@ def test_account_backup_and_restore_round_trip(go: Bench, tmp_path: Path, snapsh
     assert made.names == [go.stream]
     (note,) = made.notes
     assert mentions(note, f"{go.stream}M", "memory")
-    assert (made.exit_status, go(f"account backup {target} -f -w").exit_status) == (0, 1)
+    assert (made.exit_status, go(f"account backup {tmp_path / 'again'} -f -w").exit_status) == (0, 1)
+    refused(f"account backup {target} -f", CommandError, "backup")
     assert refused(f"account restore {target}", CommandError, go.stream) == snapshot
     for name in made.names:
         go(f"js stream rm {name} -f")

@@ -90,17 +90,17 @@ def test_backup_with_small_chunks_is_complete(go: Bench, tmp_path: Path) -> None
 
 
 @pytest.mark.usefixtures("orders")
-def test_backup_overwrites_only_its_own_older_backup(go: Bench, tmp_path: Path, snapshot) -> None:
+def test_backup_overwrites_nothing(go: Bench, tmp_path: Path, snapshot) -> None:
     target = tmp_path / "b"
     go(f"js stream backup ORDERS {target}")
     go("js stream edit ORDERS --description new")
-    go(f"js stream backup ORDERS {target}")
-    assert json.loads((target / META).read_text())["config"]["description"] == "new"
     held = {p.name: p.read_bytes() for p in target.iterdir()}
+    for line in (f"js stream backup ORDERS {target}", f"backup stream ORDERS {target} --force"):
+        assert isinstance(refusal(line), CommandError)
     go("js stream add OTHER --subjects other")
     error = refusal(f"js stream backup OTHER {target}")
     assert isinstance(error, CommandError)
-    assert_message(error, snapshot, "ORDERS")
+    assert_message(error, snapshot, "backup")
     assert {p.name: p.read_bytes() for p in target.iterdir()} == held
     error = refusal(f"js stream restore {target}")
     assert_message(error, snapshot, "ORDERS")
@@ -185,12 +185,11 @@ def test_validate_finds_any_damage(go: Bench, tmp_path: Path) -> None:
             assert isinstance(refusal(f"backup validate {tmp_path}"), CommandError)
 
 
-def test_backup_replaces_the_archive_of_the_cli(go: Bench, tmp_path: Path) -> None:
+def test_archive_with_the_name_of_the_cli_is_read(go: Bench, tmp_path: Path) -> None:
     go("stream add SMALL --subjects small")
-    go(f"backup stream SMALL {tmp_path}")
-    (tmp_path / DATA).rename(tmp_path / "stream.arc.s2")
     go("pub small hello -J")
     go(f"backup stream SMALL {tmp_path}")
+    (tmp_path / DATA).rename(tmp_path / "stream.arc.s2")
     assert go(f"backup info {tmp_path}").messages == 1
     (tmp_path / DATA).touch()
     assert DATA in refusal(f"backup info {tmp_path}").what

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from pathlib import Path
 
 import click
@@ -13,7 +14,7 @@ from natslab.commands.common.flags import FILE, FORCE, flag, multi_flag, require
 from natslab.commands.common.protocol_lines import INBOX, api_request_lines
 from natslab.commands.core.account import ACCOUNT
 from natslab.commands.jetstream.info import Listing
-from natslab.commands.stream.backup import backup_stream, read_backup_meta, restore_stream
+from natslab.commands.stream.backup import META, backup_stream, check_target, read_backup_meta, restore_stream
 from natslab.commands.stream.manage import list_streams
 from natslab.errors import ClientError, CommandError, NatslabError
 
@@ -48,6 +49,7 @@ async def backup(
             )
         if not streams:
             raise CommandError("This account has no streams to back up.", "No files were written.")
+        _refuse_earlier_backups(target, [s["config"]["name"] for s in streams])
         total = sum(s["state"]["bytes"] for s in streams)
         require_force(
             force,
@@ -82,6 +84,13 @@ async def backup(
     result.warn(*errors)
     result.exits(int(bool(errors or (in_memory and critical_warnings))))
     return result
+
+
+def _refuse_earlier_backups(target: Path, names: list[str]) -> None:
+    """Raise CommandError if `target` has a backup of one of these streams, so that old and new do not mix."""
+    for name in filter(is_file_name, names):
+        if os.path.exists(target / name / META):
+            check_target(target / name)
 
 
 @ACCOUNT.verb(

@@ -111,7 +111,7 @@ async def backup(
 ) -> Backup:  # fmt: skip
     """Back up a stream, with its messages and consumers, to a folder.
 
-    An earlier backup of the same stream in that folder is replaced.
+    The folder must be new or empty. As with the nats CLI, an earlier backup is never replaced.
     """
     body = {
         "no_consumers": not consumers,
@@ -129,22 +129,21 @@ async def backup(
 async def backup_stream(api: Api, stream: str, target: Path, body: Mapping[str, Any]) -> Backup:
     """Write a snapshot of the stream to the folder `target`, created if needed, and return a summary of it.
 
-    `body` holds the options of the snapshot request. An older backup of the same stream is replaced; raises
-    CommandError if `target` holds anything else.
+    `body` holds the options of the snapshot request. Raises CommandError if `target` is not new or empty.
     """
     info = await fetch_stream_info(api, stream)
-    _check_target(target, info.name)
+    check_target(target)
     make_folder(target.parent)
     try:
         with backup_folder(target) as destination, writing_together() as batch:
-            with batch.open(find_archive(destination)) as file:
+            with batch.open(destination / DATA) as file:
                 response = await _receive_snapshot(api, info.name, body, file)
                 total = file.tell()
             meta = {k: response[k] for k in ("config", "state")}
             description = json.dumps(meta, indent=2) + "\n"
             batch.write(destination / META, description)
             total += len(description)
-            _check_target(target, info.name)  # it may have changed during the transfer
+            check_target(target)  # it may have changed during the transfer
     except OSError as e:
         raise write_error(target, e.errno or errno.EIO) from None
     return Backup(
@@ -172,21 +171,21 @@ def is_occupied(target: Path) -> bool:
     return target.exists() and (not target.is_dir() or not all(map(is_temporary, target.iterdir())))
 
 
-def _check_target(target: Path, stream: str) -> None:
-    """Raise CommandError unless `target` is absent, an empty folder or a backup of this stream."""
+def check_target(target: Path) -> None:
+    """Raise CommandError unless `target` is absent or an empty folder.
+
+    The nats CLI has no flag that replaces a backup either; see `SnapshotToDirectory` in jsm.go.
+    """
     try:
-        occupied = is_occupied(target)
-        existing = (
-            read_backup_meta(target)["config"].get("name") if occupied and (target / META).exists() else ""
-        )
+        if not is_occupied(target):
+            return
+        problem = "already contains a backup" if (target / META).exists() else "already exists"
     except OSError as e:
         raise write_error(target, e.errno or errno.EIO) from None
-    if occupied and existing != stream:
-        problem = f"contains a backup of stream {existing}" if existing else "already exists"
-        raise CommandError(
-            f"{target} {problem} and will not be overwritten.",
-            "Specify a new folder, or remove the existing one.",
-        )
+    raise CommandError(
+        f"{target} {problem} and will not be overwritten.",
+        "Specify a new folder, or remove the existing one.",
+    )
 
 
 async def _receive_snapshot(

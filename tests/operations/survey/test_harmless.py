@@ -48,7 +48,7 @@ consumer graph ORDERS billing
 kv get CONFIG colour; kv history CONFIG colour; kv info CONFIG; kv watch CONFIG
 kv ls CONFIG; object get FILES a.txt --output a.txt; object info FILES; object ls FILES; object watch FILES
 counter get hits.home --stream HITS; counter view hits.home --stream HITS; counter list --stream HITS
-top edge; backup stream ORDERS stream; backup account all -f; backup info stream; backup validate stream
+top edge; backup stream ORDERS again; backup account every -f; backup info stream; backup validate stream
 backup edit stream hidden --obfuscate; backup lookup hidden.keys.json name
 audit gather --output audit.zip; service list; service info stock; service stats stock; service ping stock
 subscribe news; subscribe --stream KV_CONFIG; subscribe --stream ORDERS --direct; rtt; trace orders
