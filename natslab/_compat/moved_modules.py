@@ -111,6 +111,7 @@ MOVED = {
     "natslab.text": "natslab._util.text",
     "natslab.tools.bench.answers": "natslab.tools.bench.replies",
     "natslab.tools.bench.asking": "natslab.tools.bench.requesting",
+    "natslab.tools.snippets.owners": "natslab._util.literal_owners",
     "natslab.views._film": "natslab.views._filmstrip",
     "natslab.views.accounts.words": "natslab.views.accounts.summary",
     "natslab.views.acks.cache": "natslab.tape.ledger.cache",

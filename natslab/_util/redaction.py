@@ -6,14 +6,18 @@ import os
 import re
 from collections.abc import Iterable
 
+from natslab._util.display_redaction import protect_shell
 from natslab._util.secret_detection import NATS_CREDENTIAL, find_passwords
 from natslab._util.text import redact_urls
 from natslab._util.user_secrets import MASK as MASK
-from natslab._util.user_secrets import Secrets
+from natslab._util.user_secrets import Secrets, list_encodings
 
 _LONG_WORD = re.compile(r"[\w-]{16,}")
 _MAX_SECRETS = 1000  # only the newest are kept: each costs a search in every long word
-_secrets: dict[str, None] = {}
+_QUOTED = re.compile(r"""(?<=['"])[^'"\n]{1,200}(?=['"])""")
+_URL_PASSWORD = re.compile(r"(?<=:)[^\s:@]{1,200}(?=@)")
+_MIN_ENCODED = 40  # characters, as of a generated password in Base64
+_secrets: dict[str, set[str]] = {}  # each with its encoded forms
 #: The secrets that the user has given to each running lab.
 lab_secrets: set[Secrets] = set()
 
@@ -22,10 +26,11 @@ def register_secret(secret: str) -> str:
     """Register a random token to be redacted from now on, and return it unchanged.
 
     Only a single word of 16 or more characters is registered; a shorter one could match ordinary text. Only
-    the newest _MAX_SECRETS are kept.
+    the newest _MAX_SECRETS are kept. Under IPython, displayed values and tracebacks are redacted from now on.
     """
+    protect_shell(redact_display)
     if _LONG_WORD.fullmatch(secret):
-        _secrets[secret] = None
+        _secrets[secret] = list_encodings(secret.encode())
         if len(_secrets) > _MAX_SECRETS:
             del _secrets[next(iter(_secrets))]
     return secret
@@ -58,14 +63,26 @@ def redact_value(value: str) -> str:
     return redact_registered(value)
 
 
+def redact_display(text: str) -> str:
+    """Return a value's formatted text, or a line of a traceback, without the passwords of any lab."""
+    for secrets in filter(None, tuple(lab_secrets)):
+        # A password that is an ordinary word is masked only as a whole string, or in a URL.
+        for password in filter(secrets.is_password, {*_QUOTED.findall(text), *_URL_PASSWORD.findall(text)}):
+            escaped = re.escape(password)
+            text = re.sub(rf"""(?<=['"]){escaped}(?=['"])|(?<=:){escaped}(?=@)""", MASK, text)
+    return redact_registered(text)
+
+
 def _mask_word(word: str) -> str:
     """Return `word` with the registered secrets in it replaced by MASK.
 
     A word of only letters and underscores is masked only if it is itself a secret.
     """
     if not word.replace("_", "").isalpha() or word in _secrets:  # most long words are field names
-        for secret in tuple(_secrets):
+        for secret, forms in tuple(_secrets.items()):
             word = word.replace(secret, MASK)
+            for form in forms if len(word) >= _MIN_ENCODED else ():
+                word = word.replace(form, MASK)
     return word
 
 
@@ -82,3 +99,6 @@ def mask_spans(text: str, spans: Iterable[tuple[int, int]]) -> str:
 def redact(text: str) -> str:
     """Return `text` with registered secrets, nkey seeds, JWTs, private keys and URL credentials masked."""
     return NATS_CREDENTIAL.sub(MASK, redact_urls(redact_registered(text)))
+
+
+protect_shell(redact_display)  # before the magics wrap the same methods, so that they can unwrap them

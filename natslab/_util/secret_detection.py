@@ -76,6 +76,7 @@ _QUOTED = r"""\\"((?:(?!\\").)*)|"((?:[^"\\]|\\.)*)|'([^']*)"""
 _SCHEME = r"(?i:(?:bearer|basic|token|bot|api-?key) +)?"
 _VALUE = re.compile(rf"""{_QUOTED}|{_SCHEME}([^\s;&"']{{1,4096}})""")
 _LOGGED_VALUE = re.compile(rf"{_QUOTED}|{_SCHEME}([^\s,}}]{{1,4096}})")
+_DIGITS = re.compile(r"[\w.-]+")
 _CODE = re.compile(r"[a-z_.]+[(\[]|process\.env|[{\[]")
 _HEADER = re.compile(rf"(?:-H|--header=)?([A-Za-z][\w-]*):(?!//) *{_SCHEME}(.+)")
 
@@ -88,6 +89,12 @@ _PASSWORD_FLAGS = {
     r"ldap[a-z]+": ("-w",),
     r"g?natsd|nats-server": ("--auth", "-auth"),
 }
+#: The arguments that precede a password which has no flag.
+_PASSWORD_POSITIONS = re.compile(
+    r"(?:^|[ /])(?:(?:add_user|change_password|authenticate_user) \S+|(?:redis|valkey)-cli .*(?i:\bauth)"
+    r"|(?:htpasswd|mosquitto_passwd) (?:-\w+ )*-\w*b\w* (?:-\w+ )*[^-\s]\S* \S+"
+    r"|(?:set|put|config|SET)(?: \S+)? (?:\S*[._])?(?:password|passwd|requirepass|token|secret))\Z"
+)
 _ONLY_ATTACHED = ("mysql", "mariadb", "7z")  # after `-p ` comes a database, and the program prompts
 _LOGIN_FLAG = re.compile(r"-[sSfLkiv]*[uU]|-[aA]|--(?:proxy-)?user|--(?:basic-)?auth")  # take user:password
 _MAX_NESTING = 3  # of commands in a command's arguments
@@ -139,6 +146,20 @@ def _looks_random(value: str) -> bool:
     )
 
 
+def looks_like_password(value: str) -> bool:
+    """Return whether a value without a name is a generated key or a strong password, such as `x7Gq92kd`."""
+    if re.fullmatch(r"[\da-f]{40}|[\da-f]{64}|[OAUNCX][A-Z2-7]{55}", value):  # a digest or a public nkey
+        return False
+    if "/" not in value and _looks_random(value):
+        return True
+    if not re.fullmatch(r"(?=.*[a-z])(?=.*[A-Z])(?=.*\d)[A-Za-z\d][A-Za-z\d!#%&@^?+]{7,63}", value):
+        return False
+    # A name such as OrdersV2 or Worker2Eu has whole words between its numbers.
+    return bool(re.search(r"[!#%&@^?]|\d[a-z]", value)) and not re.fullmatch(
+        r"(?:[A-Z][a-z]+)+\d+[a-z]{1,2}", value
+    )
+
+
 def find_in_variable(name: str, value: str) -> list[str]:
     """Return the secrets in a variable: its whole value, or parts such as the password of a URL."""
     return [value] * is_secret(name, value) + [secret for _, secret in find_in_arguments([value])]
@@ -168,7 +189,11 @@ def find_spans(text: str, *, is_log: bool = False) -> Iterator[tuple[int, int]]:
                 found |= kind == "secret" or bool(_DOUBTFUL_NAME.search(name.lower()))
                 found &= separator != " " or is_quoted or name.startswith("-")
             else:
-                found &= separator != " " if is_quoted else separator == "=" and not _CODE.match(value[0])
+                is_number = kind == "secret" and ":" in separator and re.match(r"\d{4}", value[0]) is not None
+                is_bare = is_number or (separator == "=" and not _CODE.match(value[0]))
+                found &= separator != " " if is_quoted else is_bare
+                if found and is_number:  # in JSON, a comma or a brace follows
+                    value, group = _DIGITS.match(text, label.end()) or value, 0
             if found and value[group]:
                 yield value.span(group)
 
@@ -204,6 +229,10 @@ def find_in_arguments(argv: Sequence[str], depth: int = 0) -> Iterator[tuple[int
             flags = {}
             continue
         found = [*_find_in_option(previous, word, flags)]
+        is_positional = index and not word.startswith("-") and not re.fullmatch(r"--?[\w.-]+", previous)
+        if is_positional and not _LOCATION.fullmatch(word):
+            before = " ".join(argument[-200:] for argument in argv[max(0, index - 8) : index])
+            found += [word] * bool(looks_like_password(word) or _PASSWORD_POSITIONS.search(before))
         found += (
             secret for secret in find_passwords(word) if not _REFERENCE.fullmatch(secret) or " " not in word
         )

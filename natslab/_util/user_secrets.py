@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+import base64
+import contextlib
 import functools
 import json
 import re
 from collections.abc import Iterable
+from pathlib import Path
 from urllib.parse import quote, quote_plus
 
 from natslab._util.secret_detection import classify_name, find_in_variable, find_passwords, is_secret
@@ -16,6 +19,7 @@ PLACEHOLDER = re.compile(r"<\$([^\s<>=]+)>")
 
 _NAME_PART = re.compile(r"[A-Za-z]{0,20}\d{0,2}|\d{0,6}|[A-Za-z]\d\d?[A-Za-z]")
 _GO_ESCAPES = {ord(character): f"\\u{ord(character):04x}" for character in "<>&"}
+_URL_SAFE = str.maketrans("+/", "-_")
 _CUT_CHARACTER = re.compile("[\ufffd\udc80-\udcff]{1,3}$")
 _WORD_START = r"(?:(?<![^\W_])|(?<=\\[nrt])|(?<=\s-p))"
 _MIN_EMBEDDED = 6  # characters; a shorter secret inside a longer word is a coincidence
@@ -46,7 +50,8 @@ class Secrets:
         return self._masks.by_secret.get(text) == MASK
 
     def add(self, *passwords: str, mask: str = MASK) -> None:
-        """Mask these values from now on, also where they are escaped for a URL, JSON or Python."""
+        """Mask these values from now on, also where they are escaped, or encoded in Base64 or hexadecimal."""
+        passwords += tuple(text for value in passwords for text in _decode_base64(value))
         masks = {form: mask for value in passwords for form in _spellings(value)}
         distinctive = {form: mask for v in passwords if not _could_be_name(v) for form in _spellings(v)}
         self._masks, self._distinctive = self._masks.merge(masks), self._distinctive.merge(distinctive)
@@ -80,7 +85,8 @@ class Secrets:
     def mask_names(self, text: str) -> str:
         """Return names or natslab's own text with the secrets masked that cannot be ordinary names.
 
-        The password `orders` must not hide the subject `orders.new`, which would only give it away.
+        The password `orders` must not hide the subject `orders.new`, which would only give it away. The
+        password `swordfish` is masked, because it is not one of the ordinary words.
         """
         return self._distinctive.replace(text)
 
@@ -90,8 +96,44 @@ class Secrets:
 
 
 def _could_be_name(value: str) -> bool:
-    """Return whether a value consists of words and numbers, like `orders.v1` or `e2e-worker-2`."""
-    return len(value) < 4 or all(map(_NAME_PART.fullmatch, re.split(r"[-_./*>]", value)))
+    """Return whether a value consists of ordinary words and numbers, like `orders.v1` or `e2e-worker-2`."""
+    if len(value) < 4:
+        return True
+    words = (word.lower() for word in re.findall(r"[A-Z]?[a-z]+|[A-Z]+(?![a-z])", value) if len(word) >= 4)
+    is_shaped = all(map(_NAME_PART.fullmatch, re.split(r"[-_./*>]", value)))
+    return is_shaped and all(word in _read_ordinary_words() for word in words)
+
+
+@functools.cache
+def _read_ordinary_words() -> frozenset[str]:
+    """Return the words, of four letters or more, that the protocol, natslab and its lessons use.
+
+    Masking one of them in names would garble those too, and would reveal the password to any reader.
+    """
+    lines = json.loads(Path(__file__).with_name("ordinary_words.json").read_bytes())
+    return frozenset(" ".join(lines).split())
+
+
+def list_encodings(data: bytes) -> set[str]:
+    """Return a value in hexadecimal and Base64, also as it appears inside a longer Base64 text."""
+    if len(data) < 4:
+        return set()
+    forms = {base64.b64encode(data).decode()}
+    if len(data) >= _MIN_EMBEDDED:
+        for offset in range(3):  # the characters at each end also depend on the neighbouring bytes
+            text = base64.b64encode(bytes(offset) + data).decode()
+            forms.add(text[-(-offset * 4 // 3) : (offset + len(data)) * 4 // 3])
+        forms.add(base64.b64encode(data + b"\n").decode())  # as from `echo`
+    return {*forms, *(form.translate(_URL_SAFE) for form in forms), data.hex(), data.hex().upper()}
+
+
+def _decode_base64(value: str) -> list[str]:
+    """Return the text that a secret in Base64 stands for, and the password if that is USER:PASSWORD."""
+    with contextlib.suppress(ValueError):
+        text = base64.b64decode(value, validate=True).decode("ascii").removesuffix("\n")
+        if len(text) >= _MIN_EMBEDDED and re.fullmatch(r"[!-~]+", text):
+            return [text, *filter(None, [text.partition(":")[2]])]
+    return []
 
 
 def _spellings(value: str) -> set[str]:
@@ -101,7 +143,7 @@ def _spellings(value: str) -> set[str]:
     lines = (line.strip() for line in value.splitlines() if len(line.strip()) >= 16)
     forms = {value.strip(), quote(data), quote(data, ""), quote_plus(data), *(q[1:-1] for q in quoted)}
     forms |= {quoted[1][1:-1].translate(_GO_ESCAPES), quote(data, "!*'()")}  # Go's JSON, JavaScript's URLs
-    return {*forms, *lines} if value.strip() else set()
+    return {*forms, *lines, *list_encodings(data)} if value.strip() else set()
 
 
 class Masks:

@@ -1,5 +1,6 @@
 """A program's variables and imported passwords are masked in logs, tapes, reports and replay commands."""
 
+import base64
 import json
 import random
 import shlex
@@ -11,7 +12,7 @@ import pytest
 
 import natslab
 from natslab import CommandError
-from natslab._util.redaction import redact_value
+from natslab._util.redaction import generate_password, redact, redact_value
 from natslab._util.secret_detection import SecretValue, find_in_arguments
 from natslab._util.user_secrets import Secrets
 from natslab.cli import exploring
@@ -36,6 +37,50 @@ def test_password_of_any_shape_is_masked_however_it_is_printed():
         secrets.add(password)
         for text in (password, json.dumps(password), repr(password), quote(password, "")):
             assert secrets.mask(f" {text} ").strip(" '\"") == "****", text
+
+
+@pytest.mark.parametrize("password", ["hunter2", "p>?~ä/word", "x7Gq92kd-and-more"])
+def test_password_is_masked_in_base64_wherever_it_begins(password):
+    secrets, data = Secrets(), password.encode()
+    secrets.add(password)
+    for encode in (base64.b64encode, base64.urlsafe_b64encode):
+        assert secrets.mask(encode(data).decode()) == "****"
+        for user in (b"ann:", b"anna:", b"annie:"):
+            masked = secrets.mask(encode(user + data + b"@host").decode())
+            assert "****" in masked and len(masked) <= len(encode(user + b"@host")) + 8
+    assert secrets.mask(data.hex()) == "****"
+
+
+def test_generated_password_is_masked_in_base64_and_an_encoded_one_as_text():
+    header = base64.b64encode(f"app:{generate_password()}".encode()).decode()
+    assert len(redact(header)) < 20
+    secrets = Secrets()
+    secrets.add_variable("AUTH_TOKEN", base64.b64encode(b"ann:hunter2").decode())
+    assert secrets.mask("ann has hunter2") == "ann has <$AUTH_TOKEN>"
+
+
+@pytest.mark.parametrize(
+    ("line", "passwords"),
+    [
+        ("./worker ann x7Gq92kd Tr0ub4dor!", "x7Gq92kd Tr0ub4dor!"),
+        ("rabbitmqctl add_user ann lion", "lion"),
+        ("htpasswd -c -b users ann lion", "lion"),
+        ("redis-cli -h db AUTH lion", "lion"),
+        ("nats kv put CONFIG db.password lion", "lion"),
+        ("./worker OrdersV2 Worker2Eu orders.new 4222 ./Data2x/In --id x7Gq92kd", ""),
+        (f"git checkout {'3fa9c' * 8}", ""),
+    ],
+)
+def test_positional_password_is_found(line, passwords):
+    assert [password for _, password in find_in_arguments(shlex.split(line))] == passwords.split()
+
+
+def test_password_of_plain_words_is_masked_in_a_subject_unless_they_are_ordinary():
+    tape = Tape()
+    tape.secrets.add("swordfish", "hunter2", "lion", "orders", "messages")
+    subjects = subscribe(tape, "to.swordfish", "hunter2.new", "a.lion", "a.million", "orders.messages")
+    assert subjects[3:] == ["a.million", "orders.messages"] and len(set(subjects)) == 5
+    assert not any(word in str(subjects[:3]) for word in ("swordfish", "hunter", "lion"))
 
 
 def test_ordinary_text_stays_readable():

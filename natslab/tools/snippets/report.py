@@ -60,7 +60,10 @@ def format_report(snippet: Snippet, answers: Answers) -> str:
 def _describe_masking(count: int) -> str:
     if not count:
         return "natslab recognised no secret in the code. It can miss some."
-    return f"Asterisks replace {pluralize(count, 'value')} that natslab took for secret. It can miss others."
+    return (
+        f"natslab took {pluralize(count, 'value')} for secret, and put asterisks there, or 0 for a number. "
+        "It can miss others."
+    )
 
 
 def _describe_variables(names: list[str]) -> str:

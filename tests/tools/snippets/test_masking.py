@@ -37,6 +37,7 @@ options = {"password": "«password»", "token": "«a»"}; publish("a")
 token = "«»"; print("using «»"); publish("auth.token", b"hello"); key = "order123"
 connect(token=lambda: "«»", nkeys_seed_str="«»", user_credentials="ann.creds")
 token = f"{prefix}-{number}"; headers = {"key1": "value1"}; token_name = "orders"
+open_door("OrdersV2", "«x7Gq92kd»"); body = '{"token": «48291734», "port": 4222}'
 class Settings:⏎    password: SecretStr = Field("«»", alias="shop")
 ''',
     "javascript": r"""
@@ -111,6 +112,28 @@ def test_exactly_the_secrets_are_masked(language, sample):
     source = Source(fill(sample), language)
     assert mask_code(source) == re.subn("«.*?»", "****", sample)
     assert set(re.findall(r"sesame\w", source.text)) <= set(find_secrets(source))
+
+
+@pytest.mark.parametrize(
+    ("language", "sample"),
+    [
+        ("python", "PASSWORD = «48291734»; token: int = -«42»; secret = «4829».«1734»; port = 4222"),
+        ("python", "a = «0xDEADBEEF»; connect(password=str(a)); b = getenv('TOKEN', «48_291_734»)"),
+        ("python", "n = 32; token = secrets.token_hex(n); secret = token_hex(16); password = a * 8"),
+        ("python", "if password == «48291734» and len(password) == 8: print(«48291734», max_tokens := 4096)"),
+        ("python", "config = {'password': «4829», 'port': 4222}; secret = bytes([«115», «51»]); token = 0"),
+        ("javascript", "const pass = «48291734»n, a = process.env.TOKEN ?? «48291735», retries = 1000"),
+        ("go", "const password int64 = «48291734»; token := []rune{'‹s›', '‹\\n›'}; quote := 'q'"),
+        ("java", "long password = «48291734»L; char[] secret = {'‹s›', '‹3›'}; int port = 4222;"),
+        ("csharp", "var Password = (long)«48_291_734»; const decimal Secret = «4829»m;"),
+        ("rust", "const PASSWORD: u64 = «48291734»_u64; let token = «48291735».to_string();"),
+    ],
+)
+def test_a_number_or_a_character_is_replaced_by_one_of_its_type(language, sample):
+    source = Source(re.sub("[«»‹›]", "", sample), language)
+    assert mask_code(source)[0] == re.sub("‹.*?›", "*", re.sub("«.*?»", "0", sample))
+    printed = {str(int(number, 0)) for number in re.findall("«(.*?)»", sample)}
+    assert printed <= set(find_secrets(source))
 
 
 @pytest.mark.parametrize("literal", [r'"a\\b\x41"', r'r"a\\b"'])

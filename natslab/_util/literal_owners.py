@@ -7,13 +7,15 @@ import re
 from collections import defaultdict
 from collections.abc import Container
 
+from natslab._util.code_tokens import HOLE, Span, Text, Token
 from natslab._util.secret_detection import classify_name
-from natslab.tools.snippets.literals import HOLE, Text, Token
 
 Names = frozenset[str]
 NOBODY: Names = frozenset()
 #: The owner of a value that is a secret by its position, and that of one which is if it looks like one.
 SECRET, DOUBTFUL = "password", "credentials"
+
+MIN_DIGITS = 4
 
 _ASSIGNMENTS = ("=", ":=", "+=", "||=", "??=")
 _COMPARISONS = ("==", "!=", "===", "!==")
@@ -67,6 +69,11 @@ def _read_constant(tokens: list[Token]) -> str:
     return tokens[-1].word if is_name and tokens[-1].word.isupper() else ""
 
 
+def _is_long(token: Token) -> bool:
+    """Return whether a token is a number with too many digits for a length or a count."""
+    return token.scalar is not None and token.word[0].isdigit() and len(token.word) >= MIN_DIGITS
+
+
 def _find_text(tokens: list[Token]) -> str:
     """Return the text of the first token; "" if it is no string."""
     return tokens[0].text.value if tokens else ""
@@ -93,12 +100,14 @@ class Owners:
     Attributes
     ----------
     strings: all but the names of imported modules.
+    scalars: the places of the numbers and characters that are a value, and not a size or a count.
     flows: for each variable or function, the names that its value is assigned or passed to.
     sequences: the strings of each list and call, which may be a command line.
     """
 
     def __init__(self, language: str) -> None:
         self.strings: list[tuple[Text, Names]] = []
+        self.scalars: list[tuple[Span, Names]] = []
         self.flows: defaultdict[str, set[str]] = defaultdict(set)
         self.sequences: list[list[Text]] = []
         self._language, self._function = language, ""
@@ -245,12 +254,16 @@ class Owners:
             names = owners
             if before in _COMPARISONS or after in _COMPARISONS:
                 other = left if before in _COMPARISONS else right
-                is_value = len(operand) == 1 and operand[0].kind == "string"
+                is_value = len(operand) == 1 and (operand[0].kind == "string" or _is_long(operand[0]))
                 is_type = any(token.word == "typeof" for token in other)
                 names = frozenset([_find_name(other)]) if is_value and not is_type else NOBODY
             elif before in ("if", "in") or after in ("?", "in", "=>", "&&", "and"):
                 names = NOBODY
-            elif before in ("||", "??", "or") and operand and operand[0].kind == "string":
+            elif (
+                before in ("||", "??", "or")
+                and operand
+                and (operand[0].kind == "string" or _is_long(operand[0]))
+            ):
                 names |= {_find_name(left)}
             elif before == "return":
                 names |= {self._function}
@@ -273,7 +286,10 @@ class Owners:
                 joined.spans += token.text.spans
             elif token.word != "+":
                 joined = None
-            if token.kind == "name" and token.word not in _KEYWORDS:
+            if token.scalar:
+                if _is_long(token) or all(other.scalar or other.word in ("-", ".") for other in tokens):
+                    self.scalars.append((token.scalar, owners))
+            elif token.kind == "name" and token.word not in _KEYWORDS:
                 if following not in (".", "?.", "(", "[", "{") or member in ("encode", "strip", "trim"):
                     self.flows[token.word] |= owners
                 if previous == following == "+" and _find_text(tokens[index + 2 : index + 3]).startswith("@"):
@@ -331,6 +347,8 @@ class Owners:
                 names = NOBODY
             elif argument[0].kind == "string" and "secret" in map(classify_name, owners):
                 names |= {DOUBTFUL}
+            if len(argument) == 1 and argument[0].scalar and not _is_long(argument[0]):  # token_hex(16)
+                continue
             self._read_item(argument, names, owners | named)
 
     def _find_parameters(self, receiver: str, function: str, count: int) -> list[str]:
